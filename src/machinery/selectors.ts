@@ -206,11 +206,24 @@ function meets({ key, operator, values }: Requirement, labels: Labels): boolean 
   }
 }
 
+function labelRequirements(text: string): Requirement[] {
+  if (text.length > selectorLengthMax) throw badRequest(`label selector is longer than ${selectorLengthMax} characters`);
+  return new Parser(text).parse();
+}
+
 /** Returns a test for labels. An empty text matches everything. Throws StatusError 400. */
 export function parseLabelSelector(text: string): (labels: Record<string, string> | undefined) => boolean {
-  if (text.length > selectorLengthMax) throw badRequest(`label selector is longer than ${selectorLengthMax} characters`);
-  const requirements = new Parser(text).parse();
+  const requirements = labelRequirements(text);
   return (labels) => requirements.every((requirement) => meets(requirement, labels));
+}
+
+/** The labels that every match has, each with its value if only one is allowed. Throws StatusError 400. */
+export function demandedLabels(text: string): { key: string; value: string | undefined }[] {
+  const demanding = labelRequirements(text).filter(({ operator }) => !['!', '!=', 'notin'].includes(operator));
+  return demanding.map(({ key, operator, values }) => {
+    const isOne = values.length === 1 && operator !== 'gt' && operator !== 'lt';
+    return { key, value: isOne ? values[0] : undefined };
+  });
 }
 
 export interface FieldRequirement {

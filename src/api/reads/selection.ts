@@ -1,6 +1,6 @@
 /** Combines the label and field selectors of a request into one test for objects. */
 import { asBuffer } from '../../lib/bytes.ts';
-import { parseFieldSelector, parseLabelSelector } from '../../machinery/selectors.ts';
+import { demandedLabels, type FieldRequirement, parseFieldSelector, parseLabelSelector } from '../../machinery/selectors.ts';
 import { badRequest } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
@@ -44,16 +44,33 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
   const name = demanded('metadata.name');
   // Each machine follows its own pods, and hears of every change of any pod.
   const node = kind.plural === 'pods' && kind.group === '' ? demanded('spec.nodeName') : undefined;
-  const nodeMember = node ? `"nodeName":${JSON.stringify(node)}` : undefined;
+  const marks = [...marksOfLabels(request.labelSelector ?? ''), ...(kind.definitionKey ? [] : marksOfFields(requirements))];
   return {
     everything: false,
     namespace,
     name: !kind.namespaced || namespace !== undefined ? name : undefined,
     node: node || undefined,
     mayMatch: ({ key, value }) =>
-      (name === undefined || key.endsWith(`/${name}`)) && (!nodeMember || asBuffer(value).includes(nodeMember)),
+      (name === undefined || key.endsWith(`/${name}`)) && marks.every((mark) => asBuffer(value).includes(mark)),
     matches: (object) => (labels?.(object.metadata.labels) ?? true) && tests.every((test) => test(object)),
   };
+}
+
+/** What the JSON of every match contains. To look for that takes a small part of the time and none of the memory that parsing does. */
+function marksOfLabels(selector: string): Buffer[] {
+  return demandedLabels(selector).map(({ key, value }) =>
+    Buffer.from(`${JSON.stringify(key)}:${value ? JSON.stringify(value) : ''}`),
+  );
+}
+
+/** Fields of built-in kinds that are stored as they are selected, under the last part of their name, and that are asked for among many objects. */
+const storedField = /^(spec\.nodeName|status\.phase|(involvedObject|regarding)\.(name|uid))$/;
+
+function marksOfFields(requirements: readonly FieldRequirement[]): Buffer[] {
+  const demanded = requirements.filter(
+    ({ field, operator, value }) => operator === '=' && value !== '' && storedField.test(field),
+  );
+  return demanded.map(({ field, value }) => Buffer.from(`"${field.split('.')[1]}":${JSON.stringify(value)}`));
 }
 
 function readerOf({ resolved: { kind } }: Target, field: string): (object: KubeObject) => string {
