@@ -1,4 +1,5 @@
 /** The Client of a thread without a registry: sends its requests to the registry's thread and parses the results itself. */
+
 import { abortable, deferred } from '../../lib/deferred.ts';
 import type { ThreadRpc } from '../../lib/thread-rpc.ts';
 import type {
@@ -18,6 +19,7 @@ import { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { parseOwnership, parseUnmanaged } from '../objects/stored-objects.ts';
 import { WatchBacklog } from '../reads/watch-backlog.ts';
+import { SiblingPods } from './sibling-pods.ts';
 import {
   type StreamEvents,
   streamEventTypes,
@@ -37,6 +39,7 @@ interface Listener {
 export class ThreadClient implements Client {
   readonly #rpc: ThreadRpc;
   readonly #listeners = new Map<number, Listener>();
+  readonly #siblings = new SiblingPods();
   #lastStream = 0;
 
   constructor(rpc: ThreadRpc) {
@@ -63,6 +66,7 @@ export class ThreadClient implements Client {
       let object = known.get(start);
       if (object?.metadata.resourceVersion !== String(revision)) {
         object = parseUnmanaged(value, revision);
+        if (listener.resource.group === '' && listener.resource.resource === 'pods') this.#siblings.share(object);
         known.set(start, object);
       }
       listener.onEvent({ type: name, object });
