@@ -1,4 +1,5 @@
 /** Encodes objects, lists and errors in the form that the client requested. Stored JSON is copied, not encoded again. */
+
 import { stringify as stringifyYaml } from 'yaml';
 import { asBuffer } from '../../lib/bytes.ts';
 import type { Turns } from '../../lib/turns.ts';
@@ -14,6 +15,7 @@ import type { Exchange } from '../requests/exchange.ts';
 import type { Outcome } from '../requests/types.ts';
 import { ByteBuilder } from './byte-builder.ts';
 import type { Form } from './negotiation.ts';
+import { networkJson } from './network-json.ts';
 
 /** Lists up to this size are sent in one piece, with a Content-Length. */
 const wholeBytesMax = 256 * 1024;
@@ -117,7 +119,7 @@ function* listChunks(options: {
     comma = true;
     if (view.type === 'table') addRow(bytes, resolved, entry, { include: view.include, nowMs });
     else if (view.type === 'partial') addPartial(bytes, entry);
-    else if (view.type === 'network') bytes.text(JSON.stringify(networkPart(entry.object)));
+    else if (view.type === 'network') bytes.text(networkJson(entry));
     else if (stored) addStored(bytes, entry);
     else bytes.text(JSON.stringify(fromStorage(resolved, entry.object)));
     if (bytes.length >= chunkBytes) yield bytes.take();
