@@ -305,7 +305,7 @@ class Scheduler {
   }
 
   #changed(...changes: ClusterChange[]): void {
-    this.#pending.wake(curedBy(changes));
+    if (this.#pending.size > 0) this.#pending.wake(curedBy(changes));
   }
 
   #write(work: Promise<void>): void {

@@ -40,13 +40,15 @@ export function needsOf(pod: Pod): PodNeeds {
   const amounts = podAmounts(spec, 'requests', { overhead: true, of });
   const says = all.every(({ resources }) => resources?.requests?.cpu !== undefined && resources.requests.memory !== undefined);
   const assumed = (container: Container) => ({ ...assumedAmounts, ...of(container) });
+  const requests = measuresOf(amounts);
   return {
     pod,
-    requests: measuresOf(amounts),
-    assumed: measuresOf(says ? amounts : podAmounts(spec, 'requests', { overhead: true, of: assumed })),
+    requests,
+    assumed: says ? requests : measuresOf(podAmounts(spec, 'requests', { overhead: true, of: assumed })),
     others: othersOf(amounts),
     hostPorts: hostPortsOf(pod),
-    images: containers.flatMap(({ image }) => (image ? [image] : [])),
+    // The copy has no room to grow, which would take more memory than all else here.
+    images: containers.flatMap(({ image }) => (image ? [image] : [])).slice(),
     owner: pod.metadata.ownerReferences?.find(({ controller }) => controller)?.uid,
     labelsKey: JSON.stringify([pod.metadata.deletionTimestamp !== undefined, Object.entries(pod.metadata.labels ?? {}).sort()]),
     rules: podRules(pod),

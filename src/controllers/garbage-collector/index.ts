@@ -9,7 +9,7 @@ import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { followDefined, type Source } from '../defined-kinds.ts';
 import { queueController } from '../queue-controller.ts';
-import { type Found, groupOf, Owners, ownerNamespace } from './owners.ts';
+import { type Found, Owners, ownerNamespace } from './owners.ts';
 import {
   blockingReferences,
   foreground,
@@ -71,12 +71,8 @@ export function garbageCollector(context: ControllerContext): Controller {
    * Checks the dependents of a kind again: they may have been checked before the kind was known, or the deletion of an owner may have been
    * missed.
    */
-  function reconsider({ resource: { group, kind } }: Source): void {
-    const owned = ({ metadata }: KubeObject) =>
-      metadata.ownerReferences?.some((reference) => reference.kind === kind && groupOf(reference.apiVersion) === group) ?? false;
-    for (const source of owners.all()) {
-      for (const object of source.informer.list()) if (owned(object)) enqueue({ source, object });
-    }
+  function reconsider({ resource }: Source): void {
+    owners.referringToKind(resource).forEach(enqueue);
   }
 
   function enqueue(found: Found): void {

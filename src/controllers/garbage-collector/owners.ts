@@ -6,6 +6,7 @@ import type { Source } from '../defined-kinds.ts';
 import { blockingReferences, isWaiting } from './plan.ts';
 
 const ownersIndex = 'owners';
+const ownerKindsIndex = 'owner-kinds';
 /** The most owners remembered as deleted. */
 const absentMax = 1_000;
 
@@ -34,6 +35,7 @@ export class Owners {
     this.#byKind.set(`${resource.group}/${resource.kind}`, source);
     this.#gone.delete(`${resource.group}/${resource.kind}`);
     informer.addIndex(ownersIndex, ({ metadata }) => (metadata.ownerReferences ?? []).map(({ uid }) => uid));
+    informer.addIndex(ownerKindsIndex, ({ metadata }) => (metadata.ownerReferences ?? []).map(kindOf));
   }
 
   /** Whether a kind followed since then still lacks its first list. */
@@ -50,9 +52,9 @@ export class Owners {
   }
 
   /** Whether the owner was deleted, and its kind after it. */
-  isGoneWithKind({ apiVersion, kind, uid }: OwnerReference): boolean {
-    const left = this.#gone.get(`${groupOf(apiVersion)}/${kind}`);
-    return left !== undefined && !left.has(uid);
+  isGoneWithKind(reference: OwnerReference): boolean {
+    const left = this.#gone.get(kindOf(reference));
+    return left !== undefined && !left.has(reference.uid);
   }
 
   all(): Source[] {
@@ -75,8 +77,16 @@ export class Owners {
 
   /** All objects that reference this uid, correctly or not. */
   referringTo(uid: string | undefined): Found[] {
-    if (!uid) return [];
-    return this.all().flatMap((source) => source.informer.byIndex(ownersIndex, uid).map((object) => ({ source, object })));
+    return uid ? this.#indexed(ownersIndex, uid) : [];
+  }
+
+  /** All objects that reference one of this kind. A new leader asks that for each kind that users have defined. */
+  referringToKind({ group, kind }: Resource): Found[] {
+    return this.#indexed(ownerKindsIndex, `${group}/${kind}`);
+  }
+
+  #indexed(index: string, value: string): Found[] {
+    return this.all().flatMap((source) => source.informer.byIndex(index, value).map((object) => ({ source, object })));
   }
 
   dependentsOf({ metadata: { uid } }: KubeObject): Found[] {
@@ -99,8 +109,8 @@ export class Owners {
     });
   }
 
-  sourceOf({ apiVersion, kind }: OwnerReference): Source | undefined {
-    return this.#byKind.get(`${groupOf(apiVersion)}/${kind}`);
+  sourceOf(reference: OwnerReference): Source | undefined {
+    return this.#byKind.get(kindOf(reference));
   }
 
   /** The server has confirmed that the owner is gone. */
@@ -118,7 +128,9 @@ export class Owners {
   }
 }
 
-export function groupOf(apiVersion: string): string {
+const kindOf = ({ apiVersion, kind }: OwnerReference) => `${groupOf(apiVersion)}/${kind}`;
+
+function groupOf(apiVersion: string): string {
   return apiVersion.includes('/') ? apiVersion.slice(0, apiVersion.indexOf('/')) : '';
 }
 
