@@ -5,7 +5,7 @@
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
 import { identify } from '@libp2p/identify';
-import type { Connection, Libp2p, PrivateKey, Stream, Topology } from '@libp2p/interface';
+import type { Connection, Libp2p, Logger, PrivateKey, Stream, Topology } from '@libp2p/interface';
 
 import { createLibp2p } from 'libp2p';
 import { eagerTcp } from './eager-tcp.ts';
@@ -25,11 +25,16 @@ export interface NodeOptions {
   admit: (peer: string) => boolean;
 }
 
+const nothing = () => undefined;
+/** libp2p logs only with the variable DEBUG. Without it, it would still make three loggers for each stream. */
+const noLog: Logger = Object.assign(() => undefined, { error: nothing, trace: nothing, enabled: false, newScope: () => noLog });
+
 /** Does not start the node, so that handlers can be added first. */
 export async function createNode(options: NodeOptions): Promise<{ node: Node; meetGossip: (connection: Connection) => void }> {
   const gossipTopologies: Topology[] = [];
   const node = await createLibp2p({
     start: false,
+    ...(process.env.DEBUG ? {} : { logger: { forComponent: () => noLog } }),
     privateKey: options.privateKey,
     addresses: { listen: options.listen },
     transports: [

@@ -55,6 +55,9 @@ const fastMs = 2;
 /** What repeats every quarter of a second or more seldom is done together. */
 const clock = daemonClock(process.pid);
 
+// Each connection keeps a few small buffers for life, and with each the whole pool from which Node has cut it: 64 KiB by default.
+Buffer.poolSize = 8 * 1024;
+
 const given = workerData as MessagePort;
 const [options] = (await once(given, 'message')) as [PeerThreadData];
 given.close();
