@@ -52,6 +52,8 @@ const measureMs = 30_000;
 const calmReportMs = 900;
 /** In a large cluster, changes within this time are told together. */
 const gatherMs = 50;
+/** Each report takes time of three threads for each member. So while one change follows another, reports are this far apart for each. */
+const reportMsEach = 0.5;
 /** The links of a machine that comes back follow each other within this time. */
 const linkingMs = 500;
 /** A connection has this long to bring heartbeats. Connections to machines that hang end by themselves before. */
@@ -101,6 +103,8 @@ export class GossipLoop {
   #members: Member[] = [];
   #judged = '';
   #reportedMs = Number.NEGATIVE_INFINITY;
+  /** When gathered changes were last reported. */
+  #changeToldMs = Number.NEGATIVE_INFINITY;
   /** Machines that gossip calls dead although their link is alive, with the time since when, or when the link was last renewed. */
   readonly #deafSinceMs = new Map<string, number>();
   /** For the next moment at which a dead machine is fenced. */
@@ -415,15 +419,18 @@ export class GossipLoop {
       if (change.from === 'dead') this.#context.onRevived(change.peer);
     }
     if (changes.length === 0) return;
+    const { clock, own } = this.#context;
     // When hundreds come or go, each of them would be told with all others.
-    if (this.#members.length <= meshMax) this.#report(this.#context.own());
-    else this.#gathered ??= this.#context.clock.setTimer(gatherMs, () => this.#report(this.#context.own()));
+    const waitMs = Math.max(gatherMs, this.#changeToldMs + this.#members.length * reportMsEach - monotonicMs);
+    if (this.#members.length <= meshMax) this.#report(own());
+    else this.#gathered ??= clock.setTimer(waitMs, () => this.#report(own()));
   }
 
   #report(own: OwnState): void {
     const { clock, onHealth, options } = this.#context;
     const nowMs = clock.monotonicMs();
     this.#reportedMs = nowMs;
+    if (this.#gathered) this.#changeToldMs = nowMs;
     this.#gathered?.cancel();
     this.#gathered = undefined;
     onHealth(

@@ -18,6 +18,7 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
   const greetings: Uint8Array[] = [];
   const fences = new Map<string, number>();
   const fenced: { nodeName: string; atMs: number }[] = [];
+  const reports: { atMs: number; dead: number }[] = [];
   let hear: GossipHandler = () => false;
   const transport = {
     addresses: () => [],
@@ -42,6 +43,7 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
     counts: async () => new Map(),
     onStateJudged: () => undefined,
     onHealth: (views) => {
+      reports.push({ atMs: clock.monotonicMs(), dead: views.filter(({ verdict }) => verdict === 'dead').length });
       for (const view of views) if (view.fenced) fenced.push({ nodeName: view.nodeName, atMs: clock.monotonicMs() });
     },
     onRevived: () => undefined,
@@ -54,7 +56,7 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
   const pass = (ms: number) => clock.advance(ms);
   const heard = (peer: string, sequence: number, change: Partial<Heartbeat>) =>
     hear(peer, encodeHeartbeat(heartbeat(peer, sequence, change)), 'b');
-  return { clock, gossip, again, pass, heard, greetings, fences, fenced };
+  return { clock, gossip, again, pass, heard, greetings, fences, fenced, reports };
 }
 
 test('after an announced restart the agent counts as ready until it had its time to start', async () => {
@@ -193,6 +195,25 @@ test('one that lives in gossip, and one without a link, is left alone', async ()
   assert.ok(gossip.isDead('c'));
   await pass(10_000);
   assert.equal(again, []);
+  await gossip.stop();
+});
+
+test('a thousand machines that come back one after the other are told of a few times a second, and the first at once', async () => {
+  const { gossip, pass, heard, reports } = loop([]);
+  const workers = Array.from({ length: 1_000 }, (_, number) => `worker-${number}`);
+  const members = workers.map((id) => ({ id, addresses: [], nodeName: id, log: 'none' as const }));
+  gossip.setMembers([{ id: 'a', addresses: [], nodeName: 'a' }, ...members]);
+  for (let looks = 0; !gossip.isDead('worker-0') && looks < 200; looks++) await pass(250);
+  await pass(1_000);
+  reports.length = 0;
+  for (const [number, worker] of workers.slice(0, 40).entries()) {
+    heard(worker, 1, {});
+    await pass(50);
+    if (number === 0) assert.is(reports.at(-1)?.dead, 999);
+  }
+  assert.ok(reports.length <= 8, `${reports.length} reports in two seconds`);
+  await pass(500);
+  assert.is(reports.at(-1)?.dead, 960);
   await gossip.stop();
 });
 
