@@ -4,10 +4,11 @@
  */
 
 import { daemonClock } from '../lib/aligned-clock.ts';
-import { decodeJson } from '../lib/bytes.ts';
 import { systemClock } from '../lib/clock.ts';
 import { knock } from '../lib/knock.ts';
 import { createLogger } from '../lib/logger.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import { heapGrowthKeeper } from '../lib/v8-options.ts';
 import { explainer } from '../why/index.ts';
 import { KubeconfigIssuer } from './access/issuer.ts';
 import { People } from './access/people.ts';
@@ -49,8 +50,8 @@ import { openPast } from './past/open.ts';
 import { pastSource } from './past/source.ts';
 import { commonPeerOptions } from './peer/peer-options.ts';
 import { loadPeerThread } from './peer/peer-thread-handle.ts';
-import { type MemberRecord, memberPrefix } from './records/cluster-records.ts';
 import { authorityMark } from './records/pki.ts';
+import { membersIn } from './records/recorded-members.ts';
 import { SnapshotSource } from './recovery/backup.ts';
 import { ClusterKeyKeeper } from './rotation/cluster-key-keeper.ts';
 import { PresentKeys } from './rotation/present-keys.ts';
@@ -70,6 +71,7 @@ import { memberUpgrade } from './upgrade/daemon-part.ts';
 import { WatchedParts } from './watched-parts.ts';
 
 const farewellMs = 2_000;
+const heapLookMs = 3_000;
 /** Without a record a certificate is not handed out; the control loop tries again. */
 const recordMsMax = 10_000;
 
@@ -183,6 +185,10 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
     const diskWatch = watchDiskSpace(disk, { peer, clock: aligned, logger });
     started.defer(() => diskWatch.stop());
     diskWatch.start();
+    const onError = (error: unknown) => logger.warn({ error }, 'the growth of the heap could not be limited');
+    const heapGrowth = new RepeatingTask({ clock: aligned, intervalMs: heapLookMs, run: heapGrowthKeeper(), onError });
+    started.defer(() => heapGrowth.stop());
+    heapGrowth.start();
     await state.check();
     past?.start();
 
@@ -229,7 +235,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
     const frontProxy = await frontProxyOf(authority, clock);
     const wire = new Wire({ clock: aligned, logger });
     started.defer(() => wire.close());
-    const members = () => local.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+    const members = () => membersIn(local);
     const api = await createMemberApi(context, {
       addressTrouble: (address) => troubleOf(address, { nodeName: config.nodeName, members, wire }),
       audit: audit && { ...audit, confidential: () => shared.now.encryption.resources },

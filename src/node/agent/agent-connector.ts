@@ -1,12 +1,12 @@
 /** Opens byte streams to agents: directly to this machine's agent, and through the peer thread to those of other machines. */
+
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { AgentConnector } from '../../api/streams/agent-link.ts';
-import { decodeJson } from '../../lib/bytes.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { serviceUnavailable } from '../../machinery/status.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { type MemberRecord, memberPrefix } from '../records/cluster-records.ts';
+import { memberNamed } from '../records/recorded-members.ts';
 
 export interface StreamConnectorOptions {
   ownNodeName: string;
@@ -25,8 +25,7 @@ export class StreamConnector implements AgentConnector {
   async connect(nodeName: string, signal: AbortSignal): Promise<Duplex> {
     const { ownNodeName, agentSocket, streamsSocket, store } = this.#options;
     if (nodeName === ownNodeName) return open(agentSocket, nodeName, signal);
-    const members = store.list(memberPrefix).records.map((record) => decodeJson<MemberRecord>(record.value));
-    const member = members.find((candidate) => candidate.nodeName === nodeName);
+    const member = memberNamed(store, nodeName);
     if (!member) throw serviceUnavailable(`node ${nodeName} is not a member of this cluster`);
     const stream = await open(streamsSocket, nodeName, signal);
     stream.write(`${member.id}\n`);

@@ -2,12 +2,13 @@
  * What the cluster knows of its backups: who makes them, whose turn it is, and the last one. It is in the replicated state, so that one machine
  * at a time makes them whoever leads, and a machine that is cut off makes none and removes none.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { backupKeyOf } from '../../api/backup-key.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import type { BackupKey } from '../../machinery/volumes/backups.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
-import { type MemberRecord, memberPrefix } from '../records/cluster-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 
 /** A machine that is configured to make backups. */
 export interface Maker {
@@ -64,7 +65,7 @@ const makersPrefix = '/kontiki/backups/makers/';
 /** What is known of the backups, by this machine's copy of the state. */
 export function backupNews(store: StoreReader): BackupNews {
   const [turn, last, key] = [store.get(turnKey), store.get(lastKey), backupKeyOf(store)];
-  const members = new Set(store.list(memberPrefix).records.map((record) => decodeJson<MemberRecord>(record.value).nodeName));
+  const members = new Set(membersIn(store).map(({ nodeName }) => nodeName));
   const makers = store.list(makersPrefix).records.map((record) => decodeJson<Maker>(record.value));
   return {
     // That of a machine which was removed stays behind.

@@ -1,8 +1,8 @@
 /** What runs only while this peer leads: the control loops, the bootstrap objects, and the membership keeper. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import { daemonClock } from '../../lib/aligned-clock.ts';
-import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
@@ -10,7 +10,9 @@ import type { ClusterStore } from '../../store/types.ts';
 import type { ClusterKeyFile } from '../disk/cluster-key-file.ts';
 import { MembershipTask } from '../members/voting/membership-task.ts';
 import type { PeerThread } from '../peer/peer-thread-handle.ts';
-import { isWitness, type MemberRecord, memberPrefix, nodeNameKey } from '../records/cluster-records.ts';
+import { nodeNameKey } from '../records/cluster-records.ts';
+import { servingApi } from '../records/links.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import { RotationTask } from '../rotation/rotation-task.ts';
 import type { Encryption } from '../state/encryption.ts';
 import { LoopStalls, setAsideKeys } from '../watchdog/loop-stalls.ts';
@@ -115,10 +117,9 @@ export class Leadership {
         await api.bootstrap(signal).finally(begin);
       }).finally(begin);
       const apiAddresses = () =>
-        store.list(memberPrefix).records.flatMap((record) => {
-          const { nodeName, apiAddress, apiPort, log } = decodeJson<MemberRecord>(record.value);
+        servingApi(membersIn(store)).map(({ nodeName, apiAddress, apiPort }) => {
           const state = health.apiState(nodeName);
-          return isWitness({ log }) ? [] : { ip: apiAddress, port: apiPort, ...(state ? { state } : {}) };
+          return { ip: apiAddress, port: apiPort, ...(state ? { state } : {}) };
         });
       const isMachine = (nodeName: string) => store.get(nodeNameKey(nodeName)) !== undefined;
       const keepTag = tagKeeper(this.#options);

@@ -1,7 +1,6 @@
 /** The leader's part: brings the cluster to what the files and repositories say, and follows both. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
@@ -12,8 +11,9 @@ import { clusterSettings } from '../../machinery/resources.ts';
 import { settingsName } from '../../machinery/settings/cluster-settings.ts';
 import { counted } from '../../machinery/words.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
-import { holdsState, type MemberRecord, memberPrefix } from '../records/cluster-records.ts';
+import { holdsState } from '../records/cluster-records.ts';
 import { followRecords } from '../records/followed-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import { type AppliedSource, appliedSources, noteApplied } from './applied-sources.ts';
 import { type Cluster, keyOf, madeOf, SourceWork, type WantedSource } from './applying.ts';
 import { type FileSource, fileSources, superseded } from './file-sources.ts';
@@ -56,7 +56,7 @@ export interface ManifestsKeeperOptions {
 
 /** The machines that hold the state. */
 export function controlPlane(store: StoreReader): Set<string> {
-  const members = store.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+  const members = membersIn(store);
   return new Set(members.filter(holdsState).map(({ nodeName }) => nodeName));
 }
 

@@ -35,12 +35,26 @@ export function linksAmong(members: readonly Placed[]): (peer: string) => readon
 }
 
 /**
- * The members that one of them must know: those with which it has links, and itself. One that was just removed is told of the others as a worker
- * is: from them it learns what has become of it.
+ * Names the members that one of them must know: those with which it has links, and itself. One that was just removed is told of the others as a
+ * worker is: from them it learns what has become of it. An answer for a worker costs the same in a cluster of any size.
  */
-export function linkedTo<M extends Placed>(id: string, members: readonly M[]): M[] {
-  const self = members.find((member) => member.id === id) ?? { id, log: 'none' as const };
-  return members.filter((member) => member.id === id || areLinked(self, member, members.length));
+export function knownAmong<M extends Placed>(members: readonly M[]): (id: string) => M[] {
+  const byId = new Map(members.map((member) => [member.id, member]));
+  const holders = members.filter((member) => !isWorker(member));
+  return (id) => {
+    const own = byId.get(id);
+    const self = own ?? { id, log: 'none' as const };
+    const candidates = isWorker(self) && members.length > meshMax ? holders.concat(own ?? []) : members;
+    return candidates.filter((member) => member.id === id || areLinked(self, member, members.length));
+  };
+}
+
+/**
+ * The members to which the service `kubernetes` leads pods. Workers of a large cluster are left out: every machine follows that service, so each
+ * one that comes or goes would send a list of all of them to all of them.
+ */
+export function servingApi<M extends Placed>(members: readonly M[]): M[] {
+  return members.filter((member) => !isWitness(member) && (members.length <= meshMax || !isWorker(member)));
 }
 
 /**

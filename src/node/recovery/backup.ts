@@ -1,4 +1,5 @@
 /** Saves a snapshot of a running daemon to a file, and verifies such files. */
+
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { backupKeyOf } from '../../api/backup-key.ts';
@@ -11,7 +12,8 @@ import type { Store } from '../../store/index.ts';
 import { type ClusterKeys, decodeKeys, encryptionKeysKey, surveySnapshot } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { NodeError } from '../errors.ts';
-import { type MemberRecord, memberPrefix, type SettingsRecord, settingsKey } from '../records/cluster-records.ts';
+import { type SettingsRecord, settingsKey } from '../records/cluster-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import { RecoveryError } from './errors.ts';
 import { encodeSnapshotFile, readSnapshotFile, type SnapshotFileHeader, snapshotFileFormat } from './snapshot-file.ts';
 
@@ -87,10 +89,7 @@ export class SnapshotSource {
       savedAt: new Date(clock.wallMs()).toISOString(),
       nodeName,
       peer,
-      members: store.list(memberPrefix).records.map((record) => {
-        const { id, nodeName: name, addresses } = decodeJson<MemberRecord>(record.value);
-        return { id, nodeName: name, addresses };
-      }),
+      members: membersIn(store).map(({ id, nodeName: name, addresses }) => ({ id, nodeName: name, addresses })),
     };
   }
 

@@ -1,4 +1,5 @@
 /** Reads the logs and states in the data folders of stopped peers. Works on copies and changes nothing. */
+
 import { existsSync } from 'node:fs';
 import { cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +10,8 @@ import { Store } from '../../store/index.ts';
 import { pathsOf } from '../config/config.ts';
 import { readIfExists } from '../disk/durable-file.ts';
 import type { Identity } from '../identity.ts';
-import { type MemberRecord, memberPrefix, type SettingsRecord, settingsKey } from '../records/cluster-records.ts';
+import { type MemberRecord, type SettingsRecord, settingsKey } from '../records/cluster-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 
 /** The content of one data folder. `problem` says why it cannot be used; the rest is missing then. */
 export interface Inspected {
@@ -75,7 +77,7 @@ async function inspectCopies(raftDir: string, storeDir: string): Promise<Found |
   const settings = store.get(settingsKey);
   if (!settings) return 'its state is not that of a cluster';
   const { clusterId } = decodeJson<SettingsRecord>(settings.value);
-  const members = store.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+  const members = membersIn(store);
   const { applied, revision, damage } = store;
   const log = await readOfflineLog(raftDir, applied);
   return log ? { applied, revision, clusterId, members, damage, log, storeDir } : 'its log is empty';

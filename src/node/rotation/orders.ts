@@ -1,7 +1,7 @@
 /** What administrators order: another set of all keys, also because a machine was lost, with what it knew. */
+
 import { isTrusted } from '../../api/access/certificates/records.ts';
 import type { Api } from '../../api/types.ts';
-import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { authorityId } from '../../machinery/access/credentials.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
@@ -11,7 +11,8 @@ import type { ClusterStore } from '../../store/types.ts';
 import { NodeError } from '../errors.ts';
 import { authorityOf } from '../members/authority.ts';
 import type { MemberAdministration } from '../members/voting/administration.ts';
-import { isWitness, type MemberRecord, memberPrefix } from '../records/cluster-records.ts';
+import { isWitness, type MemberRecord } from '../records/cluster-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import { type LostMachine, putRotation, rotationIn, rotationKey } from './record.ts';
 
 /** How long an order waits for the new keys. The leader goes on in any case. */
@@ -159,7 +160,7 @@ export class KeyOrders {
   }
 
   #members(): MemberRecord[] {
-    return this.#options.store.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+    return membersIn(this.#options.store);
   }
 }
 

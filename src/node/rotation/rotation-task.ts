@@ -24,10 +24,10 @@ import {
   encodeRecord,
   type MemberRecord,
   memberKey,
-  memberPrefix,
   tokenPrefix,
 } from '../records/cluster-records.ts';
 import { replaceAuthority } from '../records/pki.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import type { Encryption } from '../state/encryption.ts';
 import { nextKeyStep } from './next-cluster-key.ts';
 import { formerUsers, tokensBehind } from './progress.ts';
@@ -245,7 +245,7 @@ export class RotationTask {
   }
 
   #members(): MemberRecord[] {
-    return this.#options.store.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+    return membersIn(this.#options.store);
   }
 
   #waitedMs(what: string): number {

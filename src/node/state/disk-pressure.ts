@@ -2,17 +2,17 @@
  * Decides whether the cluster may store new data: a majority of its voters must have disk space. One full disk of three stops
  * nothing; that machine lives on its reserve. Each peer reports its disk in its heartbeats.
  */
+
 import type { ConsensusStatus } from '../../consensus/types.ts';
-import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import type { Store } from '../../store/index.ts';
-import type { StoreRecord } from '../../store/types.ts';
 import type { DiskSpace, DiskState } from '../disk/disk-space.ts';
 import type { PeerThread } from '../peer/peer-thread-handle.ts';
-import { type MemberRecord, memberKey } from '../records/cluster-records.ts';
+import { memberKey } from '../records/cluster-records.ts';
+import { memberIn } from '../records/recorded-members.ts';
 import { showDisk } from './metrics.ts';
 
 const lookMsMin = 250;
@@ -34,18 +34,6 @@ export function diskPressure(voters: readonly VoterDisk[]): string | undefined {
   return `too little room on ${disks} ${low.sort().join(', ')}`;
 }
 
-/** Every write looks at the voters, so each record is decoded only once. */
-const nodeNames = new WeakMap<StoreRecord, string>();
-
-function nodeNameOf(record: StoreRecord): string {
-  let name = nodeNames.get(record);
-  if (name === undefined) {
-    name = decodeJson<MemberRecord>(record.value).nodeName;
-    nodeNames.set(record, name);
-  }
-  return name;
-}
-
 /** The voters as this peer knows them. `status` is undefined while it does not know them yet. */
 export function voterDisks(context: {
   status: ConsensusStatus | undefined;
@@ -57,7 +45,7 @@ export function voterDisks(context: {
   const { status, store, health, ownId, ownLow } = context;
   return (status?.membership.voters ?? []).map((id) => {
     const record = store.get(memberKey(id));
-    const nodeName = record ? nodeNameOf(record) : id;
+    const nodeName = record ? memberIn(record).nodeName : id;
     return { nodeName, low: id === ownId ? ownLow : health.get(nodeName)?.diskLow === true };
   });
 }

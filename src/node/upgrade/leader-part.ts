@@ -1,13 +1,14 @@
 /** Works on the upgrade while this peer leads. Each step is one transaction, so the next leader goes on wherever this one ends. */
+
 import type { Api } from '../../api/types.ts';
-import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { nodes, pods } from '../../machinery/resources.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { holdsState, isWitness, type MemberRecord, memberPrefix } from '../records/cluster-records.ts';
+import { holdsState, isWitness } from '../records/cluster-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import { putUpgrade, upgradeIn, upgradeKey } from '../records/upgrade-record.ts';
 import { after, nextStep, type Phase, readyPods, type SeenMachine, worsePods } from './plan.ts';
 
@@ -100,9 +101,7 @@ export async function seenMachines({
       .filter(({ status }) => status?.conditions?.some(({ type, status: is }) => type === 'Ready' && is === 'True'))
       .map(({ metadata }) => metadata.name),
   );
-  return store
-    .list(memberPrefix)
-    .records.map(({ value }) => decodeJson<MemberRecord>(value))
+  return membersIn(store)
     .filter(({ wanted }) => wanted !== 'gone')
     .map((member) => {
       const { id, nodeName: name, program } = member;

@@ -1,11 +1,12 @@
 /** What administrators order of an upgrade, and what the cluster tells of it. */
+
 import { randomBytes } from 'node:crypto';
-import { decodeJson } from '../../lib/bytes.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import type { ControlRoutes } from '../control-server.ts';
 import { NodeError } from '../errors.ts';
-import { type Architecture, type MemberRecord, memberPrefix } from '../records/cluster-records.ts';
+import type { Architecture, MemberRecord } from '../records/cluster-records.ts';
+import { membersIn } from '../records/recorded-members.ts';
 import { putUpgrade, type UpgradeRecord, upgradeIn, upgradeKey } from '../records/upgrade-record.ts';
 import type { KeptFile, KeptFiles, Part } from './kept-files.ts';
 import { isAble, runsNew } from './plan.ts';
@@ -51,7 +52,7 @@ export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): Co
         to: 'new',
         changed: [],
       };
-      const ordered = begun(record, membersIn(store));
+      const ordered = begun(record, membersByName(store));
       if (ordered.machines.length === 0) return ordered;
       const conditions = [{ key: upgradeKey, modRevision: present?.modRevision ?? 0 }];
       const { ok } = await store.write({ conditions, operations: [putUpgrade(record)] }, signal);
@@ -110,18 +111,14 @@ export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolea
   return paused ? { ...rest, paused: true } : rest;
 }
 
-export const membersIn = (store: Pick<StoreReader, 'list'>) =>
-  store
-    .list(memberPrefix)
-    .records.map(({ value }) => decodeJson<MemberRecord>(value))
-    .sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+const membersByName = (store: Pick<StoreReader, 'list'>) => membersIn(store).sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
 
 /** Undefined: there was none yet. */
 export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): UpgradeReport | undefined {
   const record = upgradeIn(store)?.record;
   if (!record) return undefined;
   const { version, to, paused, endedMs, trouble, turn } = record;
-  const members = membersIn(store);
+  const members = membersByName(store);
   const names = (isNew: boolean) =>
     members
       .filter(({ program }) => isAble(record, program) && runsNew(record, program) === isNew)

@@ -1,4 +1,5 @@
 /** What a machine without a log lives by: whom it asks, what it is told, and what its record says. */
+
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -10,6 +11,7 @@ import { decodeJson } from '../../../src/lib/bytes.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { endpointSlices } from '../../../src/machinery/resources.ts';
 import { machineRoutes } from '../../../src/node/control/machine-routes.ts';
 import { memberRoutes } from '../../../src/node/control/member-routes.ts';
 import { workerRoutes } from '../../../src/node/control/worker-routes.ts';
@@ -28,6 +30,7 @@ import {
   memberKey,
   type Wanted,
 } from '../../../src/node/records/cluster-records.ts';
+import { meshMax } from '../../../src/node/records/links.ts';
 import { putOwnFacts, setLogPlace } from '../../../src/node/records/member-record.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryClient } from '../machinery/client/memory-client.ts';
@@ -288,6 +291,22 @@ test('members can be followed while a wrong state is replaced, and again afterwa
   store.suspend(undefined);
   assert.is((await news.next()).done, true, 'the worker asks again');
   assert.equal((await first()).members, [{ ...plain(record('b')), log: 'none' }]);
+});
+
+test('a worker that serves again is taken into the service of the API, but not in a large cluster', async () => {
+  const { store, put } = await storeOfOne();
+  const client = new MemoryClient({ clock: systemClock, random });
+  const slice = { metadata: { name: 'kubernetes' }, addressType: 'IPv4', ports: [{ port: 6443 }], endpoints: [] };
+  await client.create(endpointSlices, slice, { namespace: 'default' });
+  const routes = clusterRoutes({ store, client: () => client, clock: systemClock } as never);
+  const serves = async (number: number) => {
+    const worker = record(`w${number}`, { log: 'none', apiAddress: `10.0.0.${number}`, apiPort: 6443 });
+    await put(memberKey(worker.id), encodeRecord(worker));
+    await routes['POST /cluster/serves']?.({ nodeName: worker.nodeName }, new AbortController().signal);
+    return (await client.get(endpointSlices, 'kubernetes', { namespace: 'default' })).endpoints?.length;
+  };
+  for (let number = 1; number <= meshMax; number++) assert.is(await serves(number), number);
+  assert.is(await serves(meshMax + 1), meshMax);
 });
 
 const plain = ({ id, nodeName, addresses }: MemberRecord) => ({ id, addresses, nodeName });

@@ -3,8 +3,8 @@
  * never in the log. A machine without the key gets it from another member over the transport, which has authenticated both. See
  * docs/adr/0008-secrets-at-rest.md. How it is replaced: ../rotation.
  */
+
 import { randomBytes } from 'node:crypto';
-import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { delay } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -13,7 +13,7 @@ import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } f
 import type { ClusterStore } from '../../../store/types.ts';
 import { ClusterKeyFile } from '../../disk/cluster-key-file.ts';
 import { NodeError } from '../../errors.ts';
-import { type MemberRecord, memberPrefix } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
 import type { AskPeer } from '../questions.ts';
 import { type ClusterKeyAnswer, decodeAnswer, encodeQuestion } from '../questions.ts';
 
@@ -88,7 +88,7 @@ export async function askForClusterKey(
   name: string,
 ): Promise<Buffer[]> {
   const listed = () => {
-    const members = store.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+    const members = membersIn(store);
     return members.filter(({ id }) => id !== ownId);
   };
   let others = listed();

@@ -2,6 +2,7 @@
  * How a machine joins: it proves to any member that it knows a join token, the member writes a record for it, and the leader's
  * membership keeper takes it in. Both proofs are bound to the peer ids, which the transport has authenticated.
  */
+
 import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { decodeJson } from '../../../lib/bytes.ts';
@@ -17,7 +18,6 @@ import {
   isWitness,
   type MemberRecord,
   memberKey,
-  memberPrefix,
   nodeNameKey,
   type SettingsRecord,
   settingsKey,
@@ -25,7 +25,8 @@ import {
   tokenKey,
 } from '../../records/cluster-records.ts';
 import { createToken, formatToken, hashOf, hashOfAuthority, joinProof, parseToken, sameProof } from '../../records/join-token.ts';
-import { linkedTo } from '../../records/links.ts';
+import { knownAmong } from '../../records/links.ts';
+import { membersIn } from '../../records/recorded-members.ts';
 import { rangeProblems } from '../../start-checks.ts';
 import { authorityOf } from '../authority.ts';
 import { multiaddrOf } from '../multiaddr.ts';
@@ -167,13 +168,13 @@ export class JoinService {
     const { nodeName, addresses, apiAddress, apiPort, incarnation, networks, ownKeysOnly } = request.member;
     const misplaced = misplacement(store, from, apiAddress, networks);
     if (misplaced) return { type: 'refused', message: misplaced };
-    if (!ownKeysOnly && membersOf(store).every((member) => member.ownKeysOnly)) {
+    if (!ownKeysOnly && membersIn(store).every((member) => member.ownKeysOnly)) {
       return {
         type: 'refused',
         message: `this machine runs an earlier release than the cluster: install release ${version} here first`,
       };
     }
-    const unfit = witnessProblem(membersOf(store), from, request.member);
+    const unfit = witnessProblem(membersIn(store), from, request.member);
     if (unfit) return { type: 'refused', message: unfit };
     const { knowsWitness, log } = request.member;
     const kept = {
@@ -186,7 +187,7 @@ export class JoinService {
     const refusal = await this.#record(store, member, tokenKey(token.id));
     if (refusal) return { type: 'refused', message: refusal };
     // All of a large cluster would not fit into an answer.
-    const members = linkedTo(from, membersOf(store)).map(({ id, addresses, nodeName, log }) => ({
+    const members = knownAmong(membersIn(store))(from).map(({ id, addresses, nodeName, log }) => ({
       id,
       addresses,
       nodeName,
@@ -203,7 +204,7 @@ export class JoinService {
    */
   async #record(store: ClusterStore, member: MemberRecord, admission: string): Promise<string | undefined> {
     for (;;) {
-      const holder = membersOf(store).find((other) => other.nodeName === member.nodeName && other.id !== member.id);
+      const holder = membersIn(store).find((other) => other.nodeName === member.nodeName && other.id !== member.id);
       if (holder) {
         return (
           `a machine named ${member.nodeName} is already a member, with another identity; if it was this machine and its data are ` +
@@ -215,7 +216,7 @@ export class JoinService {
       const modRevision = known?.modRevision ?? 0;
       const before = known && decodeJson<MemberRecord>(known.value);
       const wanted = before?.wanted ?? member.wanted;
-      const others = membersOf(store).filter(({ id }) => id !== member.id);
+      const others = membersIn(store).filter(({ id }) => id !== member.id);
       const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : placeOfNewcomer(others));
       const next = { ...member, log, ...(wanted ? { wanted } : {}) };
       if (wanted === 'gone') return `${member.nodeName} is being removed; join again when that is done`;
@@ -256,7 +257,7 @@ function misplacement(store: StoreReader, id: string, apiAddress: string, networ
   const settings = decodeJson<SettingsRecord>(record.value);
   const [problem] = rangeProblems(settings, apiAddress, networks);
   if (problem === undefined) return undefined;
-  const others = membersOf(store).filter((member) => isIP(member.apiAddress));
+  const others = membersIn(store).filter((member) => isIP(member.apiAddress));
   const isUsual = others.some((member) => member.id === id || rangeProblems(settings, member.apiAddress).length > 0);
   return isUsual ? undefined : problem;
 }
@@ -281,10 +282,6 @@ export function witnessProblem(
   }
   const old = others.filter((member) => !member.knowsWitness).map(({ nodeName }) => nodeName);
   return old.length > 0 ? `${old.join(', ')}: ${tooOldForWitness}` : undefined;
-}
-
-function membersOf(store: StoreReader): MemberRecord[] {
-  return store.list(memberPrefix).records.map((record) => decodeJson<MemberRecord>(record.value));
 }
 
 /** Whether a newcomer beside these machines should hold the log from the start, rather than be called to it later. */

@@ -2,6 +2,7 @@
  * What administrators can see and change of the members. A command checks that the quorum would survive, writes the wish into the
  * member's record, and waits until the leader's membership keeper has carried it out. Works on any peer.
  */
+
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
@@ -13,14 +14,8 @@ import { nodes } from '../../../machinery/resources.ts';
 import { StatusError } from '../../../machinery/status.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { NodeError } from '../../errors.ts';
-import {
-  encodeRecord,
-  isWitness,
-  type MemberRecord,
-  memberKey,
-  memberPrefix,
-  type Wanted,
-} from '../../records/cluster-records.ts';
+import { encodeRecord, isWitness, type MemberRecord, memberKey, type Wanted } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
 import { decodeAnswer, encodeQuestion, type ProgressAnswer } from '../questions.ts';
 import { votersMax } from './control-plane-size.ts';
 import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './membership-keeper.ts';
@@ -273,7 +268,7 @@ export class MemberAdministration {
   }
 
   #records(): MemberRecord[] {
-    return this.#options.store.list(memberPrefix).records.map((record) => decodeJson<MemberRecord>(record.value));
+    return membersIn(this.#options.store);
   }
 
   #find(name: string): MemberRecord | undefined {

@@ -2,6 +2,7 @@
  * Carries out the membership keeper's decisions while this peer leads, and deletes the records of removed machines and old
  * tokens.
  */
+
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -10,9 +11,10 @@ import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { NodeHealth } from '../../../machinery/node-health.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
-import { type MemberRecord, memberPrefix, nodeNameKey } from '../../records/cluster-records.ts';
+import { memberPrefix, nodeNameKey } from '../../records/cluster-records.ts';
 import { followRecords } from '../../records/followed-records.ts';
 import { setLogPlace } from '../../records/member-record.ts';
+import { memberIn, membersIn } from '../../records/recorded-members.ts';
 import { awayKey } from '../away.ts';
 import { deleteExpiredTokens } from '../tokens.ts';
 import { changeOf, nextMembershipStep } from './membership-keeper.ts';
@@ -113,7 +115,7 @@ export class MembershipTask {
     const { store, logger } = this.#options;
     const { voters, votersOutgoing, learners } = membership;
     for (const record of store.list(memberPrefix).records) {
-      const { id, nodeName } = decodeJson<MemberRecord>(record.value);
+      const { id, nodeName } = memberIn(record);
       if (recorded.get(id)?.wanted !== 'gone' || [...voters, ...votersOutgoing, ...learners].includes(id)) continue;
       const name = store.get(nodeNameKey(nodeName));
       const ownsName = name !== undefined && decodeJson<string>(name.value) === id;
@@ -137,9 +139,7 @@ export function recordedMembers(
   nowMs: number,
 ): Map<string, RecordedMember> {
   const recorded = new Map<string, RecordedMember>();
-  for (const { value } of store.list(memberPrefix).records) {
-    const record = decodeJson<MemberRecord>(value);
-    const { id, nodeName, wanted = 'auto', log = 'held' } = record;
+  for (const { id, nodeName, wanted = 'auto', log = 'held' } of membersIn(store)) {
     const dead = nodeHealth.get(nodeName)?.verdict === 'dead';
     if (!dead) deadSince.delete(id);
     else if (!deadSince.has(id)) deadSince.set(id, nowMs);

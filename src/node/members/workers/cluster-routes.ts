@@ -2,6 +2,7 @@
  * The calls that control-plane members answer for workers. They reach the control socket over the transport, from members only,
  * and are about the cluster rather than about this machine.
  */
+
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
@@ -25,9 +26,10 @@ import {
   settingsKey,
 } from '../../records/cluster-records.ts';
 import { followRecords } from '../../records/followed-records.ts';
-import { linkedTo } from '../../records/links.ts';
+import { knownAmong, servingApi } from '../../records/links.ts';
 import { putOwnFacts, setLogPlace, setProgram } from '../../records/member-record.ts';
 import { authorityMark } from '../../records/pki.ts';
+import { memberNamed, membersIn } from '../../records/recorded-members.ts';
 import { settingsObjectKey } from '../../records/settings-object.ts';
 import { orderIn, type UpgradeOrder, upgradeKey } from '../../records/upgrade-record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
@@ -95,7 +97,7 @@ export function clusterRoutes({ store, applied, asks, settings, client, clock }:
       // Without the barrier a machine could be told to start a log that it was told to drop.
       await store.barrier(signal);
       const { worker } = (body ?? {}) as Partial<MembersQuestion>;
-      return memberUpdates(store, { applied, settings, common, members: () => knownTo(worker, members()) }, clock, signal);
+      return memberUpdates(store, { applied, settings, common, members: () => members(worker) }, clock, signal);
     },
     'POST /cluster/record': async (body, signal) => {
       await store.barrier(signal);
@@ -126,7 +128,8 @@ export function clusterRoutes({ store, applied, asks, settings, client, clock }:
       return left === undefined ? {} : { left };
     },
     'POST /cluster/serves': async (body, signal) => {
-      const member = memberNamed(store, (body as { nodeName: string }).nodeName);
+      const { nodeName } = body as { nodeName: string };
+      const member = servingApi(membersIn(store)).find((one) => one.nodeName === nodeName);
       if (member) await returnToService(client(), member.apiAddress, member.apiPort, signal);
       return {};
     },
@@ -138,34 +141,23 @@ export function clusterRoutes({ store, applied, asks, settings, client, clock }:
   };
 }
 
-const memberNamed = (store: StoreReader, nodeName: string) =>
-  store
-    .list(memberPrefix)
-    .records.map(({ value }) => decodeJson<MemberRecord>(value))
-    .find((member) => member.nodeName === nodeName);
-
 export function membersOf(store: StoreReader): Member[] {
-  return store.list(memberPrefix).records.map((record) => {
-    const { id, addresses, nodeName, log } = decodeJson<MemberRecord>(record.value);
-    return { id, addresses, nodeName, log };
-  });
+  return membersIn(store).map(({ id, addresses, nodeName, log }) => ({ id, addresses, nodeName, log }));
 }
 
-/** Reads the list once for all who follow it: after a change, a thousand workers want it at the same time. */
-function latestMembers(store: ClusterStore): () => readonly Member[] {
-  let list: readonly Member[] | undefined;
+/** Names the members that a worker must know. Reads the list once for all: after a change, a thousand workers want it at the same time. */
+function latestMembers(store: ClusterStore): (worker: string | undefined) => Member[] {
+  let knownTo: ((worker: string) => Member[]) | undefined;
   followRecords(store.local, [memberPrefix], () => {
-    list = undefined;
+    knownTo = undefined;
   });
-  return () => {
-    list ??= membersOf(store);
-    return list;
+  return (worker) => {
+    // Workers of earlier releases do not say who asks, and have links to each other in any cluster.
+    if (worker === undefined) return membersOf(store).filter((member) => !isWitness(member));
+    knownTo ??= knownAmong(membersOf(store));
+    return knownTo(worker);
   };
 }
-
-/** Workers of earlier releases do not say who asks, and have links to each other in any cluster. */
-const knownTo = (worker: string | undefined, members: readonly Member[]): Member[] =>
-  worker === undefined ? members.filter((member) => !isWitness(member)) : linkedTo(worker, members);
 
 type CommonNews = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade'>;
 

@@ -2,6 +2,7 @@
  * The calls that a worker or a witness may make at a machine that holds the state. They are about itself, or tell what every member knows: whoever
  * steals one gets no further with them. Workers of earlier releases need all calls (see MemberRecord.ownKeysOnly).
  */
+
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { ClusterStore } from '../../../store/types.ts';
@@ -11,12 +12,12 @@ import {
   type AuthorityRecord,
   type LogPlace,
   type MemberRecord,
-  memberPrefix,
   type SettingsRecord,
   settingsKey,
 } from '../../records/cluster-records.ts';
 import { type CertificateQuestion, signMachineCertificate } from '../../records/machine-certificate.ts';
 import { acceptedAuthorities } from '../../records/pki.ts';
+import { membersIn } from '../../records/recorded-members.ts';
 
 /** What a worker knows of its cluster. */
 export interface WorkerFacts {
@@ -86,7 +87,7 @@ export function workerCalls(
       return { settings: decodeJson(settings.value), ca: acceptedAuthorities(authority) };
     },
     'POST /cluster/certificate': async (body): Promise<SignedCertificate> => {
-      const members = store.list(memberPrefix).records.map(({ value }) => decodeJson<MemberRecord>(value));
+      const members = membersIn(store);
       const cert = await signMachineCertificate(authority, body as CertificateQuestion, { id, nodeName }, members, clock);
       return { cert, ca: acceptedAuthorities(authority) };
     },

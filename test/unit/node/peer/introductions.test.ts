@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Introductions } from '../../../../src/node/peer/introductions.ts';
 import type { Member } from '../../../../src/node/peer/peer-protocol.ts';
-import { linkedTo } from '../../../../src/node/records/links.ts';
+import { knownAmong } from '../../../../src/node/records/links.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
 interface TestMachine {
@@ -28,7 +28,7 @@ function cluster(workers: number) {
   const sent: string[] = [];
   const world = { silent: new Set<string>(), away: new Set<string>(), have: [] as string[] };
   for (const { id } of members) {
-    const known = linkedTo(id, members);
+    const known = knownAmong(members)(id);
     const admitted: TestMachine['admitted'] = new Map();
     const connected = new Set<string>();
     const linked = () => known.flatMap((member) => (member.id === id || world.away.has(member.id) ? [] : member.id));

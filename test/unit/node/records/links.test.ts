@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { answeredFor, linkedTo, linksAmong, meshMax } from '../../../../src/node/records/links.ts';
+import { answeredFor, knownAmong, linksAmong, meshMax, servingApi } from '../../../../src/node/records/links.ts';
 
 const cluster = (workers: number) => [
   { id: 'holder', log: 'held' as const },
@@ -20,7 +20,7 @@ test('workers have links to each other in small clusters only, and none to a wit
 });
 
 test('a member knows its links and itself, and one that was removed still knows whom to ask', () => {
-  const known = (id: string, workers: number) => linkedTo(id, cluster(workers)).map((member) => member.id);
+  const known = (id: string, workers: number) => knownAmong(cluster(workers))(id).map((member) => member.id);
   assert.equal(known('worker-1', meshMax), ['holder', 'called', 'worker-1']);
   assert.equal(known('removed', meshMax), ['holder', 'called']);
   assert.equal(known('removed', 1), ['holder', 'called', 'worker-0']);
@@ -43,6 +43,13 @@ test('each living worker of a large cluster has one member that answers for it',
     answeredFor('a', members.slice(0, 10), () => true),
     [],
   );
+});
+
+test('pods are led to the API on workers in small clusters only, and never to a witness', () => {
+  const serving = (workers: number) => servingApi(cluster(workers)).map((member) => member.id);
+  assert.equal(serving(2), ['holder', 'called', 'worker-0', 'worker-1']);
+  assert.is(serving(meshMax - 3).length, meshMax - 1);
+  assert.equal(serving(1_021), ['holder', 'called']);
 });
 
 test.run();
