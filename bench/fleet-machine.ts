@@ -13,7 +13,7 @@ import { createLogger } from '../src/lib/logger.ts';
 import { systemRandom as random } from '../src/lib/random.ts';
 import { createHttpClient, type HttpClient } from '../src/machinery/client/http-client.ts';
 import { nodes, pods } from '../src/machinery/resources.ts';
-import { isReason } from '../src/machinery/status.ts';
+import { unless } from '../src/machinery/status.ts';
 import type { Node, Pod } from '../src/machinery/types.ts';
 import { joinCluster } from '../src/node/members/entering/join.ts';
 import { ClusterRelay } from '../src/node/members/workers/cluster-relay.ts';
@@ -111,7 +111,14 @@ export class FleetMachine {
     const transport = await createTransport({ privateKey, listen: [`/ip4/${address}/tcp/0`], logger, clock });
     this.#stops.push(() => transport.close());
     const self: MemberRecord = {
-      ...{ id, nodeName: this.name, addresses: transport.addresses(), apiAddress: address, apiPort: 6443, incarnation: 1 },
+      ...{
+        id,
+        nodeName: this.name,
+        addresses: transport.addresses(),
+        apiAddress: this.#ownAddress,
+        apiPort: 6443,
+        incarnation: 1,
+      },
       ...{ ownKeysOnly: true, followsKeys: true, knowsWitness: true },
     };
     const ask = (to: string, request: Uint8Array) =>
@@ -189,6 +196,15 @@ export class FleetMachine {
     this.#follow(() => this.#runPods(client, reads));
   }
 
+  get #number(): number {
+    return Number(this.name.replace(/.*-/, ''));
+  }
+
+  /** In the local cluster's network, where nobody answers at it. Lists of addresses grow with the machines only if each has another one. */
+  get #ownAddress(): string {
+    return `10.77.${32 + (this.#number >> 7)}.${1 + (this.#number & 127)}`;
+  }
+
   /** As if its plug were pulled: nobody is told. */
   async stop(): Promise<void> {
     this.#stopping.abort(new Error('the machine stops'));
@@ -203,12 +219,10 @@ export class FleetMachine {
       simulated: 'yes',
     };
     // The pod network of a cluster for tests has room for 64 machines.
-    const number = Number(this.name.replace(/.*-/, ''));
+    const number = this.#number;
     const podCIDR = `100.${64 + (number >> 8)}.${number & 255}.0/24`;
     const node = { metadata: { name: this.name, labels }, spec: { podCIDR, podCIDRs: [podCIDR] } } as Partial<Node> as Node;
-    await client.create(nodes, node).catch((error: unknown) => {
-      if (!isReason(error, 'AlreadyExists')) throw error;
-    });
+    await unless('AlreadyExists', client.create(nodes, node));
     const now = new Date().toISOString().replace(/\.\d+/, '');
     const ready = { type: 'Ready', status: 'True', reason: 'KubeletReady', lastHeartbeatTime: now, lastTransitionTime: now };
     const addresses = [{ type: 'InternalIP', address }];
@@ -261,27 +275,27 @@ export class FleetMachine {
     }
   }
 
-  async #run(client: HttpClient, { metadata, spec, status }: Pod): Promise<void> {
+  /** As an agent does, it tries again: the first write after minutes of silence meets a connection that the other side has closed. */
+  #run(client: HttpClient, pod: Pod): Promise<void> {
+    return this.#insist(() => unless('NotFound', this.#tellOf(client, pod)));
+  }
+
+  async #tellOf(client: HttpClient, { metadata, spec, status }: Pod): Promise<void> {
     const { name, namespace = '', deletionTimestamp } = metadata;
-    try {
-      if (deletionTimestamp) return await client.delete(pods, name, { namespace, gracePeriodSeconds: 0 });
-      if (status?.phase !== 'Pending') return;
-      const now = new Date().toISOString().replace(/\.\d+/, '');
-      const containerStatuses = spec?.containers.map((container) => ({
-        ...{ name: container.name, image: container.image, imageID: '', ready: true, started: true, restartCount: 0 },
-        state: { running: { startedAt: now } },
-      }));
-      const conditions = ['Initialized', 'Ready', 'ContainersReady'].map((type) => ({
-        type,
-        status: 'True',
-        lastTransitionTime: now,
-      }));
-      const podIP = `10.77.${64 + random.int(64)}.${1 + random.int(250)}`;
-      const running = { phase: 'Running', startTime: now, podIP, podIPs: [{ ip: podIP }], containerStatuses, conditions };
-      await client.patch(pods, name, 'strategic', { status: running }, { namespace, subresource: 'status' });
-    } catch (error) {
-      if (!this.#stopping.signal.aborted)
-        this.#logger.warn({ pod: name, error: errorMessage(error) }, 'its status was not written');
-    }
+    if (deletionTimestamp) return await client.delete(pods, name, { namespace, gracePeriodSeconds: 0 });
+    if (status?.phase !== 'Pending') return;
+    const now = new Date().toISOString().replace(/\.\d+/, '');
+    const containerStatuses = spec?.containers.map((container) => ({
+      ...{ name: container.name, image: container.image, imageID: '', ready: true, started: true, restartCount: 0 },
+      state: { running: { startedAt: now } },
+    }));
+    const conditions = ['Initialized', 'Ready', 'ContainersReady'].map((type) => ({
+      type,
+      status: 'True',
+      lastTransitionTime: now,
+    }));
+    const podIP = `10.77.${64 + random.int(64)}.${1 + random.int(250)}`;
+    const running = { phase: 'Running', startTime: now, podIP, podIPs: [{ ip: podIP }], containerStatuses, conditions };
+    await client.patch(pods, name, 'strategic', { status: running }, { namespace, subresource: 'status' });
   }
 }

@@ -1,7 +1,8 @@
 /**
  * A cluster of one real peer and many simulated machines that speak the real protocol (fleet-machine.ts), and what the peer takes for them:
- * MACHINES PODS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000`.
+ * MACHINES PODS DAYS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
@@ -9,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { bridgeAddress, LabNetwork } from '../src/cli/lab/network.ts';
 import { type LabPeer, peerPort, pidOf } from '../src/cli/lab-state/state.ts';
+import type { Client } from '../src/machinery/client/client.ts';
 import { nodes, pods } from '../src/machinery/resources.ts';
 import type { Node } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
@@ -17,7 +19,11 @@ import { memoryMb, processorMs } from './process-usage.ts';
 
 const machineCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * machineCount);
+/** On each day every pod is replaced once, as when all Deployments roll. The days follow each other without a pause. */
+const days = Number(process.argv[4] ?? 0);
 const perProcess = 250;
+/** A prime, so that its multiples reach each pod once. */
+const stride = 1_000_003;
 const quietMs = 20_000;
 
 const lab = new Lab();
@@ -58,10 +64,46 @@ async function usage(what: string): Promise<void> {
   const after = processorMs(pid(), threads);
   const shares = [...after].map(([name, ms]) => `${name} ${(((ms - (before.get(name) ?? 0)) * 100) / quietMs).toFixed(1)} %`);
   row(`${what}: processor`, shares.join(', '));
-  row(`${what}: memory`, `${memoryMb(pid()).toFixed(0)} MB`);
+  row(`${what}: memory, now / the most so far`, `${memoryMb(pid()).toFixed(0)} / ${memoryMb(pid(), 'most').toFixed(0)} MB`);
 }
 
 const isReady = ({ status }: Node) => status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
+
+const spec = {
+  nodeSelector: { simulated: 'yes' },
+  terminationGracePeriodSeconds: 0,
+  containers: [{ name: 'c', image: 'none:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } }],
+};
+
+/** Creates the pods of a day, each in place of one of the day before, and waits until all run. */
+async function runPods(client: Client, day: number): Promise<void> {
+  const namespace = 'default';
+  const what = day === 0 ? `${podCount} pods` : `day ${day}, ${podCount} pods replaced`;
+  const startedMs = performance.now();
+  const samples: number[] = [];
+  let next = 0;
+  const createSome = async () => {
+    while (next < podCount) {
+      const number = next++;
+      // Not in the order of their creation: in a real cluster, neighbours in memory do not go together.
+      if (day > 0) await client.delete(pods, `p-${day - 1}-${(number * stride) % podCount}`, { namespace });
+      const beganMs = performance.now();
+      await client.create(pods, { metadata: { name: `p-${day}-${number}`, labels: { app: 'many' } }, spec }, { namespace });
+      samples.push(performance.now() - beganMs);
+    }
+  };
+  await Promise.all(Array.from({ length: 16 }, createSome));
+  row(`${what}: all are created`, seconds(startedMs));
+  samples.sort((a, b) => a - b);
+  row(`${what}: a create, p50 / p99`, `${percentile(samples, 0.5).toFixed(1)} / ${percentile(samples, 0.99).toFixed(0)} ms`);
+  const pending = { fieldSelector: 'status.phase=Pending', namespace };
+  while ((await client.list(pods, pending)).items.length > 0) await wait(1_000);
+  row(`${what}: all run`, seconds(startedMs));
+  const listMs = performance.now();
+  const { items } = await client.list(pods, { namespace });
+  row(`${what}: list of all ${items.length}`, seconds(listMs));
+  await usage(what);
+}
 
 async function main(): Promise<void> {
   await lab.up(1);
@@ -77,35 +119,8 @@ async function main(): Promise<void> {
     row(`${machineCount} machines join, until all are Ready`, seconds(startedMs));
     await usage(`${machineCount} machines at rest`);
 
-    const placedMs = performance.now();
-    const samples: number[] = [];
-    let next = 0;
-    const spec = {
-      nodeSelector: { simulated: 'yes' },
-      terminationGracePeriodSeconds: 0,
-      containers: [{ name: 'c', image: 'none:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } }],
-    };
-    await Promise.all(
-      Array.from({ length: 16 }, async () => {
-        while (next < podCount) {
-          const name = `p-${next++}`;
-          const beganMs = performance.now();
-          await client.create(pods, { metadata: { name, labels: { app: 'many' } }, spec }, { namespace: 'default' });
-          samples.push(performance.now() - beganMs);
-        }
-      }),
-    );
-    row(`${podCount} pods created`, seconds(placedMs));
-    samples.sort((a, b) => a - b);
-    row('a create, p50 / p99', `${percentile(samples, 0.5).toFixed(1)} / ${percentile(samples, 0.99).toFixed(0)} ms`);
-    const running = async () =>
-      (await client.list(pods, { fieldSelector: 'status.phase=Running', namespace: 'default' })).items.length;
-    while ((await running()) < podCount) await wait(1_000);
-    row(`${podCount} pods run`, seconds(placedMs));
-    const listMs = performance.now();
-    await client.list(pods, { namespace: 'default' });
-    row('list of all pods', seconds(listMs));
-    await usage(`${machineCount} machines with ${podCount} pods`);
+    await runPods(client, 0);
+    for (let day = 1; day <= days; day++) await runPods(client, day);
 
     const lostMs = performance.now();
     parts[0]!.stdin!.write('sim-1\n');

@@ -48,7 +48,8 @@ export function ageMs(pid: number): number {
   return Number(readFileSync('/proc/uptime', 'utf8').split(' ')[0]) * 1000 - (ticks * 1000) / ticksPerSecond;
 }
 
-/** Resident memory in MB. */
-export function memoryMb(pid: number): number {
-  return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+/** Resident memory in MB: now, or the most since the start. */
+export function memoryMb(pid: number, which: 'now' | 'most' = 'now'): number {
+  const line = which === 'now' ? /^VmRSS:\s+(\d+)/m : /^VmHWM:\s+(\d+)/m;
+  return Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
 }
