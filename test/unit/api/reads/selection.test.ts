@@ -9,8 +9,9 @@ import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { testRegistry } from '../widgets.ts';
 
 /** The names of the objects that would be parsed, and of those that match. */
-async function select(plural: string, objects: KubeObject[], request: Parameters<typeof selectionOf>[1]) {
+async function select(plural: string, given: object[], request: Parameters<typeof selectionOf>[1]) {
   const { registry } = await testRegistry();
+  const objects = given as KubeObject[];
   const resolved = registry.context.table.find('', 'v1', plural)!;
   const selection = selectionOf({ resolved, namespace: 'default', user: systemUser }, request);
   const names = (keep: (object: KubeObject) => boolean) =>
