@@ -2,9 +2,11 @@
  * The pure core of the store: how a committed entry changes the state. It uses no clock, no randomness and no disk, so all peers
  * that have applied the same entries have the same state.
  */
+
 import { hash } from 'node:crypto';
 import { assert } from '../lib/assert.ts';
 import { StoreError } from './errors.ts';
+import { keepApart, keepFirst } from './kept-bytes.ts';
 import { OrderedRecords } from './ordered-records.ts';
 import { forgottenRequestKey, RequestWindow } from './request-window.ts';
 import { decodeTransaction, splitTransactions } from './transaction.ts';
@@ -137,8 +139,10 @@ export class State {
   }
 
   #put({ key, value }: { key: string; value: Uint8Array }, revision: number): StoreEvent {
-    const createRevision = this.records.get(key)?.createRevision ?? revision;
-    const record: StoreRecord = { key, value: ownCopy(value), createRevision, modRevision: revision };
+    const before = this.records.get(key);
+    // Copied, because the value is a view into an entry, or into a whole batch of entries from the network.
+    const kept = before ? keepApart(value) : keepFirst(key, value);
+    const record: StoreRecord = { key, value: kept, createRevision: before?.createRevision ?? revision, modRevision: revision };
     return { type: 'put', record, previous: this.records.put(record), revision };
   }
 
@@ -147,14 +151,4 @@ export class State {
     const record = this.records.delete(key);
     return record && { type: 'delete', record, previous: record, revision };
   }
-}
-
-/**
- * A value arrives as a view into a whole batch of entries. Its copy shares memory with nothing: shared memory lives as long as any part of it, so
- * each object that stays would keep those alive that were written next to it and are long gone.
- */
-function ownCopy(value: Uint8Array): Buffer {
-  const copy = Buffer.allocUnsafeSlow(value.length);
-  copy.set(value);
-  return copy;
 }
