@@ -21,6 +21,11 @@ const backoffMinMs = 100;
 const backoffMaxMs = 3000;
 /** When many are lost at once, all of them together are not dialed more often than this. Otherwise a busy machine would only shake hands. */
 const dialEveryMs = 10;
+/**
+ * The same for the workers of a cluster of hundreds, from the first repetition on. Each has few links and dials by itself, while the machine that has
+ * lost them all needs its time for those that come back.
+ */
+const patientDialEveryMs = 50;
 /** How long the peer with the greater id waits for the other one to dial. */
 const courtesyMs = 300;
 const setupTimeoutMs = 5000;
@@ -33,6 +38,8 @@ export interface LinkOptions {
   logger: Logger;
   /** How many members have no link. */
   lost: () => number;
+  /** Whether this member may be silent for longer: see `setPatience` in transport.ts. */
+  isPatient: () => boolean;
   /** An open connection to this member. */
   existing: () => Connection | undefined;
   dial: (signal: AbortSignal) => Promise<Connection>;
@@ -102,8 +109,11 @@ export class Link {
       this.#options.logger.debug({ peer: this.#options.peer, error: errorMessage(reason) }, 'no link to the peer');
       // The backoff starts again after a link that lasted for a while, and grows when links fail at once.
       if (this.#options.clock.monotonicMs() - startMs > backoffMaxMs) backoffMs = backoffMinMs;
-      await this.#pause(backoffMs * (0.5 + this.#options.random.float() / 2));
-      backoffMs = Math.min(backoffMs * 2, Math.max(backoffMaxMs, this.#options.lost() * dialEveryMs));
+      const { lost, isPatient, existing, random } = this.#options;
+      const lostCount = lost();
+      const leastMs = isPatient() && !existing() ? lostCount * patientDialEveryMs : 0;
+      await this.#pause(Math.max(backoffMs, leastMs) * (0.5 + random.float() / 2));
+      backoffMs = Math.min(backoffMs * 2, Math.max(backoffMaxMs, lostCount * dialEveryMs));
     }
   }
 

@@ -329,6 +329,7 @@ export class Transport {
       random: this.#random,
       logger: this.#logger,
       lost: () => this.#links.size - this.connected().length,
+      isPatient: () => this.#isPatientWith(peer),
       existing: () => this.#connections.preferred(peer),
       dial: (signal) => this.#dial({ id: peer, addresses: this.#members.get(peer)?.addresses ?? [] }, signal),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),

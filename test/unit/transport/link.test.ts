@@ -6,6 +6,7 @@ import { deferred } from '../../../src/lib/deferred.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { Link } from '../../../src/transport/link.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 test('a link takes the connection that the other side opens while its own dial waits for an answer', async () => {
   const [dialed, used] = [deferred<void>(), deferred<string>()];
@@ -24,6 +25,7 @@ test('a link takes the connection that the other side opens while its own dial w
     random: seededRandom(1),
     logger: silentLogger,
     lost: () => 1,
+    isPatient: () => false,
     existing: () => opened,
     dial: () => {
       dialed.resolve();
@@ -37,6 +39,30 @@ test('a link takes the connection that the other side opens while its own dial w
   link.wake();
   assert.match(await used.promise, /frames/);
   link.stop(new Error('the test is over'));
+});
+
+/** How often a member that refuses is dialed in ten seconds. */
+async function dialsOf(member: { lost: number; isPatient: boolean }): Promise<number> {
+  const clock = new ManualClock();
+  let dials = 0;
+  const link = new Link({
+    ...{ peer: 'b', dialsFirst: true, clock, random: seededRandom(1), logger: silentLogger },
+    lost: () => member.lost,
+    isPatient: () => member.isPatient,
+    existing: () => undefined,
+    dial: () => Promise.reject(new Error(`dial ${++dials} is refused`)),
+    abortAll: () => undefined,
+    onChange: () => undefined,
+  });
+  for (let step = 0; step < 100; step++) await clock.advance(100);
+  link.stop(new Error('the test is over'));
+  return dials;
+}
+
+test('a machine that has lost hundreds of workers leaves it to them to call, and still calls other voters soon', async () => {
+  assert.is(await dialsOf({ lost: 700, isPatient: true }), 1);
+  assert.ok((await dialsOf({ lost: 700, isPatient: false })) >= 7);
+  assert.ok((await dialsOf({ lost: 1, isPatient: true })) >= 7);
 });
 
 test.run();
