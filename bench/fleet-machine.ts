@@ -56,6 +56,9 @@ const followed = [
   ...['/apis/networking.k8s.io/v1/ingresses', '/apis/networking.k8s.io/v1/ingressclasses'],
 ];
 
+export const isReady = ({ status }: Node) =>
+  status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
+
 /** Node.js calls these on whatever an agent opens. */
 const nothing = () => undefined;
 const onlyOfSockets = { setTimeout: nothing, setNoDelay: nothing, setKeepAlive: nothing, ref: nothing, unref: nothing };
@@ -190,9 +193,9 @@ export class FleetMachine {
       () => client.close(),
       () => reads.close(),
     );
-    await this.#insist(() => this.#register(client, address));
-    for (const path of [`/api/v1/nodes?fieldSelector=metadata.name%3D${this.name}`, ...followed])
-      this.#follow(() => this.#read(reads, path));
+    await this.#insist(() => this.#register(client));
+    for (const path of followed) this.#follow(() => this.#read(reads, path));
+    this.#follow(() => this.#keepNode(client, reads));
     this.#follow(() => this.#runPods(client, reads));
   }
 
@@ -211,7 +214,7 @@ export class FleetMachine {
     for (const stop of this.#stops.toReversed()) await stop();
   }
 
-  async #register(client: HttpClient, address: string): Promise<void> {
+  async #register(client: HttpClient): Promise<void> {
     const labels = {
       'kubernetes.io/hostname': this.name,
       'kubernetes.io/os': 'linux',
@@ -223,9 +226,13 @@ export class FleetMachine {
     const podCIDR = `100.${64 + (number >> 8)}.${number & 255}.0/24`;
     const node = { metadata: { name: this.name, labels }, spec: { podCIDR, podCIDRs: [podCIDR] } } as Partial<Node> as Node;
     await unless('AlreadyExists', client.create(nodes, node));
+    await this.#report(client);
+  }
+
+  async #report(client: HttpClient): Promise<void> {
     const now = new Date().toISOString().replace(/\.\d+/, '');
     const ready = { type: 'Ready', status: 'True', reason: 'KubeletReady', lastHeartbeatTime: now, lastTransitionTime: now };
-    const addresses = [{ type: 'InternalIP', address }];
+    const addresses = [{ type: 'InternalIP', address: this.#ownAddress }];
     const status = { capacity: allocatable, allocatable, addresses, conditions: [ready] };
     await client.patch(nodes, this.name, 'strategic', { status }, { subresource: 'status' });
   }
@@ -261,17 +268,33 @@ export class FleetMachine {
     for await (const _ of events ?? []);
   }
 
+  /** A machine that was called dead says that it is ready, as soon as it sees that. */
+  async #keepNode(client: HttpClient, reads: SharedConnection): Promise<void> {
+    for await (const node of this.#own<Node>(client, reads, 'nodes', 'metadata.name')) {
+      if (!isReady(node)) await this.#report(client);
+    }
+  }
+
   async #runPods(client: HttpClient, reads: SharedConnection): Promise<void> {
+    for await (const pod of this.#own<Pod>(client, reads, 'pods', 'spec.nodeName')) void this.#run(client, pod);
+  }
+
+  /** The objects whose `field` names this machine, and then each of them again when it has changed. */
+  async *#own<T>(client: HttpClient, reads: SharedConnection, plural: 'nodes' | 'pods', field: string): AsyncGenerator<T> {
     const { signal } = this.#stopping;
-    const fieldSelector = `spec.nodeName=${this.name}`;
-    const { items, resourceVersion } = await client.list(pods, { fieldSelector, signal });
-    for (const pod of items) void this.#run(client, pod);
+    const fieldSelector = `${field}=${this.name}`;
+    const { items, resourceVersion } = await client.list<Node | Pod>({ nodes, pods }[plural], { fieldSelector, signal });
+    yield* items as T[];
     const query = new URLSearchParams({ watch: '1', fieldSelector, resourceVersion });
-    const events = await reads.get(`/api/v1/pods?${query}`, {}, signal);
-    for await (const line of createInterface({ input: events ?? Readable.from([]) })) {
-      const { type, object } = JSON.parse(line) as { type: string; object: Pod };
-      if (type === 'ERROR') return;
-      if (type !== 'BOOKMARK' && type !== 'DELETED') void this.#run(client, object);
+    const events = await reads.get(`/api/v1/${plural}?${query}`, {}, signal);
+    try {
+      for await (const line of createInterface({ input: events ?? Readable.from([]) })) {
+        const { type, object } = JSON.parse(line) as { type: string; object: T };
+        if (type === 'ERROR') return;
+        if (type !== 'BOOKMARK' && type !== 'DELETED') yield object;
+      }
+    } finally {
+      events?.destroy();
     }
   }
 

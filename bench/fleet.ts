@@ -12,8 +12,8 @@ import { bridgeAddress, LabNetwork } from '../src/cli/lab/network.ts';
 import { type LabPeer, peerPort, pidOf } from '../src/cli/lab-state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { nodes, pods } from '../src/machinery/resources.ts';
-import type { Node } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
+import { isReady } from './fleet-machine.ts';
 import { percentile } from './measure.ts';
 import { memoryMb, processorMs } from './process-usage.ts';
 
@@ -66,8 +66,6 @@ async function usage(what: string): Promise<void> {
   row(`${what}: processor`, shares.join(', '));
   row(`${what}: memory, now / the most so far`, `${memoryMb(pid()).toFixed(0)} / ${memoryMb(pid(), 'most').toFixed(0)} MB`);
 }
-
-const isReady = ({ status }: Node) => status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
 
 const spec = {
   nodeSelector: { simulated: 'yes' },
