@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { type Duplex, Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { SharedConnection } from '../src/api/relay/shared-connection.ts';
-import { systemClock as clock } from '../src/lib/clock.ts';
+import { daemonClock } from '../src/lib/aligned-clock.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import { createLogger } from '../src/lib/logger.ts';
 import { systemRandom as random } from '../src/lib/random.ts';
@@ -109,6 +109,8 @@ export class FleetMachine {
   async join({ address, join, token }: FleetOptions): Promise<void> {
     const logger = this.#logger;
     const { signal } = this.#stopping;
+    // Each machine has a grid of its own for its timers, as a daemon has.
+    const clock = daemonClock(this.#number);
     const { id, privateKey } = await generateIdentity();
     this.id = id;
     const transport = await createTransport({ privateKey, listen: [`/ip4/${address}/tcp/0`], logger, clock });

@@ -134,7 +134,8 @@ export class FailureDetector {
     if (lateMs > this.#suspectAfterMs) return [];
     const factor = this.#health.factor;
     const provingCount = this.#loss.provingCount(chanceMax);
-    return [...this.#judgements.keys()].flatMap((peer) => {
+    const changes: VerdictChange[] = [];
+    for (const [peer, judgement] of this.#judgements) {
       const intervalMs = this.#intervalOf(peer);
       const laterMs = intervalMs - this.#heartbeatIntervalMs;
       // Lost heartbeats can explain some silence.
@@ -144,9 +145,11 @@ export class FailureDetector {
         deadAfterMs - (this.#deadAfterMs - this.#suspectAfterMs) * factor,
       );
       const evidence = this.#evidence(peer, nowMs);
-      this.#judgement(peer, nowMs).isMissed = evidence.isMissed;
-      return this.#decide(peer, this.#verdictFor(evidence, suspectAfterMs, deadAfterMs), evidence, nowMs);
-    });
+      judgement.isMissed = evidence.isMissed;
+      const verdict = this.#verdictFor(evidence, suspectAfterMs, deadAfterMs);
+      if (verdict !== 'alive' || judgement.verdict !== 'alive') changes.push(...this.#decide(peer, verdict, evidence, nowMs));
+    }
+    return changes;
   }
 
   /** Milliseconds since this peer has heard each of these others, for its own heartbeat. */

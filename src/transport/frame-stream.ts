@@ -13,8 +13,13 @@ import { updateWindowByHalves } from './stream-window.ts';
 export const queueBytesMax = 8 * 1024 * 1024;
 /** How much is passed to the stream at a time. The rest waits in this queue, where it is counted. */
 const sendBytesMax = 512 * 1024;
-/** While frames arrive, the reader sends signs of life so often: with each heartbeat, and by itself only when there is none. */
-const signIntervalMs = { along: 400, alone: 900 } as const;
+/**
+ * While frames arrive, the reader sends signs of life so often: with each heartbeat, and by itself only when there is none. A sign that goes alone must
+ * leave room for two heartbeats. Otherwise it takes the place of the next one's, and from then on all go alone.
+ */
+const signIntervalMs = { along: 400, alone: 900, patient: 1_900 } as const;
+/** After this many ticks without a frame, the writer sends an empty one. Where heartbeats come once for each tick, a tick may lie between two. */
+const quietTicksMax = { usual: 1, patient: 2 } as const;
 /**
  * After this many silent ticks, the other side counts as dead. Among hundreds of machines it gets longer: when a busy one is late, all would connect to it
  * anew, which costs far more than what it was late with.
@@ -32,7 +37,8 @@ export class FrameWriter {
   #flushing = false;
   #closed = false;
   #silentTicks = 0;
-  #sentSinceTick = false;
+  /** Ticks since the last frame. */
+  #quietTicks = 1;
   /** Whether something was sent after the last sign of life. */
   #awaitsSign = true;
 
@@ -70,7 +76,7 @@ export class FrameWriter {
     if (this.#closed || this.#queuedBytes + this.#stream.writeBufferLength + bytes > queueBytesMax) return false;
     this.#queue.push(frame);
     this.#queuedBytes += bytes;
-    this.#sentSinceTick = true;
+    this.#quietTicks = 0;
     this.#awaitsSign = true;
     if (!this.#flushing) {
       this.#flushing = true;
@@ -88,11 +94,12 @@ export class FrameWriter {
    */
   tick(asks: boolean, isPatient = false): void {
     if (this.#closed) return;
-    if (asks && !this.#sentSinceTick) this.send(new Uint8Array(0));
-    this.#sentSinceTick = false;
+    const patience = isPatient ? 'patient' : 'usual';
+    if (asks && this.#quietTicks >= quietTicksMax[patience]) this.send(new Uint8Array(0));
+    this.#quietTicks++;
     if (!this.#awaitsSign) return;
     this.#silentTicks++;
-    if (this.#silentTicks > silentTicksMax[isPatient ? 'patient' : 'usual']) {
+    if (this.#silentTicks > silentTicksMax[patience]) {
       this.close(new TransportError('Silent', 'the other side does not respond'));
     }
   }
@@ -151,7 +158,7 @@ export class FrameWriter {
 }
 
 /** Sends a sign of life if one is due. A sign on its own costs both sides as much as a frame, so it goes along with one if it can. */
-export type SignOfLife = (how: 'along' | 'alone') => void;
+export type SignOfLife = (how: keyof typeof signIntervalMs) => void;
 
 /** The reading side: accepts the stream, and passes each frame to `onFrame`. What it returns must be called every second. */
 export function readFrames(stream: Stream, nowMs: () => number, onFrame: (frame: Buffer) => void): SignOfLife {

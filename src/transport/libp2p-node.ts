@@ -74,12 +74,23 @@ export async function createNode(options: NodeOptions): Promise<{ node: Node; me
     },
     services: {
       identify: identify({ protocolPrefix: 'kontiki' }),
-      pubsub: (components: GossipSubComponents) =>
-        gossipsub(gossipOptions)(membersOnly(components, options.isMember, (topology) => gossipTopologies.push(topology))),
+      pubsub: (components: GossipSubComponents) => {
+        listInOnePass(components.connectionManager);
+        return gossipsub(gossipOptions)(membersOnly(components, options.isMember, (topology) => gossipTopologies.push(topology)));
+      },
     },
   });
   const meetGossip = (connection: Connection) => void gossipTopologies[0]?.onConnect?.(connection.remotePeer, connection);
   return { node, meetGossip };
+}
+
+/**
+ * libp2p (3.3) lists all connections twice for each new one, and copies the list for each peer in it. Among a thousand peers that is 8 MB of garbage
+ * for each handshake.
+ */
+function listInOnePass(manager: GossipSubComponents['connectionManager']): void {
+  const ofPeer = manager.getConnections.bind(manager);
+  manager.getConnections = (peer) => (peer ? ofPeer(peer) : [...manager.getConnectionsMap().values()].flat());
 }
 
 const gossipOptions: Parameters<typeof gossipsub>[0] = {

@@ -54,6 +54,8 @@ export class Transport {
   readonly #random: Random;
   readonly #members = new Map<PeerId, PeerAddress>();
   readonly #links = new Map<PeerId, Link>();
+  /** The members whose links can send. */
+  readonly #connected = new Set<PeerId>();
   readonly #connections: Connections;
   readonly #guests: Guests;
   readonly #services: Services;
@@ -176,7 +178,7 @@ export class Transport {
   }
 
   connected(): PeerId[] {
-    return [...this.#links].filter(([, link]) => link.connected).map(([id]) => id);
+    return [...this.#connected];
   }
 
   /** The connection to each connected member, named by its other end: a multiaddr without the /p2p part. */
@@ -310,6 +312,7 @@ export class Transport {
     await this.#ticker.stop();
     for (const link of this.#links.values()) link.stop(reason);
     this.#links.clear();
+    this.#connected.clear();
     this.#members.clear();
     this.#services.closeAll(reason);
     this.#connections.abortAll(reason);
@@ -322,22 +325,25 @@ export class Transport {
   }
 
   #newLink(peer: PeerId): Link {
-    return new Link({
+    const link: Link = new Link({
       peer,
       dialsFirst: this.id < peer,
       clock: this.#clock,
       random: this.#random,
       logger: this.#logger,
-      lost: () => this.#links.size - this.connected().length,
+      lost: () => this.#links.size - this.#connected.size,
       isPatient: () => this.#isPatientWith(peer),
       existing: () => this.#connections.preferred(peer),
       dial: (signal) => this.#dial({ id: peer, addresses: this.#members.get(peer)?.addresses ?? [] }, signal),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),
       onChange: (connected) => {
+        // The link of a member that was removed ends a moment later, when it may have a new one.
+        if (this.#links.get(peer) === link) this.#connected[connected ? 'add' : 'delete'](peer);
         this.#logger.info({ peer }, connected ? 'connected to peer' : 'lost the connection to peer');
         for (const handler of this.#connectionHandlers) handler(peer, connected);
       },
     });
+    return link;
   }
 
   async #dial({ id, addresses }: PeerAddress, signal: AbortSignal): Promise<Connection> {
@@ -352,6 +358,7 @@ export class Transport {
     this.#members.delete(id);
     this.#links.get(id)?.stop(reason);
     this.#links.delete(id);
+    this.#connected.delete(id);
     this.#connections.abortMember(id, reason);
     this.dismiss(id);
   }
@@ -379,7 +386,7 @@ export class Transport {
     });
   }
 
-  #sign(how: 'along' | 'alone', peer: PeerId): void {
+  #sign(how: Parameters<SignOfLife>[0], peer: PeerId): void {
     for (const sign of this.#signs.get(peer) ?? []) sign(how);
   }
 
@@ -410,7 +417,7 @@ export class Transport {
       const connection = link.connected ? this.#connections.preferred(peer) : undefined;
       if (connection) this.#meetGossip?.(connection);
     }
-    for (const peer of this.#signs.keys()) this.#sign('alone', peer);
+    for (const peer of this.#signs.keys()) this.#sign(this.#isPatientWith(peer) ? 'patient' : 'alone', peer);
     this.#connections.tick();
   }
 }

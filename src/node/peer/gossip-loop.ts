@@ -20,7 +20,7 @@ import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { StateHash } from '../../store/types.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { isWitness } from '../records/cluster-records.ts';
-import { linksAmong, meshMax } from '../records/links.ts';
+import { isWorker, linksAmong, meshMax } from '../records/links.ts';
 import { AgentSummary, type Summary } from './agent-summary.ts';
 import { healthViews } from './health-views.ts';
 import { HeartbeatWay, heartbeatMs } from './heartbeat-way.ts';
@@ -350,7 +350,9 @@ export class GossipLoop {
   #awaitFence(nowMs: number): void {
     const { clock, own } = this.#context;
     const waits = this.#members.map(({ id }) => (this.#fencedAtMs(id) ?? nowMs) - nowMs).filter((ms) => ms > 0);
-    const nextMs = Math.min(...waits);
+    // Hundreds that were lost together are fenced within a second, and each report has all members.
+    const leastMs = this.#members.length > meshMax ? this.#reportedMs + this.#members.length * reportMsEach - nowMs : 0;
+    const nextMs = Math.max(Math.min(...waits), leastMs);
     // The next look comes before that.
     if (nextMs > tickMs) return;
     this.#fence?.cancel();
@@ -386,8 +388,8 @@ export class GossipLoop {
    */
   #reviveDeaf(nowMs: number): void {
     const { transport, logger } = this.#context;
-    const deaf = transport.connected().filter((peer) => this.isDead(peer));
-    for (const peer of this.#deafSinceMs.keys()) if (!deaf.includes(peer)) this.#deafSinceMs.delete(peer);
+    const deaf = new Set(transport.connected().filter((peer) => this.isDead(peer)));
+    for (const peer of this.#deafSinceMs.keys()) if (!deaf.has(peer)) this.#deafSinceMs.delete(peer);
     for (const peer of deaf) {
       const sinceMs = this.#deafSinceMs.get(peer);
       if (sinceMs !== undefined && nowMs - sinceMs < deafMs) continue;
@@ -400,11 +402,10 @@ export class GossipLoop {
 
   #judgeState({ stateHashes }: OwnState): void {
     const { onStateJudged } = this.#context;
-    const others = new Map(
-      this.#detector.members().map(({ heartbeat }) => [heartbeat.peer, heartbeat.stateHashes ?? []] as const),
-    );
     // Workers have no state to compare. A member without this field holds the log.
-    const holding = this.#members.filter(({ log = 'held' }) => log === 'held').length;
+    const comparing = this.#members.filter((member) => !isWorker(member));
+    const others = new Map(comparing.map(({ id }) => [id, this.#detector.table.get(id)?.heartbeat.stateHashes ?? []]));
+    const holding = comparing.filter(({ log = 'held' }) => log === 'held').length;
     const judgement = judgeState(stateHashes, others, holding);
     const text = JSON.stringify(judgement);
     if (text === this.#judged) return;

@@ -42,6 +42,11 @@ const aloneIntervalMs = 1_100;
 const endingMs = 2_500;
 /** A machine whose last grant is older was away, or the leader is busy. */
 const overdueMs = 1_500;
+/**
+ * The same for workers that are answered, which may ask only once a second. An overdue grant costs a round and two packets of its own: if a leader
+ * that is late for a moment gave them to hundreds, it would stay late.
+ */
+const answeredOverdueMs = 2_500;
 const confirmTimeoutMs = 1_000;
 /** Requests that may still be answered. */
 const asksMax = 16;
@@ -286,7 +291,9 @@ export class LeaseKeeper {
   }
 
   #isOverdue(peer: string): boolean {
-    return this.#options.clock.monotonicMs() - (this.#grantedMs.get(peer) ?? Number.NEGATIVE_INFINITY) > overdueMs;
+    const { clock, isAnswered } = this.#options;
+    const sinceMs = clock.monotonicMs() - (this.#grantedMs.get(peer) ?? Number.NEGATIVE_INFINITY);
+    return sinceMs > (isAnswered?.(peer) ? answeredOverdueMs : overdueMs);
   }
 
   /** For how long an overdue grant may last before the next round has ended: as if it had been asked for when the last one began. */

@@ -2,7 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FrameWriter } from '../../../src/transport/frame-stream.ts';
+import { FrameWriter, readFrames } from '../../../src/transport/frame-stream.ts';
+import { encodeFrame } from '../../../src/transport/frames.ts';
 import { addressOf, connectedTo, lostConnection, startPeer } from './peers.ts';
 
 test('a peer that hangs is noticed although its connection stands, and found again when it goes on', async () => {
@@ -27,11 +28,15 @@ test('a peer that hangs is noticed although its connection stands, and found aga
   }
 });
 
+const idleStream = (more: object) => {
+  const nothing = () => undefined;
+  const quiet = { addEventListener: nothing, abort: nothing, sendWindowUpdate: nothing };
+  return { status: 'open', writeStatus: 'writable', writeBufferLength: 0, ...quiet, ...more } as never;
+};
+
 test('a member with which there is patience may be silent for longer', async () => {
   const silentFor = async (isPatient: boolean) => {
-    const nothing = () => undefined;
-    const stream = { status: 'open', addEventListener: nothing, send: nothing, abort: nothing, sendWindowUpdate: nothing };
-    const writer = new FrameWriter(stream as never);
+    const writer = new FrameWriter(idleStream({ send: () => undefined }));
     let hasEnded = false;
     void writer.ended.then(() => {
       hasEnded = true;
@@ -43,6 +48,43 @@ test('a member with which there is patience may be silent for longer', async () 
     }
   };
   assert.equal([await silentFor(false), await silentFor(true)], [3, 6]);
+});
+
+test('signs of life go with heartbeats that come once a second, whenever the ticks come and after a late one', () => {
+  for (let tickAtMs = 0; tickAtMs < 1_000; tickAtMs += 50) {
+    let [nowMs, signs, alone] = [0, 0, 0];
+    let onMessage = (_event: unknown) => {};
+    const listen = (type: string, listener: typeof onMessage) => {
+      if (type === 'message') onMessage = listener;
+    };
+    const stream = idleStream({ send: () => signs++, addEventListener: listen });
+    const sign = readFrames(stream, () => nowMs, assert.unreachable as never);
+    for (; nowMs < 20_000; nowMs += 50) {
+      const isLeftOut = nowMs === 3_000 || nowMs === 4_000;
+      if (nowMs % 1_000 === 0 && !isLeftOut) sign('along');
+      if (nowMs % 1_000 === 50) onMessage({ data: encodeFrame(new Uint8Array(0)) });
+      const before = signs;
+      if (nowMs % 1_000 === tickAtMs) sign('patient');
+      if (nowMs > 7_000) alone += signs - before;
+    }
+    assert.is(alone, 0, `ticks at ${tickAtMs} ms`);
+    assert.ok(signs >= 17);
+  }
+});
+
+test('a member with which there is patience is not asked for a sign because of one tick without a frame', async () => {
+  const askedAt = async (isPatient: boolean) => {
+    let sent = 0;
+    const writer = new FrameWriter(idleStream({ send: () => sent++ }));
+    writer.send(Uint8Array.of(1));
+    for (let ticks = 1; ; ticks++) {
+      await Promise.resolve();
+      writer.tick(true, isPatient);
+      await Promise.resolve();
+      if (sent > 1) return ticks;
+    }
+  };
+  assert.equal([await askedAt(false), await askedAt(true)], [2, 3]);
 });
 
 test.run();

@@ -217,4 +217,17 @@ test('a thousand machines that come back one after the other are told of a few t
   await gossip.stop();
 });
 
+test('a thousand machines that are fenced one after the other are told of a few times a second', async () => {
+  const { gossip, pass, fences, fenced, reports } = loop([]);
+  const ids = Array.from({ length: 1_000 }, (_, number) => `w${number}`);
+  gossip.setMembers([{ id: 'a', addresses: [], nodeName: 'a' }, ...ids.map((id) => ({ id, addresses: [], nodeName: id }))]);
+  for (const [number, id] of ids.entries()) fences.set(id, 20_000 + number * 2);
+  await pass(20_000);
+  reports.length = 0;
+  await pass(2_600);
+  assert.ok(reports.length <= 12, `${reports.length} reports`);
+  assert.is(new Set(fenced.map(({ nodeName }) => nodeName)).size, ids.length);
+  await gossip.stop();
+});
+
 test.run();

@@ -109,6 +109,22 @@ test('peers whose heartbeats are answered share a round, and get their grants wi
   await end();
 });
 
+test('an answered peer whose request is late waits for the common round, unless it was away', async () => {
+  for (const [awayMs, isAlone] of [
+    [1_500, false],
+    [3_000, true],
+  ] as const) {
+    const { clock, world, b, end } = pair();
+    await clock.advance(1_100);
+    Object.assign(world, { isAnswered: true, network: false });
+    await clock.advance(awayMs);
+    world.network = true;
+    await clock.advance(400);
+    assert.is(b.remainingMs() === leaseMs, isAlone, `${awayMs} ms`);
+    await end();
+  }
+});
+
 test('a machine that slept has no lease when it wakes, until it is granted anew', async () => {
   const { clock, sleep, b, end } = pair();
   await clock.advance(1_000);
