@@ -80,7 +80,8 @@ export async function createMemberApi(
     nodeHealth: health,
     lostSinceMs: (id) => lostSinceMs(opened.authority, id),
     isMember: (nodeName) => store.get(nodeNameKey(nodeName)) !== undefined,
-    diskPressure: () => diskPressure(voters()),
+    // Each write asks.
+    diskPressure: () => (disk.state.low || health.hasLowDisk ? diskPressure(voters()) : undefined),
     agents: new StreamConnector({
       ownNodeName: config.nodeName,
       agentSocket: paths.agentSocket,

@@ -16,6 +16,8 @@ export class WatchIndex {
   readonly #byPrefix = new Map<string, Set<Watcher>>();
   /** The lengths of the watched prefixes, and how many prefixes have each. */
   readonly #lengths = new Map<number, number>();
+  /** The same by length and last character, which spares most lookups of a key's beginnings. */
+  readonly #ends = new Map<number, number>();
   #size = 0;
 
   get size(): number {
@@ -27,7 +29,7 @@ export class WatchIndex {
     if (!group) {
       group = new Set();
       this.#byPrefix.set(watcher.prefix, group);
-      this.#lengths.set(watcher.prefix.length, (this.#lengths.get(watcher.prefix.length) ?? 0) + 1);
+      this.#count(watcher.prefix, 1);
     }
     group.add(watcher);
     this.#size++;
@@ -41,7 +43,7 @@ export class WatchIndex {
     for (const event of events) {
       const { key } = event.record;
       for (const length of this.#lengths.keys()) {
-        if (length > key.length) continue;
+        if (length > key.length || !this.#ends.has(endOf(key, length))) continue;
         const group = this.#byPrefix.get(length === key.length ? key : key.slice(0, length));
         if (!group) continue;
         const matched = matches.get(group);
@@ -63,6 +65,7 @@ export class WatchIndex {
     const watchers = [...this.#byPrefix.values()].flatMap((group) => [...group]);
     this.#byPrefix.clear();
     this.#lengths.clear();
+    this.#ends.clear();
     this.#size = 0;
     for (const watcher of watchers) {
       if (watcher.cancelled) continue;
@@ -79,11 +82,21 @@ export class WatchIndex {
     this.#size--;
     if (group.size > 0) return;
     this.#byPrefix.delete(watcher.prefix);
-    const length = watcher.prefix.length;
-    const count = this.#lengths.get(length)! - 1;
-    if (count === 0) this.#lengths.delete(length);
-    else this.#lengths.set(length, count);
+    this.#count(watcher.prefix, -1);
   }
+
+  #count(prefix: string, by: 1 | -1): void {
+    count(this.#lengths, prefix.length, by);
+    count(this.#ends, endOf(prefix, prefix.length), by);
+  }
+}
+
+const endOf = (key: string, length: number): number => (length === 0 ? 0 : (length << 16) | key.charCodeAt(length - 1));
+
+function count(counts: Map<number, number>, of: number, by: number): void {
+  const sum = (counts.get(of) ?? 0) + by;
+  if (sum === 0) counts.delete(of);
+  else counts.set(of, sum);
 }
 
 /** A listener must not throw. If one does, the state machine stays intact, and the process crashes right after. */

@@ -1,5 +1,7 @@
 /** The registry's side of a ThreadClient. */
+
 import type { MessagePort, Worker } from 'node:worker_threads';
+import { systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { ownBytes, ThreadRpc } from '../../lib/thread-rpc.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
@@ -9,6 +11,7 @@ import type { StoreRecord } from '../../store/types.ts';
 import { isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
 import { encodeObject, fromStorage, mayBeOwned, objectOf } from '../objects/stored-objects.ts';
 import { recordsBetweenLooks } from '../reads/read.ts';
+import type { ObjectNotice } from '../reads/watch.ts';
 import { backlogMax } from '../reads/watch-backlog.ts';
 import type { InternalRequests } from './internal-requests.ts';
 import { streamEventTypes, type ThreadAnswer, type ThreadRequest, type ThreadStream } from './thread-protocol.ts';
@@ -46,7 +49,7 @@ class ClientService {
   constructor(requests: InternalRequests, rpc: ThreadRpc, signal: AbortSignal) {
     this.#requests = requests;
     this.#signal = signal;
-    this.#feed = new EventFeed(rpc);
+    this.#feed = new EventFeed(rpc, systemClock);
   }
 
   async request(request: ThreadRequest): Promise<ThreadAnswer> {
@@ -55,6 +58,9 @@ class ClientService {
     } catch (error) {
       if (error instanceof StatusError) return { failure: error.status };
       throw error;
+    } finally {
+      // Whoever has written something should not go on with a copy from before.
+      this.#feed.hurry();
     }
   }
 
@@ -63,7 +69,7 @@ class ClientService {
     const ending = new AbortController();
     this.#open.set(number, ending);
     const signal = AbortSignal.any([this.#signal, ending.signal]);
-    const stream = { number, waiting: 0 };
+    const stream = { number, waiting: 0, mayWait: request.verb === 'watch' && request.options.ownershipOnly === true };
     try {
       if (request.verb === 'watch') await this.#watch(request, stream, signal);
       else this.#end(number, { revision: await this.#list(request, stream, signal) });
@@ -128,9 +134,8 @@ class ClientService {
     const stop = prepared.start({
       onNotice: (notice) => {
         const { type, revision } = notice;
+        if (type !== 'BOOKMARK' && request.options.ownedOnly && staysUnowned(notice)) return;
         const value = type === 'BOOKMARK' ? undefined : bytesOf(resolved, notice.record);
-        // Changes are always sent, since the object may have had an owner before.
-        if (value && type === 'ADDED' && request.options.ownedOnly && !mayBeOwned(value)) return;
         this.#feed.push({ stream, type: streamEventTypes.indexOf(type), revision, value });
         if (stream.waiting > backlogMax) this.#end(stream.number, { error: expired('the watcher is too slow: list again') });
       },
@@ -139,6 +144,10 @@ class ClientService {
     if (signal.aborted) stop();
     else signal.addEventListener('abort', stop, { once: true });
   }
+}
+
+function staysUnowned({ type, record, event }: ObjectNotice): boolean {
+  return type !== 'DELETED' && !mayBeOwned(record.value) && !(event?.previous && mayBeOwned(event.previous.value));
 }
 
 function bytesOf(resolved: ResolvedKind, record: StoreRecord): Uint8Array {

@@ -2,7 +2,9 @@
  * Sends the events of lists and watches to another thread as stored bytes, which that thread parses. Events that occur together share a
  * message, and the receiver limits the pace. The queue holds references to records, not copies.
  */
+
 import { BoundedQueue } from '../../lib/bounded-queue.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import type { ThreadRpc } from '../../lib/thread-rpc.ts';
 import type { StreamEvents } from './thread-protocol.ts';
 
@@ -10,9 +12,13 @@ import type { StreamEvents } from './thread-protocol.ts';
 const bytesMax = 256 * 1024;
 /** The most unacknowledged messages. Further events wait in the watch's own queue. */
 const underWayMax = 64;
+/** While changes follow each other, those that may wait are sent so often: to wake the other thread for each costs a sixth of a write. */
+const gatherMs = 20;
 
 export interface FedStream {
   readonly number: number;
+  /** Whether its events may wait for others. The first after a pause goes at once all the same. */
+  readonly mayWait: boolean;
   /** Events that were pushed but not sent yet. */
   waiting: number;
 }
@@ -30,32 +36,43 @@ type StreamEnd = StreamEvents['ends'][number];
 
 export class EventFeed {
   readonly #rpc: ThreadRpc;
+  readonly #clock: Clock;
   readonly #waiting = new BoundedQueue<StreamEvent | StreamEnd>(Number.POSITIVE_INFINITY);
   #underWay = 0;
   #turn: NodeJS.Immediate | undefined;
+  /** Runs while events that may wait are gathered. */
+  #gathering: Timer | undefined;
 
-  constructor(rpc: ThreadRpc) {
+  constructor(rpc: ThreadRpc, clock: Clock) {
+    this.#clock = clock;
     this.#rpc = rpc;
   }
 
   push(event: StreamEvent): void {
     event.stream.waiting++;
     this.#waiting.push(event);
-    this.#schedule();
+    if (!event.stream.mayWait) this.hurry();
+    else if (!this.#gathering) this.#gather();
+  }
+
+  #gather(): void {
+    this.hurry();
+    this.#gathering = this.#waiting.size > 0 ? this.#clock.setTimer(gatherMs, () => this.#gather()) : undefined;
   }
 
   /** Ends the stream after all pushed events. */
   end(end: StreamEnd): void {
     this.#waiting.push(end);
-    this.#schedule();
+    this.hurry();
   }
 
-  #schedule(): void {
+  /** Sends what waits, as soon as the receiver has room. */
+  hurry(): void {
     if (this.#waiting.size === 0 || this.#underWay >= underWayMax) return;
     this.#turn ??= setImmediate(() => {
       this.#turn = undefined;
       this.#send();
-      this.#schedule();
+      this.hurry();
     });
   }
 
@@ -86,8 +103,8 @@ export class EventFeed {
     for (const [value, start] of values) batch.bytes.set(value, start);
     this.#underWay++;
     const taken = () => {
-      this.#underWay--;
-      this.#schedule();
+      // Otherwise only events wait that are being gathered.
+      if (this.#underWay-- === underWayMax) this.hurry();
     };
     // It fails only when the other thread has ended, and then nobody needs the rest.
     this.#rpc.call('streamEvents', batch, undefined, [batch.bytes.buffer as ArrayBuffer]).then(taken, () => undefined);

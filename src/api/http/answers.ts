@@ -5,7 +5,7 @@ import { asBuffer } from '../../lib/bytes.ts';
 import type { Turns } from '../../lib/turns.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { networkPart } from '../../machinery/network/network-part.ts';
-import type { Status, StatusError } from '../../machinery/status.ts';
+import type { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { apiVersionOf, isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
 import { fromStorage, metadataEnd, metadataStart, revisionMember, withRevision } from '../objects/stored-objects.ts';
@@ -22,30 +22,19 @@ const wholeBytesMax = 256 * 1024;
 const chunkBytes = 64 * 1024;
 const yaml = 'application/yaml';
 
-/** One object. `json` is its encoding in the form 'plain', if available; `object` is then used for other forms only. */
-export interface ObjectAnswer {
-  readonly object: KubeObject | Status;
+/** One object. `json` is its encoding in the form 'plain', and `stored` nearly so; with one of them `object` is used for other forms only. */
+export interface ObjectAnswer extends Pick<Outcome, 'object' | 'stored'> {
   readonly json?: Buffer;
 }
 
-/** Encodes `stored` if present, otherwise `object`. */
-export function answerOf(outcome: Pick<Outcome, 'object' | 'stored'>): ObjectAnswer {
-  const { stored } = outcome;
-  if (!stored) return outcome;
-  return {
-    get object() {
-      return outcome.object;
-    },
-    json: withRevision(stored.value, stored.revision),
-  };
-}
+const plainJson = ({ stored, json }: ObjectAnswer) => (stored ? withRevision(stored.value, stored.revision) : json);
 
 export async function sendObject(
   exchange: Exchange,
   options: { form: Form; resolved: ResolvedKind; code: number; answer: ObjectAnswer; nowMs: number },
 ): Promise<void> {
   const { form, resolved, code, answer, nowMs } = options;
-  const json = form.view.type === 'plain' && form.encoding === 'json' && !form.pretty ? answer.json : undefined;
+  const json = form.view.type === 'plain' && form.encoding === 'json' && !form.pretty ? plainJson(answer) : undefined;
   if (json) return exchange.send(code, form.contentType, json);
   const { object } = answer;
   if (form.view.type === 'plain' || object.kind === 'Status') {

@@ -25,7 +25,7 @@ import type { AgentConnector } from '../streams/agent-link.ts';
 import { checkLogRequest, openPodLog } from '../streams/index.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { isUnclaimed } from '../writes/unclaimed-definitions.ts';
-import { answerOf, type ObjectAnswer, sendList, sendObject } from './answers.ts';
+import { type ObjectAnswer, sendList, sendObject } from './answers.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';
 import { Crowds } from './crowds.ts';
 import { decodeObject, decodePatch } from './decoding.ts';
@@ -312,7 +312,7 @@ export class ResourceHandler {
     // Dozens of writes may have completed at the same moment.
     await this.#registry.context.turns.next();
     if (options.warnings.length > 0) request.exchange.addHeader('warning', warningHeaders(options.warnings));
-    await this.#sendObject(request, target, outcome.code, answerOf(outcome));
+    await this.#sendObject(request, target, outcome.code, outcome);
   }
 
   #sendObject(request: ResourceRequest, { resolved }: Target, code: number, answer: ObjectAnswer): Promise<void> {

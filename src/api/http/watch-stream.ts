@@ -34,22 +34,29 @@ export function watchTimeoutMs(asked: number | undefined, random: Random): numbe
   return timeoutMinMs + Math.floor(random.float() * timeoutMinMs);
 }
 
+interface Encoding {
+  type: ObjectNotice['type'];
+  shape: string;
+  bytes: Buffer;
+}
+
 /** Caches recent events, encoded once for all watchers of the same form. */
 export class EncodedEvents {
-  readonly #byEvent = new Map<StoreEvent, Map<string, Buffer>>();
+  readonly #byEvent = new Map<StoreEvent, Encoding[]>();
 
-  get(event: StoreEvent, form: string, encode: () => Buffer): Buffer {
-    let forms = this.#byEvent.get(event);
-    if (!forms) {
-      forms = new Map();
-      this.#byEvent.set(event, forms);
+  /** `shape` names the form and the version. */
+  get(notice: ObjectNotice, shape: string, encode: (notice: ObjectNotice) => Buffer): Buffer {
+    const { event, type } = notice;
+    if (!event) return encode(notice);
+    let known = this.#byEvent.get(event);
+    if (!known) {
+      known = [];
+      this.#byEvent.set(event, known);
       if (this.#byEvent.size > encodingsMax) this.#byEvent.delete(this.#byEvent.keys().next().value as StoreEvent);
     }
-    let bytes = forms.get(form);
-    if (!bytes) {
-      bytes = encode();
-      forms.set(form, bytes);
-    }
+    for (const one of known) if (one.type === type && one.shape === shape) return one.bytes;
+    const bytes = encode(notice);
+    known.push({ type, shape, bytes });
     return bytes;
   }
 }
@@ -125,10 +132,11 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     waitingBytes += bytes.length;
     if (waitingBytes >= writeBytes) flush();
   };
+  const encodeNotice = noticeEncoder(options);
   const stop = prepared.start({
     onNotice(notice) {
       if (behind) return;
-      const bytes = encodeNotice(options, notice);
+      const bytes = encodeNotice(notice);
       if (bytes.length === 0) return;
       if (notice.type !== 'BOOKMARK' && !notice.event) initialBytes += bytes.length;
       else if (notice.type !== 'BOOKMARK') hasEvents = true;
@@ -163,16 +171,17 @@ function contentTypeOf({ view }: Form): string {
   return `application/json;as=${view.type === 'table' ? 'Table' : 'PartialObjectMetadata'};v=v1;g=meta.k8s.io`;
 }
 
-/** Empty when nothing has changed that the client wants to know. */
-function encodeNotice(options: WatchStreamOptions, notice: ObjectNotice | BookmarkNotice): Buffer {
+/** Its result is empty when nothing has changed that the client wants to know. */
+function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | BookmarkNotice) => Buffer {
   const { resolved, form, encoded } = options;
-  if (notice.type === 'BOOKMARK') return line('BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
-  const encode = () =>
+  const shape = `${form.view.type} ${apiVersionOf(resolved)}`;
+  const encode = (notice: ObjectNotice) =>
     form.view.type === 'network' && isSameForNetwork(notice) ? nothing : line(notice.type, objectBytes(options, notice));
-  // Cells contain ages, which differ for a later watcher of an old event.
-  if (!notice.event || form.view.type === 'table') return encode();
-  const key = `${notice.type} ${form.view.type} ${apiVersionOf(resolved)}`;
-  return encoded.get(notice.event, key, encode);
+  return (notice) => {
+    if (notice.type === 'BOOKMARK') return line('BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
+    // Cells contain ages, which differ for a later watcher of an old event.
+    return form.view.type === 'table' ? encode(notice) : encoded.get(notice, shape, encode);
+  };
 }
 
 const nothing = Buffer.alloc(0);

@@ -7,16 +7,22 @@ import type { Outcome, Written } from './types.ts';
 
 /** Revision 0 stands for the dry run of a creation, which has no resourceVersion. */
 export function outcomeOf(resolved: ResolvedKind, done: Written, code: 200 | 201): Outcome {
-  const { value, revision } = done;
-  if (revision === 0) return { code, object: fromStorage(resolved, unversioned(done.object)) };
-  if (!isStorageVersion(resolved)) return { code, object: fromStorage(resolved, done.object) };
-  return {
-    code,
-    get object() {
-      return done.object;
-    },
-    stored: { value, revision },
-  };
+  if (done.revision === 0) return { code, object: fromStorage(resolved, unversioned(done.object)) };
+  return isStorageVersion(resolved) ? new StoredOutcome(code, done) : { code, object: fromStorage(resolved, done.object) };
+}
+
+class StoredOutcome implements Outcome {
+  readonly code: 200 | 201;
+  readonly stored: Written;
+
+  constructor(code: 200 | 201, stored: Written) {
+    this.code = code;
+    this.stored = stored;
+  }
+
+  get object(): KubeObject {
+    return this.stored.object;
+  }
 }
 
 function unversioned(object: KubeObject): KubeObject {

@@ -113,7 +113,7 @@ export async function writeLoop(
     }
     if (unchanged) return presentState(record);
     if (value && plan.next) checkDiskPressure(context, target, record?.value.length, { object: plan.next, bytes: value.length });
-    if (dryRun) return written(value ?? lastValue(plan, record), record?.modRevision ?? 0, !value);
+    if (dryRun) return new WrittenBytes(value ?? lastValue(plan, record), record?.modRevision ?? 0, !value);
     const transaction = {
       by: { user: target.user.name, program: target.program ?? ownProgram },
       conditions: [{ key, modRevision: record?.modRevision ?? 0 }, ...(plan.conditions ?? [])],
@@ -137,37 +137,39 @@ export async function writeLoop(
       if (stored && stored.modRevision === result.revision) {
         return presentState(stored);
       }
-      return written(value ?? lastValue(plan, record), result.revision, !value);
+      return new WrittenBytes(value ?? lastValue(plan, record), result.revision, !value);
     }
     recent = true;
   }
   throw conflict(groupResource(kind), target.name);
 }
 
-/** Most callers are answered with the stored bytes, so the object is parsed on demand. */
-function presentState(record: StoreRecord): Written {
-  return {
-    get object() {
-      return objectOf(record);
-    },
-    value: record.value,
-    revision: record.modRevision,
-    removed: false,
-  };
+/**
+ * Most callers are answered with the bytes, so the object is parsed on demand. A class, since V8 builds an object literal with a getter anew for each
+ * write, and keeps what the getter refers to until the next full collection.
+ */
+class WrittenBytes implements Written {
+  readonly value: Uint8Array;
+  readonly revision: number;
+  readonly removed: boolean;
+  readonly #record: StoreRecord | undefined;
+  #parsed: KubeObject | undefined;
+
+  /** With the `record` that has these bytes, the object is shared with its readers. */
+  constructor(value: Uint8Array, revision: number, removed: boolean, record?: StoreRecord) {
+    this.value = value;
+    this.revision = revision;
+    this.removed = removed;
+    this.#record = record;
+  }
+
+  get object(): KubeObject {
+    this.#parsed ??= this.#record ? objectOf(this.#record) : parseValue(this.value, this.revision);
+    return this.#parsed;
+  }
 }
 
-function written(value: Uint8Array, revision: number, removed: boolean): Written {
-  let object: KubeObject | undefined;
-  return {
-    get object() {
-      object ??= parseValue(value, revision);
-      return object;
-    },
-    value,
-    revision,
-    removed,
-  };
-}
+const presentState = (record: StoreRecord): Written => new WrittenBytes(record.value, record.modRevision, false, record);
 
 function lastValue({ last }: Plan, record: StoreRecord | undefined): Uint8Array {
   if (last) return encodeObject(last);

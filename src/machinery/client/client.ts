@@ -31,7 +31,7 @@ export interface ListOptions {
 export interface WatchOptions extends ListOptions {
   signal: AbortSignal;
   /**
-   * With `ownershipOnly`: new objects without owners and finalizers may be skipped until they change or are deleted. Lists are complete, so
+   * With `ownershipOnly`: objects without owners and finalizers may be skipped until they get some or are deleted. Lists are complete, so
    * an object that is missing in one no longer exists.
    */
   ownedOnly?: boolean;

@@ -8,6 +8,7 @@ import type { Away } from './away.ts';
 export class HealthTable implements NodeHealth {
   readonly #awayOf: (nodeName: string, heard: number | undefined) => Away | undefined;
   #views = new Map<string, NodeHealthView>();
+  #hasLowDisk = false;
   /** As the peer thread reports them. */
   #reported = new Map<string, NodeHealthView>();
   readonly #listeners = new Set<(view: NodeHealthView) => void>();
@@ -24,6 +25,7 @@ export class HealthTable implements NodeHealth {
     this.#reported = new Map(reported.map((view) => [view.nodeName, view]));
     const views = reported.map((view) => withoutExpected(view, this.#awayOf(view.nodeName, view.incarnation)));
     this.#views = new Map(views.map((view) => [view.nodeName, view]));
+    this.#hasLowDisk = views.some(({ diskLow }) => diskLow);
     for (const view of views) {
       const previous = before.get(view.nodeName);
       const same =
@@ -38,6 +40,11 @@ export class HealthTable implements NodeHealth {
   onUpdate(follower: (views: NodeHealthView[]) => void): () => void {
     this.#followers.add(follower);
     return () => void this.#followers.delete(follower);
+  }
+
+  /** Whether the disk of any machine is nearly full. */
+  get hasLowDisk(): boolean {
+    return this.#hasLowDisk;
   }
 
   get(nodeName: string): NodeHealthView | undefined {

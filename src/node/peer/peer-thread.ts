@@ -84,7 +84,8 @@ let diskLow = false;
 const handlers: PeerCalls & { [Notice in keyof PeerNotices]: (argument: PeerNotices[Notice]) => void } = {
   async start({ members, bootstrap, expectsLog, confirmed }) {
     if (options.raftDir !== undefined) {
-      storage = await FileLogStorage.open(options.raftDir, { mayBlock: () => recorded.length === 1 && diskMedianMs() < fastMs });
+      const mayBlock = () => recorded.length === 1 && measuredStorage?.isFaster(fastMs) === true;
+      storage = await FileLogStorage.open(options.raftDir, { mayBlock });
       measuredStorage = new MeasuredLogStorage(storage, systemClock);
       const node = newConsensus(measuredStorage, { bootstrap, expectsLog, confirmed });
       await node.start();

@@ -45,6 +45,14 @@ export class MeasuredLogStorage implements LogStorage {
     }
   }
 
+  /** Whether the median is below `ms`, found without sorting: each write asks. */
+  isFaster(ms: number): boolean {
+    const sinceMs = this.#clock.monotonicMs() - windowMs;
+    let lead = 0;
+    for (const { endedMs, tookMs } of this.#samples) if (endedMs >= sinceMs) lead += tookMs < ms ? 1 : -1;
+    return lead >= 0;
+  }
+
   /** The median time of the latest writes; 0 when there were none. */
   medianMs(): number {
     const nowMs = this.#clock.monotonicMs();

@@ -131,17 +131,31 @@ test('what says whose an object is comes whole, and with the version of the even
     assert.ok(Number(event?.object.metadata.resourceVersion) > Number(later));
   }));
 
-test('a watch can leave out what is new and bound to nothing until it changes or goes', () =>
+test('a watch can leave out what is bound to nothing until it is bound or goes', () =>
   withClient(async ({ client, own, signal }) => {
     const { resourceVersion } = await client.list(widgets, { namespace });
     const options = { namespace, ownershipOnly: true, ownedOnly: true, resourceVersion, signal };
-    const events = take(client.watch(widgets, options), 4);
+    const events = take(client.watch(widgets, options), 5);
     for (const name of ['a', 'b']) await own.create(widgets, { metadata: { name } }, { namespace });
     await own.create(widgets, { metadata: { name: 'c', annotations: { text: '"finalizers":' } } }, { namespace });
     await own.create(widgets, { metadata: { name: 'd', finalizers: ['x/y'] } }, { namespace });
     await own.patch(widgets, 'a', 'merge', { metadata: { labels: { x: '2' } } }, { namespace });
+    await own.patch(widgets, 'b', 'merge', { metadata: { finalizers: ['x/y'] } }, { namespace });
+    await own.patch(widgets, 'b', 'merge', { metadata: { finalizers: null } }, { namespace });
     for (const name of ['b', 'c']) await own.delete(widgets, name, { namespace });
-    assert.equal(told(await events), ['ADDED d', 'MODIFIED a', 'DELETED b', 'DELETED c']);
+    assert.equal(told(await events), ['ADDED d', 'MODIFIED b', 'MODIFIED b', 'DELETED b', 'DELETED c']);
+  }));
+
+test('a thread that follows only owners has its own writes before their answers', () =>
+  withClient(async ({ client, messages, signal }) => {
+    const { resourceVersion } = await client.list(widgets, { namespace });
+    const events = take(client.watch(widgets, { namespace, ownershipOnly: true, resourceVersion, signal }), 5);
+    await client.list(widgets, { namespace });
+    for (let count = 1; count <= 5; count++) {
+      await client.create(widgets, { metadata: { name: `w-${count}` } }, { namespace });
+      assert.is(messages.flatMap(({ events }) => events).length, 5 * count);
+    }
+    await events;
   }));
 
 test('a watch from a past that is gone, and one that is too slow, end with 410', () =>

@@ -120,4 +120,17 @@ test('nobody takes over who is dead, behind, a learner, silent about its disk, o
   );
 });
 
+test('a disk is fast when most of its latest writes were, or when there were none', async () => {
+  const clock = new ManualClock();
+  let tookMs = 0;
+  const storage = new MeasuredLogStorage({ load: async () => undefined, write: () => delay(clock, tookMs) }, clock);
+  const seen = [storage.isFaster(2)];
+  for (tookMs of [5, 5, 1, 1, 1, 5, 5]) {
+    await Promise.all([storage.write({}), clock.advance(tookMs)]);
+    seen.push(storage.isFaster(2));
+  }
+  await clock.advance(11_000);
+  assert.equal([...seen, storage.isFaster(2)], [true, false, false, false, true, true, true, false, true]);
+});
+
 test.run();
