@@ -121,6 +121,13 @@ export class RaftCore {
     return this.#log.bytes >= this.#options.fullBytes;
   }
 
+  /** This peer leads, there is no other member, and all of the log is applied. Whatever it appends is committed once it is on its disk. */
+  get isAloneAtRest(): boolean {
+    const { voters, votersOutgoing, learners } = this.membership;
+    const isAlone = this.role === 'leader' && [...voters, ...votersOutgoing, ...learners].every((peer) => peer === this.id);
+    return isAlone && votersOutgoing.length === 0 && this.#log.applied === this.#log.lastIndex && this.#pendingWrites.isEmpty;
+  }
+
   /** The ticks until something is due, unless a message comes before. Until then, ticks may be passed on together. */
   get ticksToNext(): number {
     return this.#protocol.ticksToNext;
@@ -155,6 +162,13 @@ export class RaftCore {
     }
     if (this.isFull) throw new ConsensusError('Busy', 'the log is full', { bytes: this.#log.bytes });
     return this.#protocol.append('normal', data);
+  }
+
+  /** Takes entries that were appended to the log on disk and applied without this core, while it was alone and at rest. */
+  adopt(entries: readonly Entry[]): void {
+    const fit = entries.every(({ term, kind }) => term === this.term && kind === 'normal');
+    assert(fit && this.isAloneAtRest, 'only a leader that is alone and at rest has entries appended for it');
+    this.#log.appendApplied(entries);
   }
 
   /**

@@ -46,6 +46,11 @@ export class FormerContent {
     return this.#sums.toString('base64');
   }
 
+  /** Of a stretch of whole sectors, as if the file began there. */
+  part(offset: number, bytes: number): FormerContent {
+    return new FormerContent(this.#sums.subarray((offset / sectorBytes) * sumBytes, ((offset + bytes) / sectorBytes) * sumBytes));
+  }
+
   /** Whether the sector at `at` of `bytes` could be what the file held at `offset`. */
   isUntouched(bytes: Buffer, at: number, offset = at): boolean {
     if (isBlank(bytes, at, at + sectorBytes)) return true;

@@ -4,12 +4,14 @@
  * next to the writes. Each file starts with the log's state except for its entries, so it can be read without earlier files.
  * log-reader.ts reads the log and says what that assumes.
  */
+
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { assert } from '../lib/assert.ts';
 import { isCorruption } from '../lib/corruption.ts';
 import { errorMessage, ignoring } from '../lib/errors.ts';
 import { sync } from '../lib/sync.ts';
+import { type LoanUse, type LogLoan, loanBytesMax } from './borrowed-log.ts';
 import { ConsensusError } from './errors.ts';
 import { type FormerContent, sectorBytes } from './former-content.ts';
 import type { LogBatch, LogStorage, StoredLog } from './log-batch.ts';
@@ -75,6 +77,7 @@ export class FileLogStorage implements LogStorage {
   #lacksRoom = false;
   #tidying: Promise<void> | undefined;
   #failure: ConsensusError | undefined;
+  #loan: LogLoan | undefined;
 
   private constructor(folder: string, { segmentBytes = defaultSegmentBytes, mayBlock = () => false }: FileLogOptions) {
     this.#folder = folder;
@@ -122,6 +125,7 @@ export class FileLogStorage implements LogStorage {
 
   async write(batch: LogBatch): Promise<void> {
     assert(this.#position, 'a log is loaded before it is written');
+    assert(!this.#loan, 'a log is not written while it is lent');
     const problem = misfit(this.#position, batch);
     assert(!problem, `the log would be unreadable: ${problem}`);
     if (this.#failure) throw this.#failure;
@@ -142,6 +146,30 @@ export class FileLogStorage implements LogStorage {
     if (this.#isUntidy) this.#tidy();
   }
 
+  /** Lends the room behind the last record: see borrowed-log.ts. No write may be under way. Undefined when there is nothing to lend. */
+  lend(): LogLoan | undefined {
+    if (!this.#file || this.#end === 0 || this.#failure) return undefined;
+    // Leaves one sector for the record that #turnOver writes.
+    const bytes = Math.min(loanBytesMax, this.#last.bytes - this.#end - sectorBytes);
+    if (bytes <= 0) return undefined;
+    const { hardState, last } = this.#position!;
+    const former = this.#last.former.part(this.#end, bytes).encode();
+    const next = { sequence: this.#sequence, followed: this.#isFollowed, hardState, lastIndex: last.index };
+    this.#loan = { ...this.#file.opening, offset: this.#end, bytes, former, ...next };
+    return this.#loan;
+  }
+
+  /** After a failure of the borrower, the next write reports it. */
+  takeBack({ entries, bytes, failure }: LoanUse): void {
+    const loan = this.#loan;
+    this.#loan = undefined;
+    if (failure !== undefined) this.#failure ??= failed(new Error(failure));
+    if (entries.length === 0) return;
+    assert(loan && entries[0]!.index === loan.lastIndex + 1, 'entries come back with the loan that they follow');
+    const hardState = { ...loan.hardState, commit: entries.at(-1)!.index - 1 };
+    this.#advance({ hardState, entries }, { records: entries.length, bytes, toldNext: loan.followed });
+  }
+
   /** Resolves when nothing is under way any more. `write` must not be called afterwards. */
   async close(): Promise<void> {
     await this.#tidying;
@@ -157,10 +185,14 @@ export class FileLogStorage implements LogStorage {
     return this.#segments.at(-1)!;
   }
 
+  get #isFollowed(): boolean {
+    return this.#spare !== undefined && this.#spareUsed === undefined;
+  }
+
   /** With the blank sector after it, if the file needs one. */
   #encode(batch: LogBatch, former?: FormerContent): Buffer {
     const checkpoint = this.#end === 0 ? this.#position : undefined;
-    const followed = this.#spare !== undefined && this.#spareUsed === undefined;
+    const followed = this.#isFollowed;
     const place = { offset: this.#end, former: this.#last.former };
     return encodeRecord({ sequence: this.#sequence + 1, followed, checkpoint, former, batch }, place, this.#room);
   }
@@ -168,9 +200,14 @@ export class FileLogStorage implements LogStorage {
   async #append(record: Buffer, batch: LogBatch): Promise<void> {
     // At the end of a file that an earlier release has written to, there may be no place for the blank sector.
     await this.#file!.write(record.subarray(0, this.#last.bytes - this.#end), this.#end, this.#mayBlock());
-    this.#sequence++;
-    this.#end += record.length - (this.#last.former.isUsed ? sectorBytes : 0);
-    this.#toldNext ||= tellsNext(record);
+    const bytes = record.length - (this.#last.former.isUsed ? sectorBytes : 0);
+    this.#advance(batch, { records: 1, bytes, toldNext: tellsNext(record) });
+  }
+
+  #advance(batch: LogBatch, written: { records: number; bytes: number; toldNext: boolean }): void {
+    this.#sequence += written.records;
+    this.#end += written.bytes;
+    this.#toldNext ||= written.toldNext;
     this.#position = positionAfter(this.#position!, batch);
     const lastIndex = batch.entries?.at(-1)?.index;
     if (lastIndex !== undefined && lastIndex > this.#last.lastIndex) this.#last.lastIndex = lastIndex;

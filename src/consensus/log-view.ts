@@ -138,6 +138,14 @@ export class LogView {
     }
   }
 
+  /** Appends entries that are on the disk, committed and applied already, as all before them must be. */
+  appendApplied(entries: readonly Entry[]): void {
+    assert(this.#applied === this.lastIndex, `entries up to ${this.lastIndex} are applied first`);
+    this.append(entries);
+    this.#stable = this.#handed = this.#commit = this.#applied = this.#applying = this.lastIndex;
+    this.#unappliedBytes = 0;
+  }
+
   /** A follower's handling of a leader's append (dissertation 3.5). Never changes committed entries. */
   merge(prevIndex: number, prevTerm: number, entries: readonly Entry[]): AppendOutcome {
     let fresh = entries;

@@ -46,6 +46,7 @@ export class ConsensusNode {
   readonly #listeners: ((status: ConsensusStatus) => void)[] = [];
   #core: RaftCore | undefined;
   #turnComes = false;
+  #isLent = false;
   /** Passed to the state machine as soon as the disk is idle. */
   #committed: Entry[] = [];
   #state: 'new' | 'running' | 'stopped' = 'new';
@@ -208,6 +209,28 @@ export class ConsensusNode {
     await this.#ask({ type: 'transfer', to }, signal);
   }
 
+  /**
+   * Leaves the end of the log to the caller (borrowed-log.ts), if this peer is alone and at rest; returns whether. Until `takeBack` it writes
+   * nothing: it refuses all requests but reads, and drops frames, which can only come from peers that are no members.
+   */
+  lend(): boolean {
+    const core = this.#state === 'running' && !this.#isLent ? this.#core : undefined;
+    if (!core?.isAloneAtRest || core.isFull || this.#persister.busy || !this.#requests.isIdle || !this.#snapshots.isIdle)
+      return false;
+    this.#isLent = true;
+    return true;
+  }
+
+  /** `entries`: what the caller has written to the log and applied. */
+  takeBack(entries: readonly Entry[]): void {
+    this.#isLent = false;
+    this.#protect((core) => {
+      core.adopt(entries);
+      // The log may be lent whenever a tick comes.
+      this.#compaction.tick(core);
+    });
+  }
+
   status(): ConsensusStatus {
     const core = this.#core;
     if (!core) throw new ConsensusError('Stopped', 'consensus has not started');
@@ -228,6 +251,7 @@ export class ConsensusNode {
 
   async #ask(request: LeaderRequest, signal: AbortSignal | undefined): Promise<number> {
     signal?.throwIfAborted();
+    if (this.#isLent && request.type !== 'read') throw new ConsensusError('Busy', 'the log is lent');
     return abortable(this.#requests.submit(request), signal);
   }
 
@@ -275,12 +299,12 @@ export class ConsensusNode {
       core.tick(core.role === 'leader' ? ticks : Math.max(1, ticks - late));
       this.#requests.tick();
       this.#snapshots.tick();
-      this.#compaction.tick(core);
+      if (!this.#isLent) this.#compaction.tick(core);
     });
   }
 
   #receive(from: PeerId, frame: Uint8Array): void {
-    if (this.#state !== 'running') return;
+    if (this.#state !== 'running' || this.#isLent) return;
     let messages: WireMessage[];
     try {
       messages = decodeFrame(frame, from, this.#options.id);

@@ -159,10 +159,15 @@ export class OpenSegment {
     return new OpenSegment(path, direct ?? (await open(path, durably)), direct !== undefined);
   }
 
+  /** How another thread opens the file to write in the same way. */
+  get opening(): { path: string; flags: number } {
+    return { path: this.#path, flags: this.#isDirect ? durably | constants.O_DIRECT : durably };
+  }
+
   /** `bytes` and `position` are whole sectors, and `bytes` is a diskBuffer or begins one. With `now` the thread stands still meanwhile. */
   async write(bytes: Buffer, position: number, now = false): Promise<void> {
     try {
-      if (now) writeNow(this.#file, bytes, position);
+      if (now) writeNow(this.#file.fd, bytes, position);
       else await writeAt(this.#file, bytes, position);
     } catch (error) {
       // The disk has larger sectors. Nothing was written.
@@ -184,7 +189,8 @@ const durably = constants.O_WRONLY | constants.O_DSYNC;
 /** On a busy computer, the kernel may end a write without an error and without a byte. The next attempt goes on. */
 const emptyWritesMax = 100;
 
-function writeNow({ fd }: FileHandle, bytes: Buffer, position: number): void {
+/** Like `writeAt`, but the thread stands still meanwhile. */
+export function writeNow(fd: number, bytes: Buffer, position: number): void {
   let empty = 0;
   for (let from = 0; from < bytes.length; ) {
     const written = writeSync(fd, bytes, from, bytes.length - from, position + from);

@@ -14,7 +14,7 @@ export interface EntryBatch {
   data: Uint8Array;
 }
 
-/** Copies the data. There must be at least one entry. */
+/** Copies the data. */
 export function packEntries(entries: readonly Entry[]): EntryBatch {
   const lengths = entries.map((entry) => entry.data.byteLength);
   const data = new Uint8Array(lengths.reduce((sum, length) => sum + length, 0));

@@ -1,4 +1,6 @@
 /** The calls and notices between the main thread and the peer thread. */
+
+import type { LogLoan } from '../../consensus/index.ts';
 import type { ConsensusStatus, Forgotten, MembershipChange } from '../../consensus/types.ts';
 import type { LogLevel } from '../../lib/logger.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
@@ -6,6 +8,7 @@ import type { StateHash } from '../../store/types.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 import type { LogPlace } from '../records/cluster-records.ts';
 import type { EntryBatch } from './entry-batch.ts';
+import type { ReturnedLog } from './log-loan.ts';
 import type { StateJudgement } from './state-exchange.ts';
 
 /** A member, as far as the peer thread needs to know it. */
@@ -61,6 +64,8 @@ export interface PeerCalls {
   start(argument: { members: Member[]; bootstrap: boolean; expectsLog: boolean; confirmed?: number | undefined }): Promise<void>;
   addresses(argument: null): Promise<string[]>;
   propose(data: Uint8Array): Promise<{ index: number }>;
+  /** The same, and asks for the end of the log: see log-loan.ts. */
+  proposeAndLend(data: Uint8Array): Promise<LogLoan | undefined>;
   readIndex(argument: null): Promise<number>;
   changeMembership(change: MembershipChange): Promise<void>;
   transferLeadership(to: string): Promise<void>;
@@ -105,6 +110,7 @@ export interface MainNotices {
 /** Notices to the peer thread. */
 export interface PeerNotices {
   durable: { index: number; term: number };
+  logReturned: ReturnedLog;
   diskLow: boolean;
   stateHashes: readonly StateHash[];
   members: Member[];

@@ -2,11 +2,13 @@
  * Runs the peer thread from the main thread: starts it, answers its calls from the store, and offers consensus to the rest of the
  * daemon.
  */
+
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import type { ConsensusStatus, Entry, MembershipChange } from '../../consensus/types.ts';
 import { daemonClock } from '../../lib/aligned-clock.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { createLogger } from '../../lib/logger.ts';
 import { ownBytes, ThreadRpc } from '../../lib/thread-rpc.ts';
 import { workerStack } from '../../lib/thread-stack.ts';
@@ -16,6 +18,7 @@ import type { StateHash, Store } from '../../store/index.ts';
 import { endThread, startThread } from '../entry.ts';
 import { NodeError } from '../errors.ts';
 import { unpackEntries } from './entry-batch.ts';
+import { LogBorrower } from './log-loan.ts';
 import type { MainCalls, MainNotices, Member, PeerCalls, PeerThreadData, PeerThreadOptions } from './peer-protocol.ts';
 import { SolePeriod } from './sole-leader.ts';
 import type { StateJudgement } from './state-exchange.ts';
@@ -68,6 +71,7 @@ export class PeerThread {
   readonly #heldStore: Store | undefined;
   readonly #streams = new StateStreams();
   readonly #watch: Watchdog;
+  readonly #borrower: LogBorrower;
   readonly #sole = new SolePeriod();
   #stopping = false;
   #changes = 0;
@@ -115,6 +119,16 @@ export class PeerThread {
     };
     const handlers = { ...calls, ...notices } as unknown as Record<string, (argument: never) => unknown>;
     this.#rpc = new ThreadRpc(this.#worker, handlers, ['apply', 'durable']);
+    this.#borrower = new LogBorrower({
+      propose: (data) => this.propose(data),
+      proposeAndBorrow: (data) => this.#send('proposeAndLend', data),
+      giveBack: (returned) => this.#rpc.notify('logReturned', returned),
+      applied: () => this.#store.applied.index,
+      // As when the peer thread has sent it: this machine must not go on without the entry.
+      apply: (entry) =>
+        events.onEntries([entry]).catch((error: unknown) => events.onFatal(errorMessage(error), errorCode(error))),
+      clock,
+    });
     this.#worker.on('error', (error) => this.#end(error, events));
     this.#worker.on('exit', (code) => this.#end(new Error(`the peer thread ended with code ${code}`), events));
     this.#watch = new Watchdog({
@@ -146,11 +160,22 @@ export class PeerThread {
     argument: Parameters<PeerCalls[Method]>[0],
     signal?: AbortSignal,
   ): Promise<Awaited<ReturnType<PeerCalls[Method]>>> {
+    this.#borrower.giveBack();
     return this.#rpc.call(method, argument, signal);
   }
 
   propose(data: Uint8Array, signal?: AbortSignal): Promise<{ index: number }> {
-    const answer = this.call('propose', ownBytes(data), signal);
+    this.#borrower.giveBack();
+    return this.#send('propose', data, signal);
+  }
+
+  /** For a write that is the only one under way. This thread may then write it to the log itself, since no other write would wait. */
+  proposeOnly(data: Uint8Array): Promise<unknown> {
+    return this.solePeriod === 0 ? this.propose(data) : this.#borrower.propose(data);
+  }
+
+  #send<T>(method: 'propose' | 'proposeAndLend', data: Uint8Array, signal?: AbortSignal): Promise<T> {
+    const answer = this.#rpc.call<T>(method, ownBytes(data), signal);
     this.#rpc.flush();
     return answer;
   }

@@ -36,6 +36,7 @@ import { handOver } from './last-hand-over.ts';
 import { LearnedAddresses } from './learned-addresses.ts';
 import { LeaseKeeper } from './lease.ts';
 import { serveLease } from './lease-server.ts';
+import { LogLender } from './log-loan.ts';
 import { linkHandover } from './lost-link.ts';
 import { watchMainThread } from './main-watch.ts';
 import type { MainCalls, MainNotices, Member, PeerCalls, PeerNotices, PeerThreadData } from './peer-protocol.ts';
@@ -52,6 +53,8 @@ assert(parentPort, 'the peer thread must be a worker');
 const tickMs = 50;
 /** A disk writes the log as fast as this if the thread may wait for it. It may when no other machine hears from this one. */
 const fastMs = 2;
+/** The same for the main thread, whose clients wait meanwhile. */
+const fastForMainMs = 1;
 /** What repeats every quarter of a second or more seldom is done together. */
 const clock = daemonClock(process.pid);
 
@@ -76,20 +79,23 @@ const isWorker = options.raftDir === undefined;
 if (isWorker) markAlone(options.aloneFile, false);
 /** Undefined before the start, and on a worker. */
 let storage: FileLogStorage | undefined;
+let lender: LogLender | undefined;
 let measuredStorage: MeasuredLogStorage | undefined;
 const diskMedianMs = () => measuredStorage?.medianMs() ?? 0;
+const isFaster = (ms: number) => measuredStorage?.isFaster(ms) === true;
 let stateHashes: readonly StateHash[] = [];
 let diskLow = false;
 
 const handlers: PeerCalls & { [Notice in keyof PeerNotices]: (argument: PeerNotices[Notice]) => void } = {
   async start({ members, bootstrap, expectsLog, confirmed }) {
     if (options.raftDir !== undefined) {
-      const mayBlock = () => recorded.length === 1 && measuredStorage?.isFaster(fastMs) === true;
+      const mayBlock = () => recorded.length === 1 && isFaster(fastMs);
       storage = await FileLogStorage.open(options.raftDir, { mayBlock });
       measuredStorage = new MeasuredLogStorage(storage, systemClock);
       const node = newConsensus(measuredStorage, { bootstrap, expectsLog, confirmed });
       await node.start();
       consensus = node;
+      lender = new LogLender({ node, storage, isFast: () => isFaster(fastForMainMs) });
       for (const task of handovers) task.start();
     }
     setMembers(members);
@@ -102,6 +108,14 @@ const handlers: PeerCalls & { [Notice in keyof PeerNotices]: (argument: PeerNoti
   },
   addresses: async () => transport.addresses(),
   propose: (data) => started().propose(data),
+  async proposeAndLend(data) {
+    const proposed = started().propose(data);
+    const loan = await lender?.lend(proposed);
+    // Only a loan is worth waking the main thread.
+    if (loan) setImmediate(() => rpc.flush());
+    return loan;
+  },
+  logReturned: (returned) => lender?.takeBack(returned),
   readIndex: () => started().readIndex(),
   changeMembership: (change) => started().changeMembership(change),
   transferLeadership: (to) => started().transferLeadership(to),
@@ -126,7 +140,10 @@ const handlers: PeerCalls & { [Notice in keyof PeerNotices]: (argument: PeerNoti
   },
 };
 // Proposals need no answer: the proposer sees in its own store that the entry was committed.
-const rpc = new ThreadRpc(parentPort, handlers as unknown as Record<string, (argument: never) => unknown>, ['propose']);
+const rpc: ThreadRpc = new ThreadRpc(parentPort, handlers as unknown as Record<string, (argument: never) => unknown>, [
+  'propose',
+  'proposeAndLend',
+]);
 const tell = <Name extends keyof MainNotices>(name: Name, argument: MainNotices[Name]) => rpc.notify(name, argument);
 const ask: MainCaller = (method, argument) => {
   const answer = rpc.call(method, argument);

@@ -42,6 +42,8 @@ const readUnconfirmed = 'no quorum of the peers confirmed the read; ?resourceVer
 /** The calls to the peer thread that ConsensusStore needs. */
 export interface ConsensusCalls {
   propose(data: Uint8Array, signal?: AbortSignal): Promise<{ index: number }>;
+  /** The same while no other write of this peer is under way. Left out: `propose`. */
+  proposeOnly?(data: Uint8Array): Promise<unknown>;
   readIndex(signal?: AbortSignal): Promise<number>;
   /** See SolePeriod. Without it, each read is confirmed. */
   solePeriod?(): number;
@@ -216,12 +218,14 @@ export class ConsensusStore implements ClusterStore {
    * expensive.
    */
   async #propose(requestIds: readonly string[], data: Uint8Array): Promise<void> {
+    const { consensus } = this.#options;
     const awaited = () => requestIds.some((requestId) => this.#writes.has(requestId));
     let uncertain = false;
     for (let pauseMs = retryMs.first; awaited(); pauseMs = Math.min(pauseMs * 2, retryMs.most)) {
       try {
         if (uncertain) await this.#confirmRead();
-        if (awaited()) await this.#options.consensus.propose(data);
+        if (awaited())
+          await (this.#writes.size === 1 && consensus.proposeOnly ? consensus.proposeOnly(data) : consensus.propose(data));
         return;
       } catch (error) {
         const code = errorCode(error) ?? '';

@@ -55,6 +55,7 @@ export class StateReplica {
       store: local,
       consensus: {
         propose: (data, signal) => this.peer.propose(data, signal),
+        proposeOnly: (data) => this.peer.proposeOnly(data),
         readIndex: (signal) => this.peer.call('readIndex', null, signal),
         solePeriod: () => this.peer.solePeriod,
       },
