@@ -1,0 +1,47 @@
+/** A machine that is alone writes its log in two threads by turns (src/node/peer/log-loan.ts). */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { configMaps } from '../../../src/machinery/resources.ts';
+import { Lab } from '../../support/lab.ts';
+
+const test = suite('the writes of a machine that is alone');
+const lab = new Lab();
+const namespace = 'default';
+
+test.before(() => lab.up(1));
+test.after(() => lab.down());
+
+test('all that was acknowledged to one client, or to several, is there after kill -9', async () => {
+  const acknowledged: string[] = [];
+  let count = 0;
+  for (const writers of [1, 2]) {
+    const client = lab.client(1);
+    const killed = new AbortController();
+    const write = async () => {
+      while (!killed.signal.aborted) {
+        const name = `written-${++count}`;
+        const configMap = { metadata: { name }, data: { text: 'x'.repeat(4_000) } };
+        // What was not acknowledged may be there or not.
+        const created = client.create(configMaps, configMap, { namespace, signal: killed.signal });
+        if (await created.then(Boolean, () => false)) acknowledged.push(name);
+      }
+    };
+    const enough = acknowledged.length + 200;
+    const writing = Array.from({ length: writers }, write);
+    try {
+      await lab.eventually('many writes', async () => (acknowledged.length > enough ? true : undefined));
+      await lab.dev('kill', '1');
+    } finally {
+      killed.abort();
+      await Promise.all(writing);
+      client.close();
+    }
+    await lab.startPeer('1');
+    const { items } = await lab.ask((again) => again.list(configMaps, { namespace }), 1);
+    const there = new Set(items.map(({ metadata }) => metadata.name));
+    const lost = acknowledged.filter((name) => !there.has(name));
+    assert.equal(lost, []);
+  }
+});
+
+test.run();
