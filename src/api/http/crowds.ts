@@ -5,7 +5,11 @@
 
 /** Fewer watches of a collection are told of each event. */
 const sizeMin = 100;
-const pauseMsEach = 0.5;
+/**
+ * So a crowd costs at most 2,000 writes a second. Nodes change most when the leader has the least time, because hundreds of machines come or are
+ * late; and clients of services wait for endpoints, not for them.
+ */
+const pauseMsEach = { usual: 0.5, nodes: 2 };
 
 export interface Crowd {
   /** The shortest time between two writes to one of its watches. */
@@ -17,7 +21,7 @@ export class Crowds {
   readonly #sizes = new Map<string, number>();
 
   /** `collection`: all watches with the same one get the same events. */
-  enter(collection: string): Crowd {
+  enter(collection: string, pace: keyof typeof pauseMsEach = 'usual'): Crowd {
     const change = (by: number) => {
       const size = this.#size(collection) + by;
       if (size > 0) this.#sizes.set(collection, size);
@@ -25,7 +29,7 @@ export class Crowds {
     };
     change(1);
     return {
-      pauseMs: () => (this.#size(collection) > sizeMin ? this.#size(collection) * pauseMsEach : 0),
+      pauseMs: () => (this.#size(collection) > sizeMin ? this.#size(collection) * pauseMsEach[pace] : 0),
       leave: () => change(-1),
     };
   }

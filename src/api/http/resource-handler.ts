@@ -241,8 +241,9 @@ export class ResourceHandler {
     const shared = { encoded: this.#encoded, turns: this.#turns, clock: this.#registry.context.clock };
     const isSelection = fieldSelector !== '' || list.labelSelector !== undefined;
     const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}`;
+    const pace = form.view.type === 'network' && resolved.kind.plural === 'nodes' ? 'nodes' : 'usual';
     return (exchange) => {
-      const crowd = isSelection ? undefined : this.#crowds.enter(collection);
+      const crowd = isSelection ? undefined : this.#crowds.enter(collection, pace);
       const over = streamWatch({ exchange, prepared, resolved, form, crowd, signal, onWatching, ...shared });
       return over.finally(() => crowd?.leave());
     };

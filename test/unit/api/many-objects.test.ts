@@ -254,6 +254,8 @@ test('while events follow each other, a watch that many others share gets them g
   assert.is(crowd.pauseMs(), 0, 'alone');
   const others = Array.from({ length: 399 }, () => crowds.enter('widgets'));
   assert.is(crowd.pauseMs(), 200);
+  const machines = Array.from({ length: 400 }, () => crowds.enter('nodes', 'nodes'));
+  assert.is(machines[0]?.pauseMs(), 800);
   const clock = new ManualClock();
   const closing = new AbortController();
   const form: Form = { view: { type: 'plain' }, encoding: 'json', pretty: false, contentType: 'application/json' };
