@@ -34,10 +34,13 @@ export const fencedAfterMs = 6_000;
 export const leaseMs = fencedAfterMs - marginMs;
 export const earlierWaitMs = 4_000;
 const earlierLeaseMs = earlierWaitMs - 200;
-/** Heartbeats take requests along (`withHeartbeat`). One that is later than this goes alone. */
-const lateMs = 50;
+/**
+ * Heartbeats take requests along (`withHeartbeat`). One that is later than this goes alone. The clock of a daemon rounds: less would end at
+ * the same moment as the wait for the heartbeat, and there would be two requests.
+ */
+const lateMs = 300;
 /** Without another voter, nothing can come between. */
-const aloneIntervalMs = 1_100;
+const aloneIntervalMs = 1_000;
 /** Leases are renewed long before they have so little left. */
 const endingMs = 2_500;
 /** A machine whose last grant is older was away, or the leader is busy. */
@@ -118,7 +121,7 @@ export class LeaseKeeper {
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
     const { clock, heartbeatMs, onError } = options;
-    const intervalMs = () => (options.isAlone?.() ? aloneIntervalMs : heartbeatMs() + lateMs);
+    const intervalMs = () => (options.isAlone?.() ? aloneIntervalMs : heartbeatMs()) + lateMs;
     this.#task = new RepeatingTask({ clock, intervalMs, run: () => this.#ask(), onError });
   }
 

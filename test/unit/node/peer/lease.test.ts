@@ -1,7 +1,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { alignedClock } from '../../../../src/lib/aligned-clock.ts';
 import { type Clock, withSleep } from '../../../../src/lib/clock.ts';
 import { abortable } from '../../../../src/lib/deferred.ts';
+import { RepeatingTask } from '../../../../src/lib/repeating-task.ts';
 import { earlierWaitMs, fencedAfterMs, LeaseKeeper, leaseMs } from '../../../../src/node/peer/lease.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
@@ -72,6 +74,34 @@ test('leader and follower hold a lease while the quorum confirms', async () => {
   await clock.advance(30_000);
   for (const keeper of [a, b]) assert.ok(keeper.remainingMs() > leaseMs - 600);
   await end();
+});
+
+test('on the clock of a daemon, each heartbeat takes one request along and none goes alone', async () => {
+  for (const [heartbeatMs, isAlone] of [
+    [500, false],
+    [1_000, false],
+    [1_000, true],
+  ] as const) {
+    const exact = new ManualClock();
+    const clock = alignedClock(exact, 250);
+    const counts = { requests: 0, heartbeats: 0 };
+    const keeper = new LeaseKeeper({
+      id: 'b',
+      consensus: { status: () => ({ role: 'follower', term: 1, leader: 'a' }), confirmLeadership: async () => undefined },
+      send: () => ++counts.requests > 0,
+      ...{ isDead: () => false, isAlone: () => isAlone, othersWaitMs: () => fencedAfterMs, heartbeatMs: () => heartbeatMs },
+      ...{ clock, onError: assert.unreachable as never },
+    });
+    const run = () => {
+      counts.heartbeats++;
+      keeper.withHeartbeat();
+    };
+    const heartbeats = new RepeatingTask({ clock, intervalMs: heartbeatMs, run, onError: assert.unreachable as never });
+    for (const task of [heartbeats, keeper]) task.start();
+    await exact.advance(20_100);
+    assert.is(counts.requests, counts.heartbeats, `every ${heartbeatMs} ms`);
+    await Promise.all([heartbeats.stop(), keeper.stop()]);
+  }
 });
 
 test('a confirmation is given up when no answer comes, and leaves no timer behind when one comes', async () => {
