@@ -12,7 +12,7 @@ import type { StreamEvents } from './thread-protocol.ts';
 const bytesMax = 256 * 1024;
 /** The most unacknowledged messages. Further events wait in the watch's own queue. */
 const underWayMax = 64;
-/** While changes follow each other, those that may wait are sent so often: to wake the other thread for each costs a sixth of a write. */
+/** While changes follow each other, those that may wait are sent so often: to wake the other thread costs a tenth of a write. */
 const gatherMs = 20;
 
 export interface FedStream {

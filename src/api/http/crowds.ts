@@ -6,8 +6,8 @@
 /** Fewer watches of a collection are told of each event. */
 const sizeMin = 100;
 /**
- * So a crowd costs at most 2,000 writes a second. Nodes change most when the leader has the least time, because hundreds of machines come or are
- * late; and clients of services wait for endpoints, not for them.
+ * The pause for each watch of a crowd, which then costs at most 2,000 or 500 writes a second. Nodes change most when the leader has the least time:
+ * while hundreds of machines come or are late.
  */
 const pauseMsEach = { usual: 0.5, nodes: 2 };
 
