@@ -11,9 +11,9 @@ import type { Entry } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type EntryBatch, packEntries, unpackEntries } from './entry-batch.ts';
 
-/** Reads wait, too, while the main thread writes. After a write that took so long it leaves the disk to the peer thread for a while. */
+/** Reads wait, too, while the main thread writes. After a write that took this long it leaves the disk to the peer thread for a multiple of that. */
 const stallMs = 20;
-const restMs = 10_000;
+const rest = { factor: 50, msMax: 60_000 };
 
 /** Undefined: the loan was not used, or never arrived. */
 export type ReturnedLog = (Omit<LoanUse, 'entries'> & { entries: EntryBatch }) | undefined;
@@ -112,7 +112,8 @@ export class LogBorrower {
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#restsUntilMs) return undefined;
     const entry = log.append(data);
-    if (clock.monotonicMs() - beganMs > stallMs) this.#restsUntilMs = clock.monotonicMs() + restMs;
+    const tookMs = clock.monotonicMs() - beganMs;
+    if (tookMs > stallMs) this.#restsUntilMs = beganMs + tookMs + Math.min(rest.msMax, tookMs * rest.factor);
     return entry;
   }
 

@@ -160,7 +160,7 @@ test('the main thread leaves the disk alone while it is slow, after a stall, and
   assert.ok(await isBorrowed('stalls'));
   world.writeMs = 0;
   assert.equal(await next(), [false, false]);
-  await clock.advance(10_000);
+  await clock.advance(1_500);
   assert.equal(await next(), [false, true]);
   const settled = Promise.withResolvers<void>();
   world.applying = settled.promise;
