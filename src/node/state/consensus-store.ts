@@ -34,6 +34,8 @@ const joinedMs = 1_000;
 const writesMax = 10_000;
 /** Writes of one turn of the event loop share a proposal up to this size. A larger write goes alone. */
 const proposalBytesMax = 256 << 10;
+/** So many writes in a row must have been alone before the next one counts as that. Among many clients, the first of each wave is alone for a moment. */
+const loneWritesMin = 3;
 /** The origin of what the daemon writes for itself. */
 const ownOrigin = { user: '', program: 'kontiki' };
 const writeUnconfirmed = 'the write was not confirmed by a quorum of the peers; it may still take effect';
@@ -42,7 +44,7 @@ const readUnconfirmed = 'no quorum of the peers confirmed the read; ?resourceVer
 /** The calls to the peer thread that ConsensusStore needs. */
 export interface ConsensusCalls {
   propose(data: Uint8Array, signal?: AbortSignal): Promise<{ index: number }>;
-  /** The same while no other write of this peer is under way. Left out: `propose`. */
+  /** The same while writes of this peer come one after the other. Left out: `propose`. */
   proposeOnly?(data: Uint8Array): Promise<unknown>;
   readIndex(signal?: AbortSignal): Promise<number>;
   /** See SolePeriod. Without it, each read is confirmed. */
@@ -81,6 +83,8 @@ export class ConsensusStore implements ClusterStore {
   readonly #patience: Deadlines;
   #gathering: Proposal | undefined;
   #lastRequest = 0;
+  /** How many of the latest writes began while no other was under way. */
+  #loneWrites = 0;
   #appliedWaiters: Waiter[] = [];
   #revisionWaiters: Waiter[] = [];
   #barrierUnderWay: Promise<void> | undefined;
@@ -171,6 +175,7 @@ export class ConsensusStore implements ClusterStore {
     const result = { ...deferred<TransactionResult>(), since: this.revision };
     const onAbort = () => result.reject(signal?.reason);
     const patience = this.#patience.add(() => result.reject(serviceUnavailable(writeUnconfirmed)));
+    this.#loneWrites = this.#writes.size === 0 ? this.#loneWrites + 1 : 0;
     this.#writes.set(requestId, result);
     signal?.addEventListener('abort', onAbort, { once: true });
     this.#gather(requestId, data);
@@ -224,8 +229,8 @@ export class ConsensusStore implements ClusterStore {
     for (let pauseMs = retryMs.first; awaited(); pauseMs = Math.min(pauseMs * 2, retryMs.most)) {
       try {
         if (uncertain) await this.#confirmRead();
-        if (awaited())
-          await (this.#writes.size === 1 && consensus.proposeOnly ? consensus.proposeOnly(data) : consensus.propose(data));
+        const isLone = this.#loneWrites > loneWritesMin;
+        if (awaited()) await (isLone && consensus.proposeOnly ? consensus.proposeOnly(data) : consensus.propose(data));
         return;
       } catch (error) {
         const code = errorCode(error) ?? '';

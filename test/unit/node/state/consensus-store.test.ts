@@ -42,7 +42,7 @@ async function replicated(
     clock: systemClock,
     random: systemRandom,
   });
-  return { clusterStore, store, attempts: () => attempts, reads: () => reads };
+  return { clusterStore, store, consensus, attempts: () => attempts, reads: () => reads };
 }
 
 const put = (key: string, modRevision: number) => ({
@@ -56,6 +56,23 @@ test('a write is answered with the result that the store gave', async () => {
   const second = await clusterStore.write(put('/a', 0));
   assert.is(second.ok, false);
   assert.ok(clusterStore.get('/a'));
+});
+
+test('writes count as alone only after a few in a row, so the first of a wave of many does not', async () => {
+  const { clusterStore, consensus } = await replicated(() => 'commit');
+  let [lone, number] = [0, 0];
+  consensus.proposeOnly = (data) => {
+    lone++;
+    return consensus.propose(data);
+  };
+  const write = () => clusterStore.write(put(`/${number++}`, 0));
+  for (let wave = 0; wave < 5; wave++) {
+    await write();
+    await Promise.all([write(), write()]);
+  }
+  assert.is(lone, 0);
+  for (let count = 0; count < 10; count++) await write();
+  assert.is(lone, 7);
 });
 
 test('a dropped proposal is sent again', async () => {
