@@ -1,5 +1,5 @@
 /** Combines the label and field selectors of a request into one test for objects. */
-import { asBuffer } from '../../lib/bytes.ts';
+import { asBuffer, lastingBytes } from '../../lib/bytes.ts';
 import { demandedLabels, type FieldRequirement, parseFieldSelector, parseLabelSelector } from '../../machinery/selectors.ts';
 import { badRequest } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -59,7 +59,7 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
 /** What the JSON of every match contains. To look for that takes a small part of the time and none of the memory that parsing does. */
 function marksOfLabels(selector: string): Buffer[] {
   return demandedLabels(selector).map(({ key, value }) =>
-    Buffer.from(`${JSON.stringify(key)}:${value ? JSON.stringify(value) : ''}`),
+    lastingBytes(`${JSON.stringify(key)}:${value ? JSON.stringify(value) : ''}`),
   );
 }
 
@@ -70,7 +70,7 @@ function marksOfFields(requirements: readonly FieldRequirement[]): Buffer[] {
   const demanded = requirements.filter(
     ({ field, operator, value }) => operator === '=' && value !== '' && storedField.test(field),
   );
-  return demanded.map(({ field, value }) => Buffer.from(`"${field.split('.')[1]}":${JSON.stringify(value)}`));
+  return demanded.map(({ field, value }) => lastingBytes(`"${field.split('.')[1]}":${JSON.stringify(value)}`));
 }
 
 function readerOf({ resolved: { kind } }: Target, field: string): (object: KubeObject) => string {

@@ -4,7 +4,7 @@
  */
 
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
+import { decodeJson, lastingBytes } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { deferred } from '../../../lib/deferred.ts';
 import type { Client } from '../../../machinery/client/client.ts';
@@ -210,7 +210,7 @@ async function* memberUpdates(
       const news: Omit<MemberUpdate, 'index'> = { members: how.members(), ...how.common(), settings: how.settings() };
       const text = JSON.stringify(news);
       // In a large cluster most changes are about machines that do not concern this worker.
-      if (text !== told) yield Buffer.from(`${JSON.stringify({ index: how.applied(), ...news } satisfies MemberUpdate)}\n`);
+      if (text !== told) yield lastingBytes(`${JSON.stringify({ index: how.applied(), ...news } satisfies MemberUpdate)}\n`);
       told = text;
       await changed.promise;
       changed = deferred();
