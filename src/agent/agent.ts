@@ -46,9 +46,9 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const pods = await composePods(basis, machine, networking, held, volumes, lease);
   const serving = composeServing(basis, machine, networking, volumes, pods);
 
-  const { options, network, clock, logger, notice } = parts;
+  const { options, clock, logger, notice } = parts;
   const { containers, keeper, imageCollector, tellPeople } = machine;
-  const { services, slices, hostPorts, policies, ports, ingress } = networking;
+  const { services, slices, policies, ports, ingress } = networking;
   const { localVolumes, mirrors, drivers, driverVolumes } = volumes;
   const { devices, claims, claimDrivers } = held;
   const { leaseGate, keepLeaseGuard, leaseWatch } = lease;
@@ -91,11 +91,8 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       followed = Promise.all([followed, connected.then(() => ingress.start(signal))]);
       ports.start();
       keeper.start({
-        onNetworkStarted: async () => {
-          await networking.onNetworkStarted();
-          await network.adopt(new Map(manager.all().map(({ uid, paths }) => [uid, paths.netns])));
-          await hostPorts.start();
-        },
+        onNetworkStarted: () =>
+          networking.onNetworkStarted(() => new Map(manager.all().map(({ uid, paths }) => [uid, paths.netns]))),
         pressure: () => pressure.conditions,
         switchedOff: () => switchOff.begun,
         kubeletPort: () => kubeletPort?.port ?? 0,

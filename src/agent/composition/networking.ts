@@ -138,12 +138,18 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
   const ledEverywhere = async (revision: number, signal: AbortSignal) => {
     await Promise.all([led(revision, signal), leaseSocket && askLed(leaseSocket, revision, signal)]);
   };
-  /** Runs after the pod network has started and before any pod is connected to it. */
-  const onNetworkStarted = async () => {
-    // Its process starts while the kernel gets the rules.
-    await Promise.all([dns.start(), policies.start().then(() => proxy.start(signal))]);
-    await announcements.start(signal);
-    await localNames.start(signal);
+  /** Runs after the pod network has started and before any pod is connected to it. `running`: the network namespace of each pod from before. */
+  const onNetworkStarted = async (running: () => ReadonlyMap<string, string>) => {
+    const startRest = async () => {
+      await policies.start();
+      await proxy.start(signal);
+      await announcements.start(signal);
+      await localNames.start(signal);
+      await network.adopt(running());
+      await hostPorts.start();
+    };
+    // Its process takes longer to start than all the rest.
+    await Promise.all([dns.start(), startRest()]);
   };
   return {
     services,
