@@ -48,8 +48,8 @@ import { workerCalls } from './members/workers/worker-calls.ts';
 import { outlook } from './outlook.ts';
 import { openPast } from './past/open.ts';
 import { pastSource } from './past/source.ts';
+import { type LoadingThread, loadPeerThread } from './peer/loading-thread.ts';
 import { commonPeerOptions } from './peer/peer-options.ts';
-import { loadPeerThread } from './peer/peer-thread-handle.ts';
 import { authorityMark } from './records/pki.ts';
 import { membersIn } from './records/recorded-members.ts';
 import { SnapshotSource } from './recovery/backup.ts';
@@ -80,6 +80,8 @@ export interface DaemonOptions {
   join?: Joining;
   /** Founds a cluster whatever speaks for an older one. */
   newCluster?: boolean;
+  /** Gives a peer thread that has not begun, another one at each call. Left out: each is started when it is needed. */
+  peerThread?: () => LoadingThread;
   /** Called when something failed that only a restart can fix. */
   onFatal(message: string): void;
   /** Called when the cluster has removed this machine. Everything is stopped; the process should end. */
@@ -108,7 +110,7 @@ export interface Daemon {
  * NodeError 'BecomesWorker' when this machine should not hold the log.
  */
 export async function startControlPlane(options: ControlPlaneOptions): Promise<Daemon> {
-  const { config, join, disk, onFatal, onRemoved, onReplaced, onDismissed } = options;
+  const { config, join, disk, peerThread = loadPeerThread, onFatal, onRemoved, onReplaced, onDismissed } = options;
   const clock = systemClock;
   const aligned = daemonClock(process.pid);
   const logger = createLogger('node', config.log.level).child({ node: config.nodeName });
@@ -121,8 +123,8 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
   try {
     const identity = await openIdentity(config.dataDir, paths, config.nodeName);
     const context: DaemonContext = { config, paths, identity, clock, logger };
-    // While this thread reads the state.
-    const thread = loadPeerThread();
+    // It loads while this thread reads the state.
+    const thread = peerThread();
     started.defer(async () => void (await thread.worker.terminate()));
     const agent = new AgentProcess({ agent: agentOptions(config, paths), clock: aligned, logger });
     started.defer(() => agent.stop());

@@ -65,6 +65,7 @@ export async function startWorker({
   config,
   identity,
   join,
+  peerThread,
   onFatal,
   onRemoved,
   onReplaced,
@@ -100,6 +101,8 @@ export async function startWorker({
       onFatal,
       onAsk: (from, request) => cluster.answer(id, from, request, AbortSignal.any([signal, AbortSignal.timeout(askMs)])),
     },
+    daemonClock(process.pid),
+    peerThread?.(),
   );
   started.defer(() => peer.stop());
   const self: MemberRecord = {

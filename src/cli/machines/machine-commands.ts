@@ -1,4 +1,5 @@
 /** Commands about this machine: its daemon, tokens, and what it knows about its cluster. */
+
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
@@ -9,6 +10,7 @@ import { replacedCode } from '../../node/disk/own-program.ts';
 import { readIdentity, removedMessage } from '../../node/identity.ts';
 import { tokenVariable } from '../../node/members/entering/given-token.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
+import { loadAhead } from '../../node/peer/loading-thread.ts';
 import type { FailuresAnswer } from '../../why/index.ts';
 import { sourceHere, sourceOfPerson } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
@@ -109,15 +111,16 @@ async function up(options: UpOptions): Promise<void> {
   // The programs that the daemon starts have no use for it.
   delete process.env[tokenVariable];
   const config = loadConfig(options.config);
+  if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
   if (options.witness || config.witness || readIdentity(pathsOf(config.dataDir))?.witness) {
     if (options.newCluster) throw new CliError('Usage', 'a witness founds no cluster: it joins two machines that are there');
-    if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
     return (await import('../../node/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
+  // After the changes of the environment, of which a thread gets a copy.
+  const peerThread = loadAhead();
   const { createLogger, setDaemonOptions, startDaemon } = await import('../../node/machine.ts');
   setDaemonOptions();
-  if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
   const logger = createLogger('node', config.log.level);
   if (options.token !== undefined) {
     const cure = `pass it by --token-file or ${tokenVariable}; once this machine is a member, it needs none`;
@@ -125,6 +128,7 @@ async function up(options: UpOptions): Promise<void> {
   }
   const starting = startDaemon({
     config,
+    peerThread,
     ...(joining ? { join: joining } : {}),
     ...(options.newCluster ? { newCluster: true } : {}),
     onFatal(message) {

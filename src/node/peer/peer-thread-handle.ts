@@ -3,7 +3,7 @@
  * daemon.
  */
 
-import { MessageChannel, type Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { ConsensusStatus, Entry, MembershipChange } from '../../consensus/types.ts';
 import { daemonClock } from '../../lib/aligned-clock.ts';
 import { assert } from '../../lib/assert.ts';
@@ -15,11 +15,12 @@ import { workerStack } from '../../lib/thread-stack.ts';
 import { silenceMsMax, Watchdog } from '../../lib/watchdog.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { StateHash, Store } from '../../store/index.ts';
-import { endThread, startThread } from '../entry.ts';
+import { endThread } from '../entry.ts';
 import { NodeError } from '../errors.ts';
 import { unpackEntries } from './entry-batch.ts';
+import { loadPeerThread } from './loading-thread.ts';
 import { LogBorrower } from './log-loan.ts';
-import type { MainCalls, MainNotices, Member, PeerCalls, PeerThreadData, PeerThreadOptions } from './peer-protocol.ts';
+import type { MainCalls, MainNotices, Member, PeerCalls, PeerThreadOptions } from './peer-protocol.ts';
 import { SolePeriod } from './sole-leader.ts';
 import type { StateJudgement } from './state-exchange.ts';
 import { StateStreams } from './thread-snapshots.ts';
@@ -43,25 +44,6 @@ export interface PeerThreadEvents {
   onFatal(message: string, code?: string): void;
   /** Answers a newcomer's request. */
   onAsk(from: string, request: Uint8Array): Promise<Uint8Array>;
-}
-
-/** A thread that loads its program, which takes longest of all that a start needs. */
-export interface LoadingThread {
-  readonly worker: Worker;
-  /** It waits for this. */
-  begin(data: PeerThreadData): void;
-}
-
-export function loadPeerThread(): LoadingThread {
-  const { port1, port2 } = new MessageChannel();
-  const worker = startThread('peer-thread', {
-    // A small heap is enough, because queues and windows bound what the thread holds.
-    youngSpaceMb: 8,
-    resourceLimits: { maxOldGenerationSizeMb: 512 },
-    workerData: port2,
-    transferList: [port2],
-  });
-  return { worker, begin: (data) => port1.postMessage(data) };
 }
 
 export class PeerThread {
