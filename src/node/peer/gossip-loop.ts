@@ -288,7 +288,7 @@ export class GossipLoop {
     const state = this.#context.own();
     const { transport, clock } = this.#context;
     const heartbeat = this.#heartbeat(state);
-    this.#way.send((more) => encodeHeartbeat({ ...heartbeat, ...more }));
+    this.#way.send((other) => encodeHeartbeat({ ...heartbeat, ...other }));
     this.#context.onHeartbeat?.();
     this.#testimony.send(clock.monotonicMs(), (to, frame) => transport.send(to, 'gossip', frame));
     const isCalm = this.#members.every(({ id }) => this.#detector.verdict(id) === 'alive');

@@ -103,11 +103,12 @@ export class HeartbeatWay {
     return this.#isWorker ? this.everyMs() : heartbeatMs;
   }
 
-  /** `encode`: with what is only for workers that are answered. */
-  send(encode: (more: Pick<Heartbeat, 'answeredEveryMs'>) => Uint8Array): void {
+  /** `encode`: with what is different for workers that are answered. They have no state to compare, so they get no hashes. */
+  send(encode: (other: Pick<Heartbeat, 'answeredEveryMs' | 'stateHashes'>) => Uint8Array): void {
     const { transport } = this.#options;
     const heartbeat = encode({});
-    this.#answer = this.#answered.size > 0 ? framed(encode({ answeredEveryMs: this.#answeredEveryMs })) : undefined;
+    const ofAnswers = { answeredEveryMs: this.#answeredEveryMs, stateHashes: [] };
+    this.#answer = this.#answered.size > 0 ? framed(encode(ofAnswers)) : undefined;
     if (!this.#reachesAll()) transport.publish(topic, heartbeat);
     else if (!this.#answer) transport.sendToAll('gossip', framed(heartbeat));
     else for (const peer of this.#linked) if (!this.#answered.has(peer)) this.sendTo(peer, heartbeat);

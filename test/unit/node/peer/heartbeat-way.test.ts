@@ -91,7 +91,8 @@ test('in a large cluster workers are answered by members that hold the log, and 
   };
   const holder = wayOf('a');
   last.set('b', heartbeat('b', 1, { overLinks: true }));
-  const beat = () => holder.send(({ answeredEveryMs }) => Uint8Array.of(answeredEveryMs ? 2 : 1));
+  const beat = () =>
+    holder.send(({ answeredEveryMs, stateHashes }) => Uint8Array.of(answeredEveryMs && stateHashes?.length === 0 ? 2 : 1));
   beat();
   assert.equal(sent, ['b: 1'], 'workers that have not spoken yet get nothing');
   sent = [];
