@@ -54,6 +54,8 @@ const followed = [
   ...['/apis/discovery.k8s.io/v1/endpointslices', '/apis/discovery.k8s.io/v1/endpointslices'],
   ...['/apis/networking.k8s.io/v1/servicecidrs', '/apis/networking.k8s.io/v1/networkpolicies'],
   ...['/apis/networking.k8s.io/v1/ingresses', '/apis/networking.k8s.io/v1/ingressclasses'],
+  ...['/apis/gateway.networking.k8s.io/v1/gateways', '/apis/gateway.networking.k8s.io/v1/gatewayclasses'],
+  ...['/apis/traefik.io/v1alpha1/ingressroutes', '/apis/traefik.containo.us/v1alpha1/ingressroutes'],
 ];
 
 export const isReady = ({ status }: Node) =>

@@ -1,6 +1,6 @@
 /**
  * A part of the simulated machines of fleet.ts, in a process of its own: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined. A line
- * with a name on its standard input stops that machine.
+ * with a name on its standard input stops that machine, and the end of that input ends the process.
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -32,10 +32,11 @@ async function lateMs(): Promise<number> {
   return performance.now() - beganMs - afterMs;
 }
 
+createInterface({ input: process.stdin })
+  .on('line', async (name) => {
+    await machines.get(name)?.stop();
+    console.log(`stopped ${name}`);
+  })
+  .on('close', () => process.exit(0));
 await Promise.all(Array.from({ length: atOnce }, joinSome));
 console.log('joined');
-for await (const name of createInterface({ input: process.stdin })) {
-  await machines.get(name)?.stop();
-  console.log(`stopped ${name}`);
-}
-process.exit(0);

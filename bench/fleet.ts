@@ -45,6 +45,8 @@ async function startFleet(token: string): Promise<ChildProcess[]> {
     const command = [`--net=${net.bridgeFile}`, process.execPath, ...process.execArgv, part];
     const child = spawn('nsenter', [...command, String(first), String(last), bridgeAddress, join, token], {
       stdio: ['pipe', 'pipe', 'inherit'],
+      // Linux shares the processor between sessions. In that of the client, machines would be late whenever it is busy.
+      detached: true,
     });
     parts.push(child);
     joined.push(
