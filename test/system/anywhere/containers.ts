@@ -1,7 +1,9 @@
 /** Kontiki's image in Podman's containers, each at a switch of its own network and with its own storage. */
-import { mkdtempSync, rmSync } from 'node:fs';
+
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
+import { errorCode } from '../../../src/lib/errors.ts';
 import { execute } from '../../support/lab.ts';
 import { Switch } from '../../support/switch.ts';
 
@@ -58,9 +60,23 @@ export class ContainerRoom {
 
   async close(): Promise<void> {
     await this.podman('rm', '--force', '--all', '--volumes', '--time', '0');
+    // After each container's end Podman starts itself to clean up, which may be later than this, and mounts its storage again.
+    const patience = AbortSignal.timeout(commandMs);
+    while (isNamedByProcess(this.#folder)) await delay(systemClock, pollMs, patience);
     // Its storage may have a mount of itself.
     await execute('umount', ['--recursive', '--lazy', join(this.#folder, 'storage/overlay')]);
     rmSync(this.#folder, { recursive: true });
     this.#switch.close();
   }
+}
+
+function isNamedByProcess(folder: string): boolean {
+  return readdirSync('/proc').some((pid) => {
+    try {
+      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(folder);
+    } catch (error) {
+      if (['ENOENT', 'ESRCH'].includes(errorCode(error) ?? '')) return false;
+      throw error;
+    }
+  });
 }
