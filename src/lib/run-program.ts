@@ -39,8 +39,7 @@ export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Reco
     const script = new Script(source.toString('latin1'), options);
     const starts = compiled && !script.cachedDataRejected ? compiled.starts : 0;
     if (starts < addingStarts) {
-      const keep = () =>
-        keepCompiled(kept, source, () => ({ code: withoutOptions(() => script.createCachedData()), starts: starts + 1 }));
+      const keep = keeper(kept, script, starts + 1, crc32(source, starts + 1));
       setTimeout(keep, keepAfterMs).unref();
       // By then V8 knows what is used most, and the next process optimizes that ten times earlier.
       process.on('exit', keep);
@@ -52,10 +51,11 @@ export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Reco
 /** The head, before the code, has `starts` and a sum. V8 itself compares only the length of the source, and trusts a file that a power failure has damaged. */
 const headBytes = 8;
 
-function headOf({ code, starts }: Compiled, source: Buffer): Buffer {
+/** `sourceSum` begins with `starts`. */
+function headOf({ code, starts }: Compiled, sourceSum: number): Buffer {
   const head = Buffer.alloc(headBytes);
   head.writeUInt32LE(starts);
-  head.writeUInt32LE(crc32(code, crc32(source, starts)), 4);
+  head.writeUInt32LE(crc32(code, sourceSum), 4);
   return head;
 }
 
@@ -63,23 +63,26 @@ function readCompiled(file: string, source: Buffer): Compiled | undefined {
   try {
     const content = readFileSync(file);
     const compiled = { starts: content.readUInt32LE(), code: content.subarray(headBytes) };
-    return headOf(compiled, source).equals(content.subarray(0, headBytes)) ? compiled : undefined;
+    return headOf(compiled, crc32(source, compiled.starts)).equals(content.subarray(0, headBytes)) ? compiled : undefined;
   } catch {
     // There is none yet.
     return undefined;
   }
 }
 
-function keepCompiled(file: string, source: Buffer, compile: () => Compiled): void {
-  try {
-    mkdirSync(dirname(file), { recursive: true });
-    accessSync(dirname(file), constantsOfFiles.W_OK);
-    // Other processes may read it or write their own right now.
-    const own = `${file}.${process.pid}`;
-    const compiled = compile();
-    writeFileSync(own, Buffer.concat([headOf(compiled, source), compiled.code]));
-    renameSync(own, file);
-  } catch {
-    // On a disk that is read-only or full, each start compiles anew.
-  }
+/** Its own function, so that what waits for the end of the process does not hold the program's bytes: 8 MB on a machine. */
+function keeper(file: string, script: Script, starts: number, sourceSum: number): () => void {
+  return () => {
+    try {
+      mkdirSync(dirname(file), { recursive: true });
+      accessSync(dirname(file), constantsOfFiles.W_OK);
+      // Other processes may read it or write their own right now.
+      const own = `${file}.${process.pid}`;
+      const code = withoutOptions(() => script.createCachedData());
+      writeFileSync(own, Buffer.concat([headOf({ code, starts }, sourceSum), code]));
+      renameSync(own, file);
+    } catch {
+      // On a disk that is read-only or full, each start compiles anew.
+    }
+  };
 }

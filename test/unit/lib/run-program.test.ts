@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -77,5 +78,19 @@ test('a folder that cannot be written keeps no program from running', () =>
     await new Promise((resolve) => setTimeout(resolve, 20));
     assert.is((await runProgram(entry(), 0)).said, 'one');
   }));
+
+test('the bytes of a program are not kept while it runs', () => {
+  const padding = 8 * 2 ** 20;
+  write('x'.repeat(padding));
+  const code = `
+    import { runProgram } from '${new URL('../../../src/lib/run-program.ts', import.meta.url)}';
+    const before = process.memoryUsage().arrayBuffers;
+    await runProgram('${entry()}');
+    await gc({ type: 'major', execution: 'async' });
+    gc();
+    console.log(String(process.memoryUsage().arrayBuffers - before));`;
+  const kept = execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '-e', code], { encoding: 'utf8' });
+  assert.ok(Number.parseInt(kept, 10) < padding / 2, kept);
+});
 
 test.run();
