@@ -191,10 +191,13 @@ export class StoreDisk {
 
   async #each(prefix: string, visit: (key: string, value: Buffer) => void): Promise<void> {
     await using iterator = this.#db.iterator({ gte: prefix, lt: after(prefix), highWaterMarkBytes: loadBatchBytes });
-    for (;;) {
-      const entries = await iterator.nextv(loadBatchLength);
-      if (entries.length === 0) return;
-      for (const [key, value] of entries) visit(key, value);
+    for (let entries = await iterator.nextv(loadBatchLength); entries.length > 0; ) {
+      const batch = entries;
+      const visitAll = async () => {
+        for (const [key, value] of batch) visit(key, value);
+      };
+      // LevelDB reads the next ones on another thread meanwhile.
+      [entries] = await Promise.all([iterator.nextv(loadBatchLength), visitAll()]);
     }
   }
 

@@ -25,16 +25,31 @@ export class SiblingPods {
 /** Returns whether the two JSON values are equal. Changes only `own`, and not what it says. */
 function shareParts(own: unknown, like: unknown): boolean {
   if (typeof own !== 'object' || typeof like !== 'object' || own === null || like === null) return own === like;
-  if (Array.isArray(own) !== Array.isArray(like)) return false;
-  const [names, theirs] = [Object.keys(own), Object.keys(like)];
-  let isEqual = names.length === theirs.length;
-  for (const [index, name] of names.entries()) {
-    // With another order of members, the JSON of the two would differ.
-    const isInPlace = name === theirs[index];
-    const their = isInPlace || Object.hasOwn(like, name) ? (like as Members)[name] : undefined;
-    const isShared = shareParts((own as Members)[name], their);
-    if (isShared) (own as Members)[name] = their;
-    isEqual &&= isShared && isInPlace;
+  if (Array.isArray(own)) return Array.isArray(like) && shareItems(own, like);
+  return !Array.isArray(like) && shareMembers(own as Members, like as Members);
+}
+
+function shareItems(own: unknown[], like: readonly unknown[]): boolean {
+  let isEqual = own.length === like.length;
+  for (let index = 0; index < own.length; index++) {
+    if (shareParts(own[index], like[index])) own[index] = like[index];
+    else isEqual = false;
   }
   return isEqual;
+}
+
+function shareMembers(own: Members, like: Members): boolean {
+  const theirs = Object.keys(like);
+  let isEqual = true;
+  let count = 0;
+  // V8 reads the members of this loop without looking up their names.
+  for (const name in own) {
+    // With another order of members, the JSON of the two would differ.
+    const isInPlace = name === theirs[count++];
+    const their = isInPlace || Object.hasOwn(like, name) ? like[name] : undefined;
+    const isShared = shareParts(own[name], their);
+    if (isShared) own[name] = their;
+    isEqual &&= isShared && isInPlace;
+  }
+  return isEqual && count === theirs.length;
 }
