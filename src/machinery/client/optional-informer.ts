@@ -56,9 +56,12 @@ export class OptionalInformer<T extends KubeObject> {
         await ended;
       } catch (error) {
         if (signal.aborted) break;
-        if (isReason(error, 'NotFound')) this.isKnown = true;
-        else logger.warn({ resource: resource.resource, error }, 'objects of a user-defined kind cannot be read; trying again');
-        onChange();
+        if (!isReason(error, 'NotFound')) {
+          logger.warn({ resource: resource.resource, error }, 'objects of a user-defined kind cannot be read; trying again');
+        } else if (!this.isKnown) {
+          this.isKnown = true;
+          onChange();
+        }
         await delay(clock, pauseMs, signal).catch(() => undefined);
         pauseMs = Math.min(pauseMsMax, pauseMs * 2);
       }

@@ -1,0 +1,31 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import { OptionalInformer } from '../../../../src/machinery/client/optional-informer.ts';
+import { configMaps } from '../../../../src/machinery/resources.ts';
+import { notFound } from '../../../../src/machinery/status.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryClient } from './memory-client.ts';
+
+test('a kind that stays undefined is told of once, and again when it is there', async () => {
+  const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
+  const client = new MemoryClient({ clock, random });
+  await client.create(configMaps, { metadata: { name: 'a', namespace: 'n' } });
+  let asked = 0;
+  client.intercept = () => {
+    if (++asked <= 5) throw notFound(configMaps, '');
+  };
+  const told: number[] = [];
+  const onChange = () => told.push(asked);
+  const informer = new OptionalInformer({ client, resource: configMaps, clock, random, logger: silentLogger, onChange });
+  const ended = informer.start(stop.signal);
+  await clock.until(() => asked === 5, 'five attempts');
+  assert.equal([informer.isKnown, told], [true, [1]]);
+  await clock.until(() => informer.list().length === 1, 'the list');
+  assert.ok(told.length > 1);
+  stop.abort(new Error('over'));
+  await ended;
+});
+
+test.run();
