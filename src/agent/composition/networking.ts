@@ -27,8 +27,8 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
   const retry = (again: () => void) => void clock.setTimer(retryMs, () => signal.aborted || again());
-  const services = new Informer({ client, resource: serviceResource, clock, random, logger });
-  const slices = new Informer({ client, resource: endpointSlices, clock, random, logger });
+  const services = new Informer({ client, resource: serviceResource, networkOnly: true, clock, random, logger });
+  const slices = new Informer({ client, resource: endpointSlices, networkOnly: true, clock, random, logger });
   const objects = new Objects({ client, clock, random, logger, signal });
   const hostPorts = new HostPorts(network, clock);
 

@@ -1,8 +1,9 @@
 /** Keeps a zone as the cluster is: its services, their endpoints, and the ranges of its addresses. */
+
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { ServiceCidr } from '../../machinery/kind-types.ts';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice, KubeObject, Node, Service } from '../../machinery/types.ts';
-import { serviceNameLabel } from '../services/frontends.ts';
 import type { Zone } from './zone.ts';
 
 const sliceIndex = 'service';
@@ -40,6 +41,8 @@ export function keepRanges(zone: Pick<Zone, 'setRanges'>, nodes: Informer<Node>,
     if (text !== told) zone.setRanges(ranges);
     told = text;
   };
-  nodes.onChange(update);
+  // The first list tells of a thousand machines one by one.
+  nodes.onChange(() => nodes.isSynced && update());
+  void nodes.synced().then(update);
   cidrs.onChange(update);
 }

@@ -45,8 +45,8 @@ async function main(options: DnsOptions): Promise<void> {
   const zone = new Zone(domain);
   const stopping = new AbortController();
   const common = { client, clock, random, logger };
-  const all = new Informer({ ...common, resource: services });
-  const slices = new Informer({ ...common, resource: endpointSlices });
+  const all = new Informer({ ...common, resource: services, namesOnly: true });
+  const slices = new Informer({ ...common, resource: endpointSlices, namesOnly: true });
   const machines = new Informer({ ...common, resource: nodes, networkOnly: true });
   const cidrs = new Informer({ ...common, resource: serviceCidrs });
   keepNames(zone, all, slices);

@@ -112,7 +112,7 @@ export class IngressServer {
     this.#kong = new KongObjects({ ...options, onChange: this.#onChange });
     this.#secrets = new HeldObjects({ ...options, resource: secrets, onChange: this.#onChange });
     this.#configMaps = new HeldObjects({ ...options, resource: configMaps, onChange: this.#onChange });
-    this.#ingresses = new Informer({ ...options, resource: ingresses });
+    this.#ingresses = new Informer({ ...options, resource: ingresses, networkOnly: true });
     this.#classes = new Informer({ ...options, resource: ingressClasses });
     for (const informer of [this.#ingresses, this.#classes, options.services, options.slices]) informer.onChange(this.#onChange);
   }

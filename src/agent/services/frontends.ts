@@ -5,14 +5,14 @@
 
 import { isIP } from 'node:net';
 import { type Family, families, familyOf } from '../../lib/addresses.ts';
+import { headlessLabel } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
 import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
 
-export const serviceNameLabel = 'kubernetes.io/service-name';
 /** Services handled by another proxy, and headless ones. */
-const foreignLabels = ['service.kubernetes.io/service-proxy-name', 'service.kubernetes.io/headless'];
+const foreignLabels = ['service.kubernetes.io/service-proxy-name', headlessLabel];
 
 export interface HealthCheck {
   port: number;

@@ -2,18 +2,20 @@
  * Keeps this machine's routing to services up to date: follows services and their EndpointSlices, and updates the pod network. Changes
  * during an update are combined.
  */
+
 import { familyOf, parseAddress } from '../../lib/addresses.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import { serviceCidrs } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice, KubeObject, Node, Service } from '../../machinery/types.ts';
 import { addressesOf } from '../network/ranges.ts';
 import type { PodNetwork, ServiceFrontend } from '../network/types.ts';
-import { frontendsOf, type HealthCheck, healthCheckOf, type Place, serviceNameLabel } from './frontends.ts';
+import { frontendsOf, type HealthCheck, healthCheckOf, type Place } from './frontends.ts';
 import { HealthChecks } from './health-checks.ts';
 
 export interface ServiceProxyOptions {

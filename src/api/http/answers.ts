@@ -42,7 +42,9 @@ export async function sendObject(
   }
   const one = object as KubeObject;
   if (form.view.type === 'partial') return exchange.send(code, form.contentType, encode(partialObject(one), form));
-  if (form.view.type === 'network') return exchange.send(code, form.contentType, encode(networkPart(one), form));
+  if (form.view.type === 'network') {
+    return exchange.send(code, form.contentType, encode(networkPart(one, form.view.namesOnly), form));
+  }
   const { resourceVersion } = one.metadata;
   const as = shownAs(resolved, one);
   const shown = table(as.kind, { resourceVersion }, [tableRow(as, one, form.view.include, nowMs)]);
@@ -108,7 +110,7 @@ function* listChunks(options: {
     comma = true;
     if (view.type === 'table') addRow(bytes, resolved, entry, { include: view.include, nowMs });
     else if (view.type === 'partial') addPartial(bytes, entry);
-    else if (view.type === 'network') bytes.text(networkJson(entry));
+    else if (view.type === 'network') bytes.text(networkJson(entry, view.namesOnly));
     else if (stored) addStored(bytes, entry);
     else bytes.text(JSON.stringify(fromStorage(resolved, entry.object)));
     if (bytes.length >= chunkBytes) yield bytes.take();

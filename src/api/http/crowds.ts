@@ -3,13 +3,16 @@
  * of them. While events follow each other they are gathered, the longer the more watches there are. The first event after a pause goes at once.
  */
 
-/** Fewer watches of a collection are told of each event. */
-const sizeMin = 100;
 /**
- * The pause for each watch of a crowd, which then costs at most 2,000 or 500 writes a second. Nodes change most when the leader has the least time:
- * while hundreds of machines come or are late.
+ * `eachMs` is the pause for each watch of a crowd, which then costs at most 2,000, 1,000 or 500 writes a second. Up to `sizeMin` watches are told of
+ * each event. A machine has one watch of routes and two of Nodes. Nodes change most when the leader has the least time: while hundreds of machines
+ * come or are late.
  */
-const pauseMsEach = { usual: 0.5, nodes: 2 };
+const paces = {
+  usual: { sizeMin: 100, eachMs: 0.5 },
+  routes: { sizeMin: 50, eachMs: 1 },
+  nodes: { sizeMin: 100, eachMs: 2 },
+};
 
 export interface Crowd {
   /** The shortest time between two writes to one of its watches. */
@@ -21,15 +24,16 @@ export class Crowds {
   readonly #sizes = new Map<string, number>();
 
   /** `collection`: all watches with the same one get the same events. */
-  enter(collection: string, pace: keyof typeof pauseMsEach = 'usual'): Crowd {
+  enter(collection: string, pace: keyof typeof paces = 'usual'): Crowd {
     const change = (by: number) => {
       const size = this.#size(collection) + by;
       if (size > 0) this.#sizes.set(collection, size);
       else this.#sizes.delete(collection);
     };
     change(1);
+    const { sizeMin, eachMs } = paces[pace];
     return {
-      pauseMs: () => (this.#size(collection) > sizeMin ? this.#size(collection) * pauseMsEach[pace] : 0),
+      pauseMs: () => (this.#size(collection) > sizeMin ? this.#size(collection) * eachMs : 0),
       leave: () => change(-1),
     };
   }

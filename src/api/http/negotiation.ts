@@ -1,5 +1,8 @@
 /** The forms of an answer, and which one the Accept header selects. */
+
+import { hasNetworkPart } from '../../machinery/network/network-part.ts';
 import { failure } from '../../machinery/status.ts';
+import type { ResolvedKind } from '../objects/kind-table.ts';
 import type { IncludeObject } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
 
@@ -8,8 +11,8 @@ export type View =
   | { type: 'table'; include: IncludeObject }
   /** One PartialObjectMetadata for each object. */
   | { type: 'partial' }
-  /** The part of pods and Nodes that agents of other machines need: `networkPart`. */
-  | { type: 'network' };
+  /** The part of an object that all machines need: `networkPart`. */
+  | { type: 'network'; namesOnly: boolean };
 
 /** The parts of a request that determine the form of its answer. */
 export type Asked = Pick<Exchange, 'query' | 'header'>;
@@ -61,9 +64,11 @@ function rangesOf(header: string): readonly MediaRange[] {
 }
 
 /** The first supported form in the header, tables only where `tables` is set. StatusError 406 when there is none. */
-export function negotiate(exchange: Asked, { tables = true } = {}): Form {
+export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, { tables = true } = {}): Form {
   const pretty = isTrue(exchange.query.get('pretty'));
-  if (isNetworkView(exchange.query)) return formOf('json', { type: 'network' }, pretty);
+  if (isNetworkView(exchange.query) && resolved && hasNetworkPart(resolved.kind)) {
+    return formOf('json', { type: 'network', namesOnly: exchange.query.get('view') === 'names' }, pretty);
+  }
   const ranges = rangesOf(exchange.header('accept'));
   if (ranges.length === 0) return formOf('json', { type: 'plain' }, pretty);
   for (const { type, parameters } of ranges) {
@@ -79,11 +84,14 @@ export function negotiate(exchange: Asked, { tables = true } = {}): Form {
   );
 }
 
-/** Agents ask for pods by `network`. Earlier releases would take a Node for a pod, so for Nodes there is a word that they ignore. */
-const networkViews = new Set<string | null>(['network', 'neighbours']);
+/** Agents ask for pods by `network`. Earlier releases would take any object for a pod, so for other kinds there are words that they ignore. */
+const networkViews = new Set<string | null>(['network', 'neighbours', 'routes', 'names']);
 
 /** What is allowed for this view alone is decided by the same query. */
 export const isNetworkView = (query: URLSearchParams) => networkViews.has(query.get('view'));
+
+/** Watches of a collection whose views have the same name get the same events. */
+export const nameOfView = (view: View) => (view.type === 'network' && view.namesOnly ? 'names' : view.type);
 
 export const notAcceptable = (types: string) =>
   failure(406, 'NotAcceptable', `only the following media types are accepted: ${types}`);

@@ -1,16 +1,37 @@
-/** The network's view of stored objects as JSON. Every machine lists the same ones, so each is encoded once. */
+/** The network's view of stored objects and their changes as JSON. Every machine lists the same objects, so each is encoded once. */
+
+import { listChange } from '../../machinery/network/list-changes.ts';
 import { networkPart } from '../../machinery/network/network-part.ts';
+import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
+import { objectAt, objectOf } from '../objects/stored-objects.ts';
 import type { Entry } from '../reads/read.ts';
+import type { ObjectNotice } from '../reads/watch.ts';
 
 /** On the record itself: see `parsed` in stored-objects.ts. */
-const encoded = Symbol('network');
+const encoded = { network: Symbol('network'), names: Symbol('names') };
 
-export function networkJson(entry: Entry): string {
-  const record = entry.record as (StoreRecord & { [encoded]?: string }) | undefined;
-  const known = record?.[encoded];
+export function networkJson(entry: Entry, namesOnly: boolean): string {
+  const record = entry.record as (StoreRecord & Record<symbol, string | undefined>) | undefined;
+  const place = namesOnly ? encoded.names : encoded.network;
+  const known = record?.[place];
   if (known !== undefined) return known;
-  const json = JSON.stringify(networkPart(entry.object));
-  if (record) Object.defineProperty(record, encoded, { value: json });
+  const json = JSON.stringify(networkPart(entry.object, namesOnly));
+  if (record) Object.defineProperty(record, place, { value: json });
   return json;
 }
+
+/** The object of a watch's event. Undefined when nothing has changed in this view. */
+export function networkEventJson({ type, record, revision, event }: ObjectNotice, namesOnly: boolean): string | undefined {
+  const now = networkPart(objectAt(record, revision), namesOnly);
+  if (type !== 'MODIFIED' || !event?.previous) return JSON.stringify(now);
+  const before = networkPart(objectOf(event.previous), namesOnly);
+  // It is sent even if it says nothing new, because the next one refers to its revision.
+  const change = listChange(before, now);
+  if (change) return JSON.stringify(change);
+  // Machines ask each other whether they have heard of the revision of a slice.
+  const isAwaited = now.kind === 'EndpointSlice' && !namesOnly;
+  return isAwaited || contentOf(before) !== contentOf(now) ? JSON.stringify(now) : undefined;
+}
+
+const contentOf = (object: KubeObject) => JSON.stringify({ ...object, metadata: { ...object.metadata, resourceVersion: '' } });

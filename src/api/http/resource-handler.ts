@@ -29,7 +29,7 @@ import { type ObjectAnswer, sendList, sendObject } from './answers.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';
 import { Crowds } from './crowds.ts';
 import { decodeObject, decodePatch } from './decoding.ts';
-import { type Asked, type Form, isTrue, negotiate } from './negotiation.ts';
+import { type Asked, type Form, isTrue, nameOfView, negotiate } from './negotiation.ts';
 import { checkInitialEvents, deleteOptions, integer, listRequest, programOf, writeOptions } from './options.ts';
 import { isPodStream, type ResourceRoute } from './routes.ts';
 import { warningHeaders } from './warnings.ts';
@@ -193,7 +193,7 @@ export class ResourceHandler {
   }
 
   async #list({ exchange }: ResourceRequest, target: Target): Promise<void> {
-    const form = negotiate(exchange);
+    const form = negotiate(exchange, target.resolved);
     integer(exchange.query.get('timeoutSeconds'));
     checkInitialEvents(exchange, false);
     const answer = await this.#registry.list(target, listRequest(exchange));
@@ -223,7 +223,7 @@ export class ResourceHandler {
     { route, signal, onWatching }: Pick<ResourceRequest, 'route' | 'signal' | 'onWatching'>,
     target: Target,
   ): Promise<(output: WatchOutput) => Promise<void>> {
-    const form = negotiate(asked);
+    const form = negotiate(asked, target.resolved);
     const { query } = asked;
     const list = listRequest(asked);
     checkInitialEvents(asked, true);
@@ -240,8 +240,9 @@ export class ResourceHandler {
     const { resolved } = target;
     const shared = { encoded: this.#encoded, turns: this.#turns, clock: this.#registry.context.clock };
     const isSelection = fieldSelector !== '' || list.labelSelector !== undefined;
-    const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}`;
-    const pace = form.view.type === 'network' && resolved.kind.plural === 'nodes' ? 'nodes' : 'usual';
+    const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}/${nameOfView(form.view)}`;
+    const ofMachines = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';
+    const pace = form.view.type === 'network' ? ofMachines : 'usual';
     return (exchange) => {
       const crowd = isSelection ? undefined : this.#crowds.enter(collection, pace);
       const over = streamWatch({ exchange, prepared, resolved, form, crowd, signal, onWatching, ...shared });
@@ -250,7 +251,7 @@ export class ResourceHandler {
   }
 
   async #deleteCollection({ exchange }: ResourceRequest, target: Target): Promise<void> {
-    const form = negotiate(exchange);
+    const form = negotiate(exchange, target.resolved);
     const options = await deleteOptions(exchange);
     const warnings = deletionWarnings(target.resolved, options);
     if (warnings.length > 0) exchange.addHeader('warning', warningHeaders(warnings));
@@ -332,7 +333,7 @@ export class ResourceHandler {
 function formOf({ exchange, route: { resolved, subresource }, verb }: ResourceRequest): Form {
   const tables =
     verb !== 'create' || (subresource === undefined && resolved !== undefined && verbsOf(resolved.kind).includes('get'));
-  return negotiate(exchange, { tables });
+  return negotiate(exchange, resolved, { tables });
 }
 
 const deletionWarnings = ({ kind }: ResolvedKind, { propagationPolicy }: DeleteOptions): string[] =>

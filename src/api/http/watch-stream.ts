@@ -2,11 +2,12 @@
  * A watch over HTTP: one JSON object for each event and line. The head is sent before the first event, because kubectl waits for it. The
  * server does not keep events for a slow client: it is told to list again, and disconnected if it does not read that either.
  */
+
 import type { Clock, Timer } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Turns } from '../../lib/turns.ts';
-import { networkPart } from '../../machinery/network/network-part.ts';
-import { expired, type StatusError } from '../../machinery/status.ts';
+import { expired, internalError, type StatusError } from '../../machinery/status.ts';
 import type { StoreEvent } from '../../store/types.ts';
 import { apiVersionOf, isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
 import { fromStorage, objectAt, withRevision } from '../objects/stored-objects.ts';
@@ -14,7 +15,8 @@ import { partialObject, table, tableRow } from '../reads/table.ts';
 import type { BookmarkNotice, ObjectNotice, PreparedWatch } from '../reads/watch.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import type { Crowd } from './crowds.ts';
-import type { Form } from './negotiation.ts';
+import { type Form, nameOfView } from './negotiation.ts';
+import { networkEventJson } from './network-json.ts';
 
 /** The most unsent events of one client, without the initial ones. With more, its watch ends with 410. */
 const pendingBytesMax = 16 * 1024 * 1024;
@@ -97,6 +99,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   const finish = () => over.resolve();
   let initialBytes = 0;
   let behind = false;
+  let hasFailed = false;
   // Events that occur together are written together, since each write costs more than its content.
   let waiting: Buffer[] = [];
   let waitingBytes = 0;
@@ -133,10 +136,20 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     if (waitingBytes >= writeBytes) flush();
   };
   const encodeNotice = noticeEncoder(options);
+  // This runs in a listener of the store, where an error would end the daemon. Objects that users define may have any content.
+  const encodeOrEnd = (notice: ObjectNotice | BookmarkNotice) => {
+    try {
+      return encodeNotice(notice);
+    } catch (error) {
+      hasFailed = true;
+      finish();
+      return errorLine(internalError(errorMessage(error)));
+    }
+  };
   const stop = prepared.start({
     onNotice(notice) {
-      if (behind) return;
-      const bytes = encodeNotice(notice);
+      if (behind || hasFailed) return;
+      const bytes = encodeOrEnd(notice);
       if (bytes.length === 0) return;
       if (notice.type !== 'BOOKMARK' && !notice.event) initialBytes += bytes.length;
       else if (notice.type !== 'BOOKMARK') hasEvents = true;
@@ -174,9 +187,11 @@ function contentTypeOf({ view }: Form): string {
 /** Its result is empty when nothing has changed that the client wants to know. */
 function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | BookmarkNotice) => Buffer {
   const { resolved, form, encoded } = options;
-  const shape = `${form.view.type} ${apiVersionOf(resolved)}`;
-  const encode = (notice: ObjectNotice) =>
-    form.view.type === 'network' && isSameForNetwork(notice) ? nothing : line(notice.type, objectBytes(options, notice));
+  const shape = `${nameOfView(form.view)} ${apiVersionOf(resolved)}`;
+  const encode = (notice: ObjectNotice) => {
+    const object = objectBytes(options, notice);
+    return object ? line(notice.type, object) : nothing;
+  };
   return (notice) => {
     if (notice.type === 'BOOKMARK') return line('BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
     // Cells contain ages, which differ for a later watcher of an old event.
@@ -186,20 +201,17 @@ function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | Boo
 
 const nothing = Buffer.alloc(0);
 
-function isSameForNetwork({ type, record, revision, event }: ObjectNotice): boolean {
-  if (type !== 'MODIFIED' || !event?.previous) return false;
-  const [before, now] = [event.previous, record].map((one) => JSON.stringify(networkPart(objectAt(one, revision))));
-  return before === now;
-}
-
-function objectBytes({ resolved, form, clock }: WatchStreamOptions, notice: ObjectNotice): Buffer {
+function objectBytes({ resolved, form, clock }: WatchStreamOptions, notice: ObjectNotice): Buffer | undefined {
   const { record, revision } = notice;
   const { view } = form;
+  if (view.type === 'network') {
+    const json = networkEventJson(notice, view.namesOnly);
+    return json === undefined ? undefined : Buffer.from(json);
+  }
   if (view.type === 'plain' && isStorageVersion(resolved)) return withRevision(record.value, revision);
   const object = objectAt(record, revision);
   if (view.type === 'plain') return Buffer.from(JSON.stringify(fromStorage(resolved, object)));
   if (view.type === 'partial') return Buffer.from(JSON.stringify(partialObject(object)));
-  if (view.type === 'network') return Buffer.from(JSON.stringify(networkPart(object)));
   const metadata = { resourceVersion: String(revision) };
   const row = tableRow(resolved, object, view.include, clock.wallMs());
   return Buffer.from(JSON.stringify(table(resolved.kind, metadata, [row])));

@@ -22,9 +22,12 @@ export interface ListOptions {
    */
   ownershipOnly?: boolean;
   /**
-   * Only what `networkPart` leaves of pods and Nodes, and only events that change it. All that an agent may see of other machines' pods.
+   * Only what `networkPart` leaves. All that an agent may see of other machines' pods. Events that change nothing of it may be left out, and
+   * others may be a `ListChange`, which informers make whole.
    */
   networkOnly?: boolean;
+  /** The same with only what DNS needs of Services and EndpointSlices. */
+  namesOnly?: boolean;
   signal?: AbortSignal;
 }
 

@@ -349,11 +349,13 @@ function pathOf(resource: Place, namespace: string | undefined, name?: string, s
   return `${root}${scope}/${resource.resource}${own}${subresource ? `/${subresource}` : ''}`;
 }
 
+/** See isNetworkView. */
+const networkViews: Record<string, string> = { pods: 'network', nodes: 'neighbours' };
+
 function selection({ resource }: Place, options: ListOptions): Record<string, string | undefined> {
-  const { labelSelector, fieldSelector, resourceVersion, networkOnly } = options;
-  // See isNetworkView.
-  const view = resource === 'nodes' ? 'neighbours' : 'network';
-  return { labelSelector, fieldSelector, resourceVersion, view: networkOnly ? view : undefined };
+  const { labelSelector, fieldSelector, resourceVersion, networkOnly, namesOnly } = options;
+  const view = networkOnly ? (networkViews[resource] ?? 'routes') : undefined;
+  return { labelSelector, fieldSelector, resourceVersion, view: namesOnly ? 'names' : view };
 }
 
 function writing({ fieldManager, dryRun, force }: WriteOptions): Record<string, string | undefined> {

@@ -91,6 +91,11 @@ export class Informer<T extends KubeObject> {
     return [...this.#copy.byIndex(name, value)];
   }
 
+  /** How many objects `byIndex` would return. */
+  countIn(name: string, value: string): number {
+    return this.#copy.countIn(name, value);
+  }
+
   #tell(change: Change<T>): void {
     for (const listener of this.#listeners) {
       try {

@@ -3,15 +3,17 @@
  * returns an error. After a lost connection or an ended watch it continues from the last version. The idea is client-go's reflector.
  * Several informers may read one copy, so nobody may change its objects.
  */
+
 import { type Clock, delay } from '../../lib/clock.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
 import { LargeMap } from '../../lib/large-map.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { changedObject, isListChange } from '../network/list-changes.ts';
 import type { Resource } from '../resources.ts';
 import { isReason, StatusError } from '../status.ts';
 import type { KubeObject } from '../types.ts';
-import type { Client, ListOptions, WatchOptions } from './client.ts';
+import type { Client, WatchOptions } from './client.ts';
 
 /**
  * Selects objects of a resource, and their fields. With `ownershipOnly` the copy needs a tenth of the memory. To learn of every deletion with
@@ -65,6 +67,8 @@ export class ObjectCopy<T extends KubeObject> {
   readonly #options: ObjectCopyOptions<T>;
   /** Keyed by namespace, '' without one, then by name. */
   readonly #objects = new LargeMap<LargeMap<T>>();
+  readonly #indexValues = new Map<string, IndexValues<T>>();
+  /** Those that somebody has read. Most clusters never need several of the indexes of pods, and each costs every change of a pod. */
   readonly #indexes = new Map<string, Index<T>>();
   readonly #readers = new Set<Reader<T>>();
   readonly #synced = deferred<void>();
@@ -143,16 +147,26 @@ export class ObjectCopy<T extends KubeObject> {
 
   /** Keeps an existing index of that name, which must be the same one. */
   addIndex(name: string, values: IndexValues<T>): void {
-    if (this.#indexes.has(name)) return;
-    const index: Index<T> = { values, entries: new LargeMap() };
-    for (const object of this.all()) insert(index, object);
-    this.#indexes.set(name, index);
+    if (!this.#indexValues.has(name)) this.#indexValues.set(name, values);
   }
 
   byIndex(name: string, value: string): Iterable<T> {
-    const index = this.#indexes.get(name);
-    if (!index) throw new RangeError(`no index ${name}`);
-    return index.entries.get(value)?.values() ?? [];
+    return this.#index(name).entries.get(value)?.values() ?? [];
+  }
+
+  countIn(name: string, value: string): number {
+    return this.#index(name).entries.get(value)?.size ?? 0;
+  }
+
+  #index(name: string): Index<T> {
+    const filled = this.#indexes.get(name);
+    if (filled) return filled;
+    const values = this.#indexValues.get(name);
+    if (!values) throw new RangeError(`no index ${name}`);
+    const index: Index<T> = { values, entries: new LargeMap() };
+    for (const object of this.all()) insert(index, object);
+    this.#indexes.set(name, index);
+    return index;
   }
 
   async #relist(signal: AbortSignal): Promise<void> {
@@ -188,20 +202,21 @@ export class ObjectCopy<T extends KubeObject> {
     });
     for await (const event of watch) {
       if (event.type === 'DELETED') this.#remove(event.object);
-      else if (event.type !== 'BOOKMARK') this.#put(event.object);
+      else if (event.type !== 'BOOKMARK') this.#put(this.#whole(event.object));
       this.#version = event.object.metadata.resourceVersion ?? this.#version;
     }
   }
 
-  #selection(): Pick<ListOptions, 'namespace' | 'labelSelector' | 'fieldSelector' | 'ownershipOnly' | 'networkOnly'> {
-    const { namespace, labelSelector, fieldSelector, ownershipOnly, networkOnly } = this.#options;
-    return {
-      ...(namespace === undefined ? {} : { namespace }),
-      ...(labelSelector === undefined ? {} : { labelSelector }),
-      ...(fieldSelector === undefined ? {} : { fieldSelector }),
-      ...(ownershipOnly === undefined ? {} : { ownershipOnly }),
-      ...(networkOnly === undefined ? {} : { networkOnly }),
-    };
+  #whole(object: T): T {
+    const { networkOnly, namesOnly } = this.#options;
+    if (!(networkOnly || namesOnly) || !isListChange(object)) return object;
+    return changedObject(this.get(object.metadata.namespace, object.metadata.name), object) as T;
+  }
+
+  #selection(): Selection {
+    const { namespace, labelSelector, fieldSelector, ownershipOnly, networkOnly, namesOnly } = this.#options;
+    const all = { namespace, labelSelector, fieldSelector, ownershipOnly, networkOnly, namesOnly };
+    return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
   }
 
   #put(object: T): void {

@@ -8,10 +8,10 @@ export class SharedCopies {
   /** The copy of these objects, made on first use. */
   of<T extends KubeObject>(options: ObjectCopyOptions<T>): ObjectCopy<T> {
     const { resource, namespace, labelSelector, fieldSelector } = options;
-    const { ownershipOnly = false, networkOnly = false, ownedOnly = false } = options;
+    const { ownershipOnly = false, networkOnly = false, namesOnly = false, ownedOnly = false } = options;
     const key = JSON.stringify([
       ...[resource.group, resource.resource, namespace ?? '', labelSelector ?? '', fieldSelector ?? ''],
-      ...[ownershipOnly, networkOnly, ownedOnly],
+      ...[ownershipOnly, networkOnly, namesOnly, ownedOnly],
     ]);
     let copy = this.#copies.get(key);
     if (!copy) {

@@ -1,12 +1,34 @@
 /**
- * Reduces pods and Nodes to what other machines need of them: of pods for network policies, without commands, environment and annotations, which may
- * contain secrets; of Nodes for routes, names and balanced addresses, without their images and times, which change often. Pure.
+ * Reduces objects that every machine follows to what it needs of them: pods for network policies, without commands, environment and annotations,
+ * which may contain secrets; Nodes for routes, names and balanced addresses, without their images and times, which change often; Services,
+ * EndpointSlices and Ingresses to lead clients, or for DNS alone. Pure.
  */
-import type { Container, KubeObject, Node, Pod } from '../types.ts';
+import type { Ingress } from '../kind-types.ts';
+import type { Container, EndpointSlice, KubeObject, Node, Pod, Service } from '../types.ts';
+import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from './slice-labels.ts';
 import { wireguardKeyAnnotation } from './tunnel-ports.ts';
 
-export function networkPart(object: KubeObject): KubeObject {
-  return object.kind === 'Node' ? partOfNode(object) : partOfPod(object);
+type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
+
+const reduced = new Set(['/pods', '/nodes', '/services', 'discovery.k8s.io/endpointslices', 'networking.k8s.io/ingresses']);
+
+/** A kind that a user defines may have the same name, and any content. */
+export const hasNetworkPart = ({ group, plural }: { group: string; plural: string }) => reduced.has(`${group}/${plural}`);
+
+/** `namesOnly`: of a Service or slice only what DNS answers with. */
+export function networkPart(object: KubeObject, namesOnly = false): KubeObject {
+  switch (object.kind) {
+    case 'Node':
+      return partOfNode(object);
+    case 'Service':
+      return withStatusIf(!namesOnly, object);
+    case 'Ingress':
+      return withStatusIf(hasLocalName(object), object);
+    case 'EndpointSlice':
+      return partOfSlice(object as EndpointSlice, namesOnly);
+    default:
+      return partOfPod(object);
+  }
 }
 
 function partOfPod(object: KubeObject): KubeObject {
@@ -43,4 +65,40 @@ function partOfNode(object: KubeObject): KubeObject {
     spec: { podCIDR, podCIDRs, unschedulable },
     status: { addresses: status?.addresses, conditions: ready },
   } as Node;
+}
+
+/** The status of these kinds may have the address of every machine. */
+function withStatusIf(isNeeded: boolean, object: KubeObject): KubeObject {
+  const { apiVersion, kind, metadata, spec, status } = object as Service;
+  const { managedFields: _, ...kept } = metadata;
+  return { apiVersion, kind, metadata: kept, spec, ...(isNeeded && { status }) } as Service;
+}
+
+/** Machines announce such a name with the addresses of its Ingress (src/agent/local-names/wanted.ts). */
+const hasLocalName = (object: KubeObject) =>
+  (object as Ingress).spec?.rules?.some(({ host }) => host?.endsWith('.local')) ?? false;
+
+function partOfSlice(slice: EndpointSlice, namesOnly: boolean): EndpointSlice {
+  const { apiVersion, kind, metadata, addressType, ports } = slice;
+  const { name, namespace, uid, resourceVersion } = metadata;
+  const service = metadata.labels?.[serviceNameLabel];
+  const labels: Record<string, string> = service === undefined ? {} : { [serviceNameLabel]: service };
+  const endpoints = namesOnly ? namedEndpoints(slice) : (slice.endpoints ?? []).map(partOfEndpoint);
+  return { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion, labels }, addressType, ports, endpoints };
+}
+
+function partOfEndpoint({ addresses, conditions, nodeName, hints, targetRef }: Endpoint): Endpoint {
+  // That is what a missing condition means.
+  const isUsual = conditions?.ready !== false && conditions?.serving !== false && !conditions?.terminating;
+  const pod = targetRef && { uid: targetRef.uid };
+  return { addresses, conditions: isUsual ? undefined : conditions, nodeName, hints, targetRef: pod } as Endpoint;
+}
+
+/** All ready endpoints of a headless service have names, of another one only those that were given one. */
+function namedEndpoints({ metadata: { labels = {} }, endpoints }: EndpointSlice): Endpoint[] {
+  // Slices that others write need not say that their service is headless.
+  const mayBeHeadless = headlessLabel in labels || labels[managedByLabel] !== sliceManager;
+  return (endpoints ?? [])
+    .filter(({ conditions, hostname }) => conditions?.ready !== false && (mayBeHeadless || hostname))
+    .map(({ addresses, hostname }) => ({ addresses, hostname }) as Endpoint);
 }

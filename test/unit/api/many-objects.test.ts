@@ -247,6 +247,37 @@ test('an event that many watch is written to some of them at a time, and to each
   }
 });
 
+test('an event that cannot be written down ends its watch with an error, and nothing else', async () => {
+  const { client, registry, target } = await withWidgets(['fan']);
+  const clock = new ManualClock();
+  const form: Form = { view: { type: 'plain' }, encoding: 'json', pretty: false, contentType: 'application/json' };
+  const encoded = Object.assign(new EncodedEvents(), { get: () => assert.unreachable('odd content') });
+  let written = '';
+  const exchange = {
+    ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined },
+    write: (bytes: Buffer) => {
+      written += bytes;
+      return true;
+    },
+  };
+  const prepared = await registry.watch(target, { resourceVersion: (await client.list(widgets)).resourceVersion });
+  const { signal } = new AbortController();
+  const over = streamWatch({
+    exchange,
+    prepared,
+    signal,
+    resolved: target.resolved,
+    form,
+    encoded,
+    clock,
+    turns: new Turns(clock),
+  });
+  for (const x of ['1', '2']) await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x } } }, { namespace });
+  await over;
+  const { type, object } = JSON.parse(written);
+  assert.equal([type, object.code, object.message], ['ERROR', 500, 'Internal error occurred: odd content']);
+});
+
 test('while events follow each other, a watch that many others share gets them gathered', async () => {
   const { client, registry, target } = await withWidgets(['fan']);
   const crowds = new Crowds();
@@ -256,6 +287,7 @@ test('while events follow each other, a watch that many others share gets them g
   assert.is(crowd.pauseMs(), 200);
   const machines = Array.from({ length: 400 }, () => crowds.enter('nodes', 'nodes'));
   assert.is(machines[0]?.pauseMs(), 800);
+  assert.is(Array.from({ length: 60 }, () => crowds.enter('slices', 'routes'))[0]?.pauseMs(), 60);
   const clock = new ManualClock();
   const closing = new AbortController();
   const form: Form = { view: { type: 'plain' }, encoding: 'json', pretty: false, contentType: 'application/json' };

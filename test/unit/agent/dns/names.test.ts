@@ -1,11 +1,12 @@
 /** What the cluster's DNS answers about services. */
+
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { decode, encode } from 'dns-packet';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AnswerCache } from '../../../../src/agent/dns/cache.ts';
-import { keepNames } from '../../../../src/agent/dns/followed-zone.ts';
+import { keepNames, keepRanges } from '../../../../src/agent/dns/followed-zone.ts';
 import { Forwarder } from '../../../../src/agent/dns/forwarder.ts';
 import { codeOf, readQuestion } from '../../../../src/agent/dns/message.ts';
 import { Resolver } from '../../../../src/agent/dns/resolver.ts';
@@ -17,8 +18,9 @@ import { Informer } from '../../../../src/machinery/client/informer.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { EndpointSlice, Service } from '../../../../src/machinery/types.ts';
 import { freePort } from '../../../support/free-port.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { admissionWorld } from '../../api/admission-objects.ts';
+import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
 const domain = 'default.svc.cluster.local';
 const service = (name: string, spec: object) => ({ metadata: { name, namespace: 'default' }, spec }) as Service;
@@ -193,6 +195,25 @@ test('a server that stays silent does not keep every question waiting', async ()
   silent.close();
   living.close();
   assert.is(first, 'living');
+});
+
+test('the ranges of the machines that are there at the start are taken together, later ones as they come', async () => {
+  const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
+  const client = new MemoryClient({ clock, random });
+  const add = (number: number) =>
+    client.create(r.nodes, { metadata: { name: `n${number}` }, spec: { podCIDRs: [`10.42.${number}.0/24`] } });
+  for (const number of [1, 2, 3]) await add(number);
+  const common = { client, clock, random, logger: silentLogger };
+  const [nodes, cidrs] = [new Informer({ ...common, resource: r.nodes }), new Informer({ ...common, resource: r.serviceCidrs })];
+  const told: number[] = [];
+  keepRanges({ setRanges: (ranges) => told.push(ranges.length) }, nodes, cidrs);
+  const ended = nodes.start(stop.signal);
+  await settle();
+  await add(4);
+  await settle();
+  assert.equal(told, [3, 4]);
+  stop.abort(new Error('over'));
+  await ended;
 });
 
 test.run();

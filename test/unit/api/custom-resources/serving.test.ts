@@ -585,4 +585,14 @@ test('webhooks and policies get objects in the version that they name', async ({
   }
 });
 
+test('is shown whole to whoever asks for the view that machines have of pods, whatever its name and content', async ({ it }) => {
+  await establish(it, definition({}, { plural: 'pods', kind: 'Pod' }));
+  const path = '/apis/example.com/v1/namespaces/default/pods';
+  const spec = { containers: 5 };
+  const watched = watchFor(it, `${path}?view=network&resourceVersion=${await versionOf(it, path)}`, () => true);
+  await ask(it, 'POST', path, thing('orcas', { kind: 'Pod', spec }));
+  assert.equal((await watched)[0]?.object.spec, spec);
+  assert.equal((await ask<{ items: Line['object'][] }>(it, 'GET', `${path}?view=network`)).items[0]?.spec, spec);
+});
+
 test.run();

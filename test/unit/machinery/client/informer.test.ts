@@ -199,4 +199,21 @@ test('informers that share a copy list and watch once, and each is told everythi
   await stop();
 });
 
+test('an index costs nothing until somebody reads it', async () => {
+  const { informer, create, start, stop } = setUp();
+  let looks = 0;
+  informer.addIndex('color', ({ data }) => {
+    looks++;
+    return [data?.color ?? ''];
+  });
+  start();
+  await informer.synced();
+  await create('a');
+  await create('b', { color: 'red' });
+  await settle();
+  assert.is(looks, 0);
+  assert.is(informer.countIn('color', 'red'), 1);
+  await stop();
+});
+
 test.run();

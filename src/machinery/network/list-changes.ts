@@ -1,0 +1,62 @@
+/**
+ * A changed object as all machines are told of it: without the items of its long list that they have already. A pod changes one of a slice's
+ * hundred endpoints, and a machine one of the thousand addresses of a balanced service. Pure.
+ */
+import { assert } from '../../lib/assert.ts';
+import type { KubeObject } from '../types.ts';
+
+const balancedAddresses = ['status', 'loadBalancer', 'ingress'];
+/** Where a kind has its long list. */
+const paths = new Map([
+  ['EndpointSlice', ['endpoints']],
+  ['Service', balancedAddresses],
+  ['Ingress', balancedAddresses],
+]);
+
+/** In a list, it stands for these items of the version before, as `Array.slice` takes them. */
+type Kept = [start: number, end: number];
+type Members = Record<string, unknown>;
+
+export interface ListChange extends KubeObject {
+  /** The resourceVersion of the version before. */
+  since: string;
+}
+
+/** Undefined when one of the two versions has nothing in its long list, or the kind has none. */
+export function listChange(before: KubeObject, now: KubeObject): ListChange | undefined {
+  const [had, has] = [listOf(before), listOf(now)];
+  if (had.length === 0 || has.length === 0) return undefined;
+  const places = new Map(had.map((item, place) => [JSON.stringify(item), place]));
+  const items: (object | Kept)[] = [];
+  for (const item of has) {
+    const place = places.get(JSON.stringify(item));
+    const last = items.at(-1);
+    if (place === undefined) items.push(item);
+    else if (isKept(last) && last[1] === place) last[1]++;
+    else items.push([place, place + 1]);
+  }
+  return { ...withList(now, items), since: before.metadata.resourceVersion ?? '' };
+}
+
+export const isListChange = (object: KubeObject): object is ListChange => 'since' in object;
+
+/** Throws unless `before` is the version that the change refers to: clients would be led to other pods. */
+export function changedObject(before: KubeObject | undefined, { since, ...change }: ListChange): KubeObject {
+  assert(before?.metadata.resourceVersion === since, `the change of ${change.metadata.name} follows a version that is not known`);
+  const had = listOf(before);
+  const items = listOf(change).flatMap((item) => (isKept(item) ? had.slice(...item) : item));
+  return withList(change, items);
+}
+
+const isKept = (item: object | undefined): item is Kept => Array.isArray(item);
+
+function listOf(object: KubeObject): readonly object[] {
+  const list = paths.get(object.kind)?.reduce<unknown>((part, name) => (part as Members | undefined)?.[name], object);
+  return (list ?? []) as object[];
+}
+
+function withList(object: KubeObject, list: readonly object[]): KubeObject {
+  const replaced = (part: unknown, [name, ...rest]: readonly string[]): unknown =>
+    name === undefined ? list : { ...(part as Members), [name]: replaced((part as Members)[name], rest) };
+  return replaced(object, paths.get(object.kind) as string[]) as KubeObject;
+}
