@@ -8,6 +8,7 @@ import type { WorkQueue } from '../machinery/client/work-queue.ts';
 import { namedPort } from '../machinery/pods/named-port.ts';
 import { sameJson } from '../machinery/same-json.ts';
 import type { Pod, Service } from '../machinery/types.ts';
+import { selectorsIn } from './by-labels.ts';
 import type { ControllerContext } from './context.ts';
 import { isFinished, isReady } from './pod-state.ts';
 
@@ -93,14 +94,15 @@ export function podReference(pod: Pod) {
 /** Enqueues a service whenever it changes, or one of its pods does in a relevant way. */
 export function watchServiceBackends(context: ControllerContext, queue: () => WorkQueue): void {
   const { services, pods } = context;
+  const servicesOf = selectorsIn(services, selectorOf);
   services.onChange(({ object }) => queue().add(keyOf(object)));
   pods.onChange(({ type, object, previous }) => {
     if (type === 'updated' && previous && sameJson(relevant(object), relevant(previous))) return;
-    for (const service of services.list(object.metadata.namespace ?? '')) {
-      const selector = selectorOf(service);
-      if (!selector) continue;
-      const concerned = matches(selector, object.metadata.labels) || (previous && matches(selector, previous.metadata.labels));
-      if (concerned) queue().add(keyOf(service));
+    for (const pod of previous ? [object, previous] : [object]) {
+      for (const service of servicesOf(pod)) {
+        const selector = selectorOf(service);
+        if (selector && matches(selector, pod.metadata.labels)) queue().add(keyOf(service));
+      }
     }
   });
 }

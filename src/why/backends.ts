@@ -1,5 +1,7 @@
 /** Whether a ready pod stands behind a Service, or behind one of its ports, and why none does. */
+
 import { leadsTo, otherName, type ServicePort } from '../machinery/network/endpoint-ports.ts';
+import { serviceNameLabel } from '../machinery/network/slice-labels.ts';
 import { namedPort } from '../machinery/pods/named-port.ts';
 import * as r from '../machinery/resources.ts';
 import type { EndpointSlice, Pod, Service } from '../machinery/types.ts';
@@ -7,8 +9,6 @@ import { counted, listed } from '../machinery/words.ts';
 import type { Explanation } from './explanation.ts';
 import { unreadyPods } from './missing-pods.ts';
 import type { Sources } from './sources.ts';
-
-const serviceNameLabel = 'kubernetes.io/service-name';
 
 export async function slicesOf(namespace: string, name: string, sources: Sources): Promise<EndpointSlice[]> {
   return (await sources.list(r.endpointSlices, { namespace, labelSelector: `${serviceNameLabel}=${name}` })) ?? [];

@@ -1,6 +1,8 @@
 /** The ways from outside to the pods of applications: over which address, Ingress or route, and Service, and what is broken on each. */
+
 import type { Ingress } from '../machinery/kind-types.ts';
 import { leadsTo, type ServicePort } from '../machinery/network/endpoint-ports.ts';
+import { serviceNameLabel } from '../machinery/network/slice-labels.ts';
 import * as r from '../machinery/resources.ts';
 import type { EndpointSlice, KubeObject, Service } from '../machinery/types.ts';
 import { plain } from '../machinery/words.ts';
@@ -76,10 +78,7 @@ class Behind {
 
   constructor(services: readonly Service[], slices: readonly EndpointSlice[]) {
     this.#services = new Map(services.map((service) => [`${service.metadata.namespace}/${service.metadata.name}`, service]));
-    this.#slices = Map.groupBy(
-      slices,
-      ({ metadata }) => `${metadata.namespace}/${metadata.labels?.['kubernetes.io/service-name']}`,
-    );
+    this.#slices = Map.groupBy(slices, ({ metadata }) => `${metadata.namespace}/${metadata.labels?.[serviceNameLabel]}`);
   }
 
   port(

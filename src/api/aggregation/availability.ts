@@ -1,6 +1,7 @@
 /** Checks whether an extension API server is available: its service, its endpoints, and its answer. */
 
 import { errorMessage } from '../../lib/errors.ts';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -41,7 +42,7 @@ export function serviceTrouble({ spec }: RemoteService, store: StoreReader): Ava
   const slices = store
     .list(`/registry/discovery.k8s.io/endpointslices/${namespace}/`)
     .records.map((each) => objectOf(each) as EndpointSlice)
-    .filter(({ metadata }) => metadata.labels?.['kubernetes.io/service-name'] === name);
+    .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
   if (slices.length === 0) return missing('EndpointsNotFound', `cannot find endpoints for ${where}`);
   const portName = servicePort.name ?? '';
   const ready = slices.some(

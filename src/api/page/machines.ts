@@ -1,5 +1,7 @@
 /** The machines that serve the API, as a browser addresses them. */
+
 import { hostPort } from '../../lib/addresses.ts';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
@@ -9,7 +11,7 @@ export function originsOfMachines(store: StoreReader): string[] {
   const slices = store
     .list('/registry/discovery.k8s.io/endpointslices/default/')
     .records.map((record) => objectOf(record) as EndpointSlice)
-    .filter(({ metadata }) => metadata.labels?.['kubernetes.io/service-name'] === 'kubernetes');
+    .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === 'kubernetes');
   return slices.flatMap(({ ports, endpoints }) =>
     (endpoints ?? []).flatMap(({ addresses, conditions }) =>
       conditions?.ready === false

@@ -1,5 +1,7 @@
 /** Resolves where to connect: a pod's port, or an address that every machine can reach. Pure except for reading the store. */
+
 import type { Random } from '../../lib/random.ts';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import { badRequest, notFound, serviceUnavailable } from '../../machinery/status.ts';
 import type { EndpointSlice, Pod, Service } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -23,8 +25,6 @@ export type Place =
 
 type PodPlace = Extract<Place, { type: 'pod' }>;
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
-
-const sliceLabel = 'kubernetes.io/service-name';
 
 export interface ServiceAddress {
   namespace: string;
@@ -86,7 +86,7 @@ export function placesOfService(store: StoreReader, service: ServiceAddress): Pl
   const places = store
     .list(`/registry/discovery.k8s.io/endpointslices/${namespace}/`)
     .records.map((found) => objectOf(found) as EndpointSlice)
-    .filter(({ metadata }) => metadata.labels?.[sliceLabel] === name)
+    .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name)
     .flatMap((slice) => readyPlaces(slice, port, namespace));
   if (places.length === 0) throw serviceUnavailable(`no endpoints available for service "${name}"`);
   return places;

@@ -10,6 +10,7 @@ import * as r from '../../machinery/resources.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { KubeObject, LabelSelector, OwnerReference, Pod, Scale } from '../../machinery/types.ts';
+import { podsThatMayHave, selectorsIn } from '../by-labels.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { controllerOf } from '../ownership.ts';
 import { queueController } from '../queue-controller.ts';
@@ -28,11 +29,12 @@ export function disruptionController(context: ControllerContext): Controller {
   budgets.onChange(({ type, object }) => {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
   });
+  const budgetsOf = selectorsIn(budgets, ({ spec }) => spec?.selector?.matchLabels);
   pods.onChange(({ object, previous }) => {
-    for (const budget of budgets.list(object.metadata.namespace)) {
-      const { selector } = budget.spec ?? {};
-      const concerns = [object, previous].some((pod) => pod && labelSelectorMatches(selector, pod.metadata.labels));
-      if (concerns) controller.queue.addAfter(keyOf(budget), settleMs);
+    for (const pod of previous ? [object, previous] : [object]) {
+      for (const budget of budgetsOf(pod)) {
+        if (labelSelectorMatches(budget.spec?.selector, pod.metadata.labels)) controller.queue.addAfter(keyOf(budget), settleMs);
+      }
     }
   });
   const sized = [
@@ -52,7 +54,9 @@ export function disruptionController(context: ControllerContext): Controller {
     const { namespace = '', name } = splitKey(key);
     const budget = budgets.get(namespace, name);
     if (!budget) return;
-    const chosen = pods.list(namespace).filter(({ metadata }) => labelSelectorMatches(budget.spec?.selector, metadata.labels));
+    const { selector } = budget.spec ?? {};
+    const candidates = podsThatMayHave(pods, namespace, selector?.matchLabels);
+    const chosen = candidates.filter(({ metadata }) => labelSelectorMatches(selector, metadata.labels));
     if (chosen.length === 0) recorder.record(budget, 'Normal', 'NoPods', 'No matching pods found');
     const scale = needsScale(budget) ? await scaleOf(budget, chosen, signal) : 0;
     const nowMs = clock.wallMs();

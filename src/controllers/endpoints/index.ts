@@ -4,6 +4,7 @@ import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
+import { podsThatMayHave } from '../by-labels.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
@@ -32,7 +33,7 @@ export function endpointsController(context: ControllerContext): Controller {
       return;
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
-    const { subsets, labels, annotations } = planEndpoints(service, pods.list(namespace));
+    const { subsets, labels, annotations } = planEndpoints(service, podsThatMayHave(pods, namespace, selectorOf(service)));
     const metadata = { name, namespace, labels, annotations };
     if (!existing) {
       if (await exists(client.create(r.endpoints, { metadata, subsets }, { namespace, signal }))) controller.queue.retry(key);

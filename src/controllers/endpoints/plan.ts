@@ -1,4 +1,5 @@
 /** Computes the Endpoints of a service: addresses grouped by their ports, with ready and other ones separate. Pure. */
+import { headlessLabel } from '../../machinery/network/slice-labels.ts';
 import type { Endpoints, Service } from '../../machinery/types.ts';
 import { canonical } from '../same.ts';
 import {
@@ -16,7 +17,6 @@ type Address = NonNullable<Subset['addresses']>[number];
 
 /** The most addresses in an Endpoints object; others are only in EndpointSlices. */
 const addressesMax = 1_000;
-export const headlessLabel = 'service.kubernetes.io/headless';
 const managedByLabel = 'endpoints.kubernetes.io/managed-by';
 const overCapacityAnnotation = 'endpoints.kubernetes.io/over-capacity';
 

@@ -3,11 +3,11 @@
  */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { managedByLabel, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { unless } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { managedByLabel, serviceNameLabel } from '../endpointslice/plan.ts';
 import { controllerReference } from '../ownership.ts';
 import { queueController } from '../queue-controller.ts';
 import { manager, planMirrors } from './plan.ts';

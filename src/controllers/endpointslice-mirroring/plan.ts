@@ -2,10 +2,11 @@
  * Computes the EndpointSlices for Endpoints that a user wrote: one for each set of ports and address family. Names are derived from both,
  * so a slice cannot be created twice. Pure.
  */
+
 import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
+import { managedByLabel, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice, Endpoints, Service } from '../../machinery/types.ts';
-import { managedByLabel, serviceNameLabel } from '../endpointslice/plan.ts';
 import { canonical } from '../same.ts';
 import { selectorOf } from '../service-backends.ts';
 

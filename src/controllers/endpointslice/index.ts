@@ -4,16 +4,18 @@
  */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
+import { podsThatMayHave } from '../by-labels.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { Expectations } from '../expectations.ts';
 import { controllerReference } from '../ownership.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
-import { managedByLabel, manager, planSlices, serviceNameLabel } from './plan.ts';
+import { planSlices } from './plan.ts';
 import { asksForZones, weightOf, zoneLabel, zoneShares } from './zone-hints.ts';
 
 const concurrency = 4;
@@ -63,7 +65,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
       controller.queue.addAfter(key, expectations.patienceMs);
       return;
     }
-    const plan = planSlices(service, pods.list(namespace), existing, {
+    const plan = planSlices(service, podsThatMayHave(pods, namespace, selectorOf(service)), existing, {
       of: (nodeName) => zoneOf(nodes.get(undefined, nodeName)),
       shares: () => zoneShares(nodes.list()),
     });
@@ -132,5 +134,5 @@ const zoneOf = (node: Node | undefined) => node?.metadata.labels?.[zoneLabel];
 /** The service of a slice that this controller manages; other slices are ignored. */
 function serviceKey({ metadata: { labels, namespace } }: EndpointSlice): string | undefined {
   const name = labels?.[serviceNameLabel];
-  return name && labels?.[managedByLabel] === manager ? `${namespace}/${name}` : undefined;
+  return name && labels?.[managedByLabel] === sliceManager ? `${namespace}/${name}` : undefined;
 }

@@ -2,9 +2,9 @@
  * Computes the EndpointSlices of a service: at most 100 backends in each, with separate slices for each set of ports. Backends stay in
  * their slice, so a changed pod affects only one. Pure.
  */
+import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
-import { headlessLabel } from '../endpoints/plan.ts';
 import { canonical } from '../same.ts';
 import { type Backend, backendsOf, hostnameOf, isHeadless, podReference, portsOf } from '../service-backends.ts';
 import { asksForZones, giveToZones, type ZoneShares } from './zone-hints.ts';
@@ -14,9 +14,6 @@ type SlicePort = NonNullable<EndpointSlice['ports']>[number];
 
 /** Further endpoints go into another slice. */
 export const endpointsPerSliceMax = 100;
-export const serviceNameLabel = 'kubernetes.io/service-name';
-export const managedByLabel = 'endpointslice.kubernetes.io/managed-by';
-export const manager = 'endpointslice-controller.k8s.io';
 
 export interface Zones {
   /** The zone of a node, if it has one. */
@@ -217,6 +214,6 @@ function labelsOf(service: Service): Record<string, string> {
     ...service.metadata.labels,
     ...(isHeadless(service) ? { [headlessLabel]: '' } : {}),
     [serviceNameLabel]: service.metadata.name,
-    [managedByLabel]: manager,
+    [managedByLabel]: sliceManager,
   };
 }

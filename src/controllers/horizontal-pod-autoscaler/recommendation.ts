@@ -1,8 +1,10 @@
 /** Asks for an autoscaler's metrics, and finds the replicas that they recommend. */
+
 import { errorMessage } from '../../lib/errors.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
-import { parseLabelSelector } from '../../machinery/selectors.ts';
+import { demandedLabels, parseLabelSelector } from '../../machinery/selectors.ts';
 import type { Pod, Scale } from '../../machinery/types.ts';
+import { podsThatMayHave } from '../by-labels.ts';
 import { type Look, type LookContext, tell } from './look.ts';
 import type { MetricsSource } from './metrics-source.ts';
 import { type HpaMeasured, type Load, MetricFailure, type Proposal, propose, toleranceOf } from './proposals.ts';
@@ -28,7 +30,9 @@ export async function recommend(
     return fail('SelectorRequired', 'InvalidSelector', 'selector is required', condition);
   }
   const matches = parseLabelSelector(selector);
-  const chosen = pods.list(autoscaler.metadata.namespace).filter(({ metadata }) => matches(metadata.labels));
+  const demanded = demandedLabels(selector).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value] as const]));
+  const candidates = podsThatMayHave(pods, autoscaler.metadata.namespace ?? '', Object.fromEntries(demanded));
+  const chosen = candidates.filter(({ metadata }) => matches(metadata.labels));
   known.selector = selector;
   const rivals = rivalsOf(context, key, chosen);
   if (rivals.length > 0) {

@@ -5,6 +5,7 @@
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
+import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
@@ -24,7 +25,6 @@ import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { managedByLabel, manager, serviceNameLabel } from '../endpointslice/plan.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
@@ -182,5 +182,5 @@ const hostsOf = ({ spec }: Ingress) => [...new Set((spec?.rules ?? []).map(({ ho
 
 function writtenFor({ metadata: { namespace, labels = {} } }: EndpointSlice): string[] {
   const name = labels[serviceNameLabel];
-  return name && labels[managedByLabel] !== manager ? [`${namespace}/${name}`] : [];
+  return name && labels[managedByLabel] !== sliceManager ? [`${namespace}/${name}`] : [];
 }

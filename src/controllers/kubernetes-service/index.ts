@@ -4,11 +4,11 @@
  */
 
 import { isIPv6 } from 'node:net';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { unless } from '../../machinery/status.ts';
 import type { ApiAddress, Controller, ControllerContext } from '../context.ts';
-import { serviceNameLabel } from '../endpointslice/plan.ts';
 import { skipMirrorLabel } from '../endpointslice-mirroring/plan.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 
