@@ -47,13 +47,13 @@ const followed = [
   ...[
     '/api/v1/nodes?view=neighbours',
     '/api/v1/nodes?view=neighbours',
-    '/api/v1/services',
-    '/api/v1/services',
+    '/api/v1/services?view=routes',
+    '/api/v1/services?view=names',
     '/api/v1/persistentvolumes',
   ],
-  ...['/apis/discovery.k8s.io/v1/endpointslices', '/apis/discovery.k8s.io/v1/endpointslices'],
+  ...['/apis/discovery.k8s.io/v1/endpointslices?view=routes', '/apis/discovery.k8s.io/v1/endpointslices?view=names'],
   ...['/apis/networking.k8s.io/v1/servicecidrs', '/apis/networking.k8s.io/v1/networkpolicies'],
-  ...['/apis/networking.k8s.io/v1/ingresses', '/apis/networking.k8s.io/v1/ingressclasses'],
+  ...['/apis/networking.k8s.io/v1/ingresses?view=routes', '/apis/networking.k8s.io/v1/ingressclasses'],
   ...['/apis/gateway.networking.k8s.io/v1/gateways', '/apis/gateway.networking.k8s.io/v1/gatewayclasses'],
   ...['/apis/traefik.io/v1alpha1/ingressroutes', '/apis/traefik.containo.us/v1alpha1/ingressroutes'],
 ];

@@ -11,17 +11,19 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { bridgeAddress, LabNetwork } from '../src/cli/lab/network.ts';
 import { type LabPeer, peerPort, pidOf } from '../src/cli/lab-state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
-import { nodes, pods } from '../src/machinery/resources.ts';
+import { ingresses, nodes, pods, services } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
 import { isReady } from './fleet-machine.ts';
 import { percentile } from './measure.ts';
-import { memoryMb, processorMs } from './process-usage.ts';
+import { memoryMb, processorMs, sentMb } from './process-usage.ts';
 
 const machineCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * machineCount);
 /** On each day every pod is replaced once, as when all Deployments roll. The days follow each other without a pause. */
 const days = Number(process.argv[4] ?? 0);
 const perProcess = 250;
+const podsPerService = 100;
+const namespace = 'default';
 /** A prime, so that its multiples reach each pod once. */
 const stride = 1_000_003;
 const quietMs = 20_000;
@@ -75,11 +77,27 @@ const spec = {
   containers: [{ name: 'c', image: 'none:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } }],
 };
 
+const labelsOf = (pod: number) => ({ app: `app-${Math.floor(pod / podsPerService)}` });
+
+/** Each pod is behind a service, so every machine hears of it. The first service is balanced, and every fifth has an Ingress: these name all machines. */
+async function createServices(client: Client): Promise<void> {
+  for (let number = 0; number * podsPerService < podCount; number++) {
+    const selector = labelsOf(number * podsPerService);
+    const metadata = { name: selector.app };
+    const spec = { type: number === 0 ? 'LoadBalancer' : 'ClusterIP', selector, ports: [{ port: 8080 }] };
+    await client.create(services, { metadata, spec }, { namespace });
+    if (number % 5 > 0) continue;
+    const backend = { service: { name: metadata.name, port: { number: 8080 } } };
+    const rules = [{ host: `${metadata.name}.example`, http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }];
+    await client.create(ingresses, { metadata, spec: { rules } }, { namespace });
+  }
+}
+
 /** Creates the pods of a day, each in place of one of the day before, and waits until all run. */
 async function runPods(client: Client, day: number): Promise<void> {
-  const namespace = 'default';
   const what = day === 0 ? `${podCount} pods` : `day ${day}, ${podCount} pods replaced`;
   const startedMs = performance.now();
+  const before = { used: processorMs(pid(), threads), sentMb: sentMb(pid()) };
   const samples: number[] = [];
   let next = 0;
   const createSome = async () => {
@@ -88,7 +106,7 @@ async function runPods(client: Client, day: number): Promise<void> {
       // Not in the order of their creation: in a real cluster, neighbours in memory do not go together.
       if (day > 0) await client.delete(pods, `p-${day - 1}-${(number * stride) % podCount}`, { namespace });
       const beganMs = performance.now();
-      await client.create(pods, { metadata: { name: `p-${day}-${number}`, labels: { app: 'many' } }, spec }, { namespace });
+      await client.create(pods, { metadata: { name: `p-${day}-${number}`, labels: labelsOf(number) }, spec }, { namespace });
       samples.push(performance.now() - beganMs);
     }
   };
@@ -99,6 +117,11 @@ async function runPods(client: Client, day: number): Promise<void> {
   const pending = { fieldSelector: 'status.phase=Pending', namespace };
   while ((await client.list(pods, pending)).items.length > 0) await wait(1_000);
   row(`${what}: all run`, seconds(startedMs));
+  const used = [...processorMs(pid(), threads)].map(
+    ([name, ms]) => `${name} ${((ms - before.used.get(name)!) / podCount).toFixed(1)}`,
+  );
+  row(`${what}: processor time for each, ms`, used.join(', '));
+  row(`${what}: sent for each`, `${(((sentMb(pid()) - before.sentMb) * 1024) / podCount).toFixed(0)} KB`);
   const listMs = performance.now();
   const { items } = await client.list(pods, { namespace });
   row(`${what}: list of all ${items.length}`, seconds(listMs));
@@ -119,13 +142,16 @@ async function main(): Promise<void> {
     row(`${machineCount} machines join, until all are Ready`, seconds(startedMs));
     await usage(`${machineCount} machines at rest`);
 
+    await createServices(client);
     await runPods(client, 0);
     for (let day = 1; day <= days; day++) await runPods(client, day);
 
-    const lostMs = performance.now();
+    const [lostMs, beforeMb] = [performance.now(), sentMb(pid())];
     parts[0]!.stdin!.write('sim-1\n');
     while (isReady(await client.get(nodes, 'sim-1'))) await wait(50);
     row('a machine is lost, until its Node is not ready', seconds(lostMs));
+    await usage('after that');
+    row('sent since the loss', `${(sentMb(pid()) - beforeMb).toFixed(0)} MB`);
   } finally {
     for (const part of parts) {
       part.kill('SIGKILL');

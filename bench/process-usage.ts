@@ -53,3 +53,10 @@ export function memoryMb(pid: number, which: 'now' | 'most' = 'now'): number {
   const line = which === 'now' ? /^VmRSS:\s+(\d+)/m : /^VmHWM:\s+(\d+)/m;
   return Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
 }
+
+/** What has left the process' network namespace so far, in MB. */
+export function sentMb(pid: number): number {
+  const devices = readFileSync(`/proc/${pid}/net/dev`, 'utf8').trim().split('\n').slice(2);
+  const outward = devices.map((line) => line.trim().split(/[:\s]+/)).filter(([name]) => name !== 'lo');
+  return outward.reduce((sum, fields) => sum + Number(fields[9]), 0) / 2 ** 20;
+}
