@@ -1,4 +1,4 @@
-/** The elements of nftables sets and maps as text, and the lines that update them. Pure. */
+/** The elements of nftables sets and maps as text, and the lines that update them. No I/O. */
 
 /** The table's name in every line, see family.ts. */
 export const table = 'ip kontiki';
@@ -13,8 +13,45 @@ export interface Part {
   maps?: Content;
 }
 
-/** `before`: what the kernel has; undefined if unknown. */
-export function difference(
+/** Elements that their owner changes in place, a few of very many at a time. It remembers what those were, so that nobody compares all. */
+export class ChangingElements extends Map<string, string> {
+  #former = new Map<string, string | undefined>();
+
+  /** Undefined removes the element. */
+  change(key: string, value: string | undefined): void {
+    if (!this.#former.has(key)) this.#former.set(key, this.get(key));
+    if (value === undefined) this.delete(key);
+    else this.set(key, value);
+  }
+
+  /** The elements that were changed since the last call, as they were then and as they are. */
+  takeChanges(): { before: Map<string, string>; now: Map<string, string> } {
+    const [before, now] = [new Map<string, string>(), new Map<string, string>()];
+    for (const [key, former] of this.#former) {
+      const value = this.get(key);
+      if (former !== undefined) before.set(key, former);
+      if (value !== undefined) now.set(key, value);
+    }
+    this.#former = new Map();
+    return { before, now };
+  }
+}
+
+/**
+ * The lines that give a set or map these elements. `had`: what the kernel has; undefined if unknown; `wanted` itself if that was written last,
+ * and may have changed since.
+ */
+export function updateOf(
+  kind: 'set' | 'map',
+  name: string,
+  wanted: ReadonlyMap<string, string>,
+  had?: ReadonlyMap<string, string>,
+): string[] {
+  const changes = wanted instanceof ChangingElements ? wanted.takeChanges() : undefined;
+  return changes && had === wanted ? difference(kind, name, changes.now, changes.before) : difference(kind, name, wanted, had);
+}
+
+function difference(
   kind: 'set' | 'map',
   name: string,
   wanted: ReadonlyMap<string, string>,

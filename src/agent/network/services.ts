@@ -1,10 +1,12 @@
 /**
  * The nftables part for services. Services are elements of a few maps, and there is one chain for each number of backends instead of one
- * for each service. So a changed service updates a few elements, and thousands load in a fraction of a second. Pure except that it
- * remembers which chains the kernel has.
+ * for each service. So a changed service updates a few elements, and thousands load in a fraction of a second. No I/O: it
+ * remembers the elements, and which chains the kernel has.
  */
-import { canonical, parseAddress } from '../../lib/addresses.ts';
-import { type Part, setOf, table } from './elements.ts';
+
+import { parseAddress } from '../../lib/addresses.ts';
+import { ChangingElements, type Part, setOf, table } from './elements.ts';
+import { FrontendGroups, keyOf } from './frontend-groups.ts';
 import { programsOnly } from './loopback.ts';
 import { outermost } from './ranges.ts';
 import type { ServiceBackend, ServiceFrontend } from './types.ts';
@@ -56,7 +58,7 @@ const maps = declarations
   .map((line) => line.split(' ')[4] as string)
   .filter((name) => !/^sticky(_nodes)?$/.test(name));
 
-const isSet = (name: string) => declarations.some((line) => line.startsWith(`add set ${table} ${name} `));
+const sets = new Set(maps.filter((name) => declarations.some((line) => line.startsWith(`add set ${table} ${name} `))));
 
 const foreign = 'ip saddr != @pod_ranges fib saddr type != local';
 const ofMachine = `ip daddr != ${programsOnly} fib daddr type local`;
@@ -139,13 +141,23 @@ export class ServiceRules {
   #declared = false;
   /** Existing chains. They are never deleted: kernels before 6.2 cannot delete one together with the last reference to it. */
   #chains = new Set<string>();
+  /** The rules of each chain that a service has needed. */
+  readonly #needed = new Map<string, string[]>();
+  readonly #groups = new FrontendGroups();
+  readonly #elements = new Map(maps.map((name) => [name, new ChangingElements()]));
+  /** How many frontends lead to a pod, by its element of `service_self`. All other elements belong to one group. */
+  readonly #uses = new Map<string, number>();
 
-  /** `ranges` are the service address ranges. Returns the part for the kernel, and the function to call after it was applied. */
+  /**
+   * `ranges` are the service address ranges. A frontend that is the same object as in the last call costs little. Returns the part for the kernel,
+   * whose elements the next call changes, and the function to call after it was applied.
+   */
   change(frontends: readonly ServiceFrontend[], ranges: readonly string[]): { part: Part; done: () => void } {
-    const chainsNeeded = new Map<string, string[]>();
-    const content = contentOf(frontends, chainsNeeded);
-    for (const range of outermost(ranges)) content.get('service_ranges')?.set(range, '');
-    const fresh = [...chainsNeeded].filter(([name]) => !this.#chains.has(name));
+    const { gone, come } = this.#groups.change(frontends);
+    for (const group of gone) putElements(group, (map, key) => this.#put(map, key, undefined), this.#needed);
+    for (const group of come) putElements(group, (map, key, value = '') => this.#put(map, key, value), this.#needed);
+    const content = [...new Map([...this.#elements, ['service_ranges', setOf(outermost(ranges))]])];
+    const fresh = [...this.#needed].filter(([name]) => !this.#chains.has(name));
     const lines = [
       ...(this.#declared ? [] : [...declarations, ...fixedChains()]),
       ...fresh.flatMap(([name, rules]) => [
@@ -157,8 +169,8 @@ export class ServiceRules {
     return {
       part: {
         lines,
-        sets: new Map([...content].filter(([name]) => isSet(name))),
-        maps: new Map([...content].filter(([name]) => !isSet(name))),
+        sets: new Map(content.filter(([name]) => sets.has(name))),
+        maps: new Map(content.filter(([name]) => !sets.has(name))),
       },
       done: () => {
         this.#declared = true;
@@ -171,6 +183,18 @@ export class ServiceRules {
   forget(): void {
     this.#declared = false;
     this.#chains.clear();
+  }
+
+  #put(map: string, key: string, value: string | undefined): void {
+    const elements = this.#elements.get(map) as ChangingElements;
+    if (map !== 'service_self') {
+      elements.change(key, value);
+      return;
+    }
+    const uses = (this.#uses.get(key) ?? 0) + (value === undefined ? -1 : 1);
+    if (uses > 0) this.#uses.set(key, uses);
+    else this.#uses.delete(key);
+    elements.change(key, uses > 0 ? '' : undefined);
   }
 }
 
@@ -185,14 +209,16 @@ function fixedChains(): string[] {
   ];
 }
 
-function contentOf(frontends: readonly ServiceFrontend[], chainsNeeded: Map<string, string[]>): Map<string, Map<string, string>> {
-  const content = new Map(maps.map((name) => [name, new Map<string, string>()]));
-  const put = (map: string, key: string, value = '') => (content.get(map) as Map<string, string>).set(key, value);
+/** Passes the elements of a group to `put`, and notes the chains that they lead to. */
+function putElements(
+  frontends: readonly ServiceFrontend[],
+  put: (map: string, key: string, value?: string) => void,
+  chainsNeeded: Map<string, string[]>,
+): void {
   const ids = podIds(frontends);
   for (const frontend of frontends) {
-    const { ip, protocol, port, backends, outside, sources } = frontend;
-    // The kernel refuses everything when two services want one address in different spellings.
-    const key = ip ? `${canonical(ip)} . ${protocol} . ${port}` : `${protocol} . ${port}`;
+    const { ip, backends, outside, sources } = frontend;
+    const key = keyOf(frontend);
     const [all, away] = ip
       ? (['service_ports', 'service_ports_outside'] as const)
       : (['node_ports', 'node_ports_outside'] as const);
@@ -214,7 +240,6 @@ function contentOf(frontends: readonly ServiceFrontend[], chainsNeeded: Map<stri
       put(away, key, outside.length ? `goto ${lead(frontend, kind, outside, key)}` : nobody);
     }
   }
-  return content;
 
   /** Fills the map for the chain, and returns the chain. */
   function lead({ ip, stickySeconds }: ServiceFrontend, kind: Kind, backends: readonly ServiceBackend[], key: string): string {

@@ -8,7 +8,7 @@ import { gunzipSync } from 'node:zlib';
 import type { Family } from '../../lib/addresses.ts';
 import { AgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
-import { type Content, difference, type Part, readContent, table } from './elements.ts';
+import { type Content, type Part, readContent, table, updateOf } from './elements.ts';
 import { lineFor } from './family.ts';
 
 /** Compressed, since the executor passes on a limited length. */
@@ -43,13 +43,13 @@ export class NftTable {
     );
     const lines = [
       ...parts.flatMap((part) => part.lines),
-      ...all.flatMap(({ kind, name, elements }) => difference(kind, name, elements, before.get(name))),
+      ...all.flatMap(({ kind, name, elements }) => updateOf(kind, name, elements, before.get(name))),
     ];
-    if (lines.length === 0) return false;
     const content = this.#content;
+    for (const { name, elements } of all) content?.set(name, elements);
+    if (lines.length === 0) return false;
     this.#content = undefined;
     await this.#apply([`add table ${table}`, ...lines]);
-    for (const { name, elements } of all) content?.set(name, elements);
     this.#content = content;
     this.#handle ??= await this.#readHandle();
     return true;

@@ -1,6 +1,9 @@
 /** The kernel's rules for services: their maps and sets, as nftables takes them. */
+
+import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type Part, updateOf } from '../../../../src/agent/network/elements.ts';
 import { ServiceRules } from '../../../../src/agent/network/services.ts';
 import type { ServiceFrontend } from '../../../../src/agent/network/types.ts';
 import { ServiceProxy } from '../../../../src/agent/services/service-proxy.ts';
@@ -56,6 +59,73 @@ test('clients are remembered by numbers that all pods of a large cluster have, w
     assert.ok([...all.values()].every((number) => number & 0x4000 && number < 2 ** 31));
     for (const [pod, number] of numbers(ips.slice(-300))) assert.is(all.get(pod), number, pod);
   }
+});
+
+const contentOf = ({ sets, maps }: Part) => new Map([...(sets ?? []), ...(maps ?? [])]);
+
+/** Does to `kernel` what the lines say, and refuses what nftables refuses. */
+function apply(kernel: Map<string, string>, lines: readonly string[]): void {
+  for (const line of lines) {
+    const [, verb, listed = ''] = /^(\w+) [^{]*(?:\{ (.*) \})?$/.exec(line) ?? [];
+    if (verb === 'flush') kernel.clear();
+    for (const [key = '', value = ''] of listed ? listed.split(', ').map((element) => element.split(' : ')) : []) {
+      assert.is(kernel.has(key), verb === 'delete', line);
+      if (verb === 'delete') kernel.delete(key);
+      else kernel.set(key, value);
+    }
+  }
+}
+
+test('after any changes the kernel has what a new agent would write, also when some were not written', () => {
+  const maybe = <T>(values: fc.Arbitrary<T>) => fc.option(values, { nil: undefined, freq: 2 });
+  // The last two have the same number among those that clients are remembered by.
+  const pods = fc.subarray(['10.42.0.5', '10.42.1.6', '10.9.1.6']).map((ips) => ips.map((ip) => ({ ip, port: 80 })));
+  const frontend = fc.record({
+    ip: maybe(fc.constantFrom('10.43.0.1', '10.43.0.2')),
+    protocol: fc.constant('tcp'),
+    port: fc.constantFrom(80, 81),
+    public: fc.boolean(),
+    backends: pods,
+    outside: maybe(pods),
+    sources: maybe(fc.constant(['10.0.0.0/8'])),
+    stickySeconds: fc.constantFrom(undefined, undefined, undefined, 60),
+  });
+  const step = fc.record({ at: fc.nat(4), gone: fc.nat(2), come: fc.array(frontend, { maxLength: 3 }), isWritten: fc.boolean() });
+  const follows = (steps: { at: number; gone: number; come: object[]; isWritten: boolean }[]) => {
+    const rules = new ServiceRules();
+    const kernel = new Map<string, Map<string, string>>();
+    const declared: string[] = [];
+    let written = new Map<string, ReadonlyMap<string, string>>();
+    let frontends: ServiceFrontend[] = [];
+    for (const { at, gone, come, isWritten } of steps) {
+      frontends = frontends.toSpliced(at, gone, ...(come as ServiceFrontend[]));
+      const { part, done } = rules.change(frontends, []);
+      if (!isWritten) continue;
+      for (const [name, elements] of contentOf(part)) {
+        kernel.set(name, kernel.get(name) ?? new Map());
+        apply(kernel.get(name)!, updateOf('map', name, elements, written.get(name)));
+      }
+      written = contentOf(part);
+      declared.push(...part.lines);
+      done();
+      const anew = new ServiceRules().change(frontends, []).part;
+      for (const [name, elements] of contentOf(anew)) assert.equal([...kernel.get(name)!].sort(), [...elements].sort(), name);
+      for (const line of anew.lines) assert.ok(declared.includes(line), line);
+    }
+  };
+  fc.assert(fc.property(fc.array(step, { minLength: 6, maxLength: 12 }), follows), { seed: 1, numRuns: 150 });
+});
+
+test('a changed service costs no look at the backends of the others', () => {
+  let looks = 0;
+  const other = Object.defineProperty({ ...balanced, port: 81 }, 'backends', { get: () => ++looks && backends });
+  const rules = new ServiceRules();
+  const before = rules.change([other, balanced], []).part.maps!.get('service_slots')!;
+  updateOf('map', 'service_slots', before);
+  looks = 0;
+  const now = rules.change([other, { ...balanced, backends: backends.slice(0, 1) }], []).part.maps!.get('service_slots')!;
+  const lines = updateOf('map', 'service_slots', now, before);
+  assert.equal([looks, lines], [0, ['delete element ip kontiki service_slots { 192.168.1.240 . tcp . 80 . 16385 }']]);
 });
 
 test('a service in a range that came later gets this range a way, one with an address of its own does not', async () => {
