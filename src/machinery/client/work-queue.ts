@@ -31,6 +31,8 @@ export class WorkQueue {
   readonly #options: WorkQueueOptions;
   /** Keys that wait for a worker, in order of arrival. */
   readonly #waiting = new Set<string>();
+  /** Stays at the first of them. A new iterator would step over all keys that were taken since V8 last tidied the set. */
+  readonly #order = this.#waiting.values();
   readonly #running = new Set<string>();
   /** Keys added during their processing; they wait again when it ends. */
   readonly #again = new Set<string>();
@@ -136,13 +138,13 @@ export class WorkQueue {
   }
 
   #take(): string | undefined {
-    for (const key of this.#waiting) {
-      this.#waiting.delete(key);
-      this.#running.add(key);
-      this.#pace.count(key, this.#options.clock.monotonicMs());
-      return key;
-    }
-    return undefined;
+    // An iterator that has reached the end sees no later keys.
+    if (this.#waiting.size === 0) return undefined;
+    const key = this.#order.next().value as string;
+    this.#waiting.delete(key);
+    this.#running.add(key);
+    this.#pace.count(key, this.#options.clock.monotonicMs());
+    return key;
   }
 
   async #handle(key: string, handler: WorkHandler, signal: AbortSignal): Promise<void> {
