@@ -23,14 +23,15 @@ export function podsThatMayHave(pods: Informer<Pod>, namespace: string, labels: 
 }
 
 /**
- * Returns the function that finds the objects which may select a pod. `demanded`: the labels that all pods of an object have; it must be the same
- * for all who share the informer.
+ * Returns the function that finds the objects which may select a pod. `demanded`: the labels that all pods of an object have, undefined
+ * if it selects none. It must be the same for all who share the informer.
  */
 export function selectorsIn<T extends KubeObject>(informer: Informer<T>, demanded: (object: T) => Labels): (pod: Pod) => T[] {
   // An object is found by one of its labels. One that demands none is found by its namespace.
   informer.addIndex(selectorIndex, (object) => {
     const { namespace = '' } = object.metadata;
-    return [entriesOf(namespace, demanded(object)).at(-1) ?? namespace];
+    const labels = demanded(object);
+    return labels ? [entriesOf(namespace, labels).at(-1) ?? namespace] : [];
   });
   return ({ metadata: { namespace = '', labels } }) =>
     [namespace, ...entriesOf(namespace, labels)].flatMap((entry) => informer.byIndex(selectorIndex, entry));

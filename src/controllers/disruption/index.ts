@@ -29,7 +29,7 @@ export function disruptionController(context: ControllerContext): Controller {
   budgets.onChange(({ type, object }) => {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
   });
-  const budgetsOf = selectorsIn(budgets, ({ spec }) => spec?.selector?.matchLabels);
+  const budgetsOf = selectorsIn(budgets, ({ spec }) => spec?.selector?.matchLabels ?? {});
   pods.onChange(({ object, previous }) => {
     for (const pod of previous ? [object, previous] : [object]) {
       for (const budget of budgetsOf(pod)) {

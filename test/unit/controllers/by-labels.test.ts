@@ -57,7 +57,8 @@ test('each pod of a selector is found once, and each selector of a pod', async (
 test('other applications of the namespace are not looked at', async () => {
   const apps = Array.from({ length: 20 }, (_, app): [string, Labels] => ['a', { stage: 'live', app: `app-${app}` }]);
   const pods = await informerOf(r.pods, apps.map(pod));
-  const services = await informerOf(r.services, apps.map(service));
+  const withoutSelector = { metadata: { name: 'outside', namespace: 'a' }, spec: {} } as Service;
+  const services = await informerOf(r.services, [...apps.map(service), withoutSelector]);
   assert.equal(names(podsThatMayHave(pods, 'a', apps[3]![1])), ['p3']);
   assert.equal(names(selectorsIn(services, selectorOf)(pods.get('a', 'p3')!)), ['s3']);
 });
