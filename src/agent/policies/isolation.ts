@@ -31,6 +31,7 @@ export interface PolicyView {
   pods: readonly PlacedPod[];
 }
 
+const everyone: NetworkPolicyPeer = { namespaceSelector: {} };
 const protocols = { TCP: 'tcp', UDP: 'udp', SCTP: 'sctp' } as const;
 const protocolOf = ({ protocol = 'TCP' }: NetworkPolicyPort) => protocols[protocol as 'TCP'];
 
@@ -42,14 +43,34 @@ export function isolationsOf(own: readonly PlacedPod[], view: PolicyView): PodIs
   });
 }
 
+/** Returns a test that fails only for pods on which the isolations of `own` do not depend. Most pods of a large cluster are such. */
+export function mayBePeerOf(own: readonly PlacedPod[], policies: readonly NetworkPolicy[]): (pod: Pod) => boolean {
+  const applying = policies.filter((policy) => own.some(({ pod }) => appliesTo(policy, pod)));
+  const named = applying.flatMap(({ metadata: { namespace }, spec }) => {
+    const from = ((spec?.ingress ?? []) as NetworkPolicyIngressRule[]).flatMap(({ from }) => from ?? []);
+    const to = (spec?.egress ?? []).flatMap(({ to, ports }) => {
+      if (to?.length) return to;
+      return ports?.some(({ port }) => typeof port === 'string') ? [everyone] : [];
+    });
+    return [...from, ...to].filter(({ ipBlock }) => !ipBlock).map((peer) => ({ ...peer, namespace }));
+  });
+  return ({ metadata }) =>
+    named.some(
+      ({ namespace, namespaceSelector, podSelector }) =>
+        (namespaceSelector || namespace === metadata.namespace) &&
+        labelSelectorMatches((podSelector ?? {}) as LabelSelector, metadata.labels),
+    );
+}
+
+function appliesTo({ metadata, spec }: NetworkPolicy, pod: Pod): boolean {
+  return metadata.namespace === pod.metadata.namespace && labelSelectorMatches(spec?.podSelector ?? {}, pod.metadata.labels);
+}
+
 function isolationsIn(family: Family, own: readonly PlacedPod[], view: PolicyView): PodIsolation[] {
   if (own.length === 0) return [];
   const peers = new Peers(view, family);
   return own.flatMap(({ pod, ip }): PodIsolation[] => {
-    const applying = view.policies.filter(
-      ({ metadata, spec }) =>
-        metadata.namespace === pod.metadata.namespace && labelSelectorMatches(spec?.podSelector ?? {}, pod.metadata.labels),
-    );
+    const applying = view.policies.filter((policy) => appliesTo(policy, pod));
     const ingress = applying.filter(({ spec }) => spec?.policyTypes?.includes('Ingress'));
     const egress = applying.filter(({ spec }) => spec?.policyTypes?.includes('Egress'));
     if (ingress.length + egress.length === 0) return [];
@@ -122,7 +143,6 @@ class Peers {
   /** Pods by the number of their port with this name. Addresses outside the cluster have no named ports. */
   withPort(peers: readonly NetworkPolicyPeer[] | undefined, namespace: string, port: NetworkPolicyPort): Allowance[] {
     const { port: wanted, protocol = 'TCP' } = port as { port: string; protocol?: string };
-    const everyone: NetworkPolicyPeer = { namespaceSelector: {} };
     return (peers?.length ? peers : [everyone]).flatMap((peer) => {
       if (peer.ipBlock) return [];
       const { name, found } = this.#select(peer, namespace);

@@ -14,7 +14,7 @@ import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Namespace, Pod } from '../../machinery/types.ts';
 import type { PodIsolation, PodNetwork } from '../network/types.ts';
-import { isolationsOf, type PlacedPod } from './isolation.ts';
+import { isolationsOf, mayBePeerOf, type PlacedPod } from './isolation.ts';
 
 export interface PolicyEnforcerOptions {
   client: Client;
@@ -43,6 +43,8 @@ export class PolicyEnforcer {
   readonly #writes: GatheredWrites;
   /** This machine's pods, by uid. Their addresses are known here before the API has them. */
   readonly #own = new Map<string, { pod: Pod; ips: readonly string[] }>();
+  /** As of the last write. What changes the answer causes another write. */
+  #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
   #peersFollowed: Promise<unknown> | undefined;
 
@@ -59,7 +61,11 @@ export class PolicyEnforcer {
     });
     this.#policies.onChange(() => this.refresh());
     this.#namespaces.onChange((change) => differs(change, ({ metadata }) => metadata.labels) && this.refresh());
-    this.#pods.onChange((change) => differs(change, (pod) => [pod.metadata.labels, podAddresses(pod)]) && this.refresh());
+    const matters = (pod: Pod | undefined) => pod && (this.#own.has(pod.metadata.uid as string) || this.#mayBePeer(pod));
+    this.#pods.onChange((change) => {
+      if (!matters(change.object) && !matters(change.previous)) return;
+      if (differs(change, (pod) => [pod.metadata.labels, podAddresses(pod)])) this.refresh();
+    });
   }
 
   /** Resolves after the signal was aborted. */
@@ -85,11 +91,12 @@ export class PolicyEnforcer {
   /** Takes over a pod that already runs here. */
   adopt(pod: Pod, ips: readonly string[]): void {
     this.#own.set(pod.metadata.uid as string, { pod, ips });
+    this.refresh();
   }
 
   /** Called when the pod has its addresses but runs no process yet. Resolves when its policies are in effect. */
   async admit(pod: Pod, ips: readonly string[]): Promise<void> {
-    this.adopt(pod, ips);
+    this.#own.set(pod.metadata.uid as string, { pod, ips });
     await this.#catchUp(pod.metadata.namespace ?? '');
     await this.#writes.written();
   }
@@ -124,6 +131,7 @@ export class PolicyEnforcer {
     const { signal, nodeName } = this.#options;
     this.#peersFollowed ??= Promise.all([this.#namespaces.start(signal), this.#pods.start(signal)]);
     await Promise.all([this.#namespaces.synced(signal), this.#pods.synced(signal)]);
+    const further = (await this.#options.furtherPods?.()) ?? [];
     const own = [...this.#own.values()].flatMap(({ pod, ips }) => {
       const latest = this.#latest(pod);
       return ips.map((ip) => ({ pod: latest, ip }));
@@ -131,7 +139,7 @@ export class PolicyEnforcer {
     const others = this.#pods
       .list()
       .flatMap((pod) => (pod.spec?.nodeName === nodeName ? [] : podAddresses(pod).map((ip) => ({ pod, ip }))));
-    const further = (await this.#options.furtherPods?.()) ?? [];
+    this.#mayBePeer = mayBePeerOf(own, this.#policies.list());
     return isolationsOf(own, {
       policies: this.#policies.list(),
       namespaces: this.#namespaces.list(),

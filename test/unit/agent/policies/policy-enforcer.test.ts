@@ -103,6 +103,16 @@ test('policies stand when a pod may start, and follow what happens elsewhere', a
   await admin.create(pods, podOf('friend', 'n2'), inDefault);
   await admin.patch(pods, 'friend', 'merge', { status: { podIP: '10.42.2.3' } }, { ...inDefault, subresource: 'status' });
   await friendSeen;
+
+  const writes = told.length;
+  const friendGone = new Promise<void>((resolve) => {
+    onTold = () => peersOf(told.at(-1))?.length === 0 && resolve();
+  });
+  await admin.create(pods, podOf('stranger', 'n2'), inDefault);
+  await admin.patch(pods, 'stranger', 'merge', { status: { podIP: '10.42.2.4' } }, { ...inDefault, subresource: 'status' });
+  await admin.patch(pods, 'friend', 'merge', { metadata: { labels: { app: 'former' } } }, inDefault);
+  await friendGone;
+  assert.is(told.length, writes + 1, 'a pod that no policy names causes no write');
   stop.abort(new Error('over'));
   await followed;
 });
