@@ -1,0 +1,61 @@
+/**
+ * `bash scripts/bench.sh restart [PODS] [ROUNDS]`: how long a lone daemon with many pods needs after `kill -9` until it answers, and until it has
+ * placed a new pod. The pods belong to ReplicaSets and are bound to simulated machines. Prints Markdown rows.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { pidOf } from '../src/cli/lab-state/state.ts';
+import type { Client } from '../src/machinery/client/client.ts';
+import { pods, replicaSets } from '../src/machinery/resources.ts';
+import { Lab } from '../test/support/lab.ts';
+import { ageMs, memoryMb } from './process-usage.ts';
+import { SimulatedMachines } from './simulated-machines.ts';
+
+const podCount = Number(process.argv[2] ?? 40_000);
+const rounds = Number(process.argv[3] ?? 3);
+/** Of a ReplicaSet, and on a machine. */
+const together = 100;
+const inDefault = { namespace: 'default' };
+const spec = {
+  nodeSelector: { simulated: 'yes' },
+  // Nobody renews the leases of the machines during the restarts.
+  tolerations: [{ operator: 'Exists' }],
+  containers: [{ name: 'c', image: 'none:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } }],
+};
+
+const lab = new Lab();
+const daemon = () => pidOf(lab.state.peers[0]!)!;
+const age = () => `${(ageMs(daemon()) / 1_000).toFixed(1)} s`;
+
+/** Resolves when the pod has a node. Those that waited before it have one by then. */
+async function place(client: Client, name: string): Promise<void> {
+  await client.create(pods, { metadata: { name }, spec }, inDefault);
+  while (!(await client.get(pods, name, inDefault)).spec?.nodeName) await wait(50);
+}
+
+async function fill(client: Client): Promise<void> {
+  const machines = new SimulatedMachines(client);
+  await machines.growTo(Math.ceil(podCount / together));
+  for (let number = 0; number * together < podCount; number++) {
+    const [name, labels] = [`app-${number}`, { app: `app-${number}` }];
+    const wanted = { replicas: together, selector: { matchLabels: labels }, template: { metadata: { labels }, spec } };
+    await client.create(replicaSets, { metadata: { name }, spec: wanted }, inDefault);
+    while ((await client.get(replicaSets, name, inDefault)).status?.replicas !== together) await wait(50);
+  }
+  await place(client, 'last');
+  await machines.stop();
+}
+
+try {
+  await lab.up(1);
+  await lab.ask(fill);
+  console.log(`| restart with ${podCount} pods | answers | has placed a pod | memory |\n|---|---|---|---|`);
+  for (let round = 1; round <= rounds; round++) {
+    await lab.kontiki('dev', 'kill', '1');
+    await lab.kontiki('dev', 'start', '1');
+    const answers = age();
+    await lab.ask((client) => place(client, `after-${round}`));
+    console.log(`| ${round} | ${answers} | ${age()} | ${memoryMb(daemon()).toFixed(0)} MB |`);
+  }
+} finally {
+  await lab.down();
+}
