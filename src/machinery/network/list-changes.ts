@@ -18,8 +18,8 @@ type Kept = [start: number, end: number];
 type Members = Record<string, unknown>;
 
 export interface ListChange extends KubeObject {
-  /** The resourceVersion of the version before. */
-  since: string;
+  /** The version before. An earlier release may have sent it with items that this view leaves out, which its length shows. */
+  since: { resourceVersion: string | undefined; length: number };
 }
 
 /** Undefined when one of the two versions has nothing in its long list, or the kind has none. */
@@ -35,15 +35,16 @@ export function listChange(before: KubeObject, now: KubeObject): ListChange | un
     else if (isKept(last) && last[1] === place) last[1]++;
     else items.push([place, place + 1]);
   }
-  return { ...withList(now, items), since: before.metadata.resourceVersion ?? '' };
+  return { ...withList(now, items), since: { resourceVersion: before.metadata.resourceVersion, length: had.length } };
 }
 
 export const isListChange = (object: KubeObject): object is ListChange => 'since' in object;
 
 /** Throws unless `before` is the version that the change refers to: clients would be led to other pods. */
 export function changedObject(before: KubeObject | undefined, { since, ...change }: ListChange): KubeObject {
-  assert(before?.metadata.resourceVersion === since, `the change of ${change.metadata.name} follows a version that is not known`);
-  const had = listOf(before);
+  const had = before ? listOf(before) : [];
+  const follows = before?.metadata.resourceVersion === since.resourceVersion && had.length === since.length;
+  assert(follows, `the change of ${change.metadata.name} follows a version that is not known`);
   const items = listOf(change).flatMap((item) => (isKept(item) ? had.slice(...item) : item));
   return withList(change, items);
 }

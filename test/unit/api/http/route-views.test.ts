@@ -149,4 +149,21 @@ test('of a lost machine, agents hear only that its address is gone, and only whe
   assert.equal(await heard(ingresses, { rules: [{ host: 'shop.example' }, { host: 'music.local' }] }, agent), [rest]);
 });
 
+test('DNS lists again when its copy is from an earlier release, which sends whole slices', async ({ client, stop }) => {
+  const pod = (host: number, ready = true) => ({ addresses: [`10.42.0.${host}`], conditions: { ready } });
+  await client.create(endpointSlices, sliceOf('web', {}, [pod(1, false), pod(2)]), inDefault);
+  let lists = 0;
+  const upgraded = {
+    list: (resource, options) => client.list(resource, lists++ === 0 ? {} : options),
+    watch: (resource, options) => client.watch(resource, options),
+  } as HttpClient;
+  const common = { resource: endpointSlices, clock: systemClock, random: systemRandom, logger: silentLogger };
+  const dns = new Informer({ ...common, client: upgraded, namesOnly: true });
+  void dns.start(stop.signal);
+  await dns.synced();
+  const changed = new Promise<EndpointSlice>((resolve) => dns.onChange(({ object }) => resolve(object)));
+  await client.update(endpointSlices, sliceOf('web', {}, [pod(1, false), pod(2), pod(3)]));
+  assert.equal((await changed).endpoints, [{ addresses: ['10.42.0.2'] }, { addresses: ['10.42.0.3'] }]);
+});
+
 test.run();

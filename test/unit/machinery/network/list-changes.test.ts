@@ -40,9 +40,10 @@ test('an object without a long list is told whole', () => {
   assert.is(listChange(version('Node', '1', {}), version('Node', '2', {})), undefined);
 });
 
-test('a change of another version is refused', () => {
+test('a change is refused for another version, and for the same one with more items', () => {
   const change = listChange(slice('2', [1]), slice('3', [1]))!;
-  for (const before of [slice('1', [7]), undefined]) assert.throws(() => changedObject(before, change), /not known/);
+  for (const before of [slice('1', [7]), slice('2', [7, 1]), undefined])
+    assert.throws(() => changedObject(before, change), /not known/);
 });
 
 test.run();
