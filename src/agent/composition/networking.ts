@@ -27,6 +27,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
   const retry = (again: () => void) => void clock.setTimer(retryMs, () => signal.aborted || again());
+  // These two have only the fields that `networkPart` leaves.
   const services = new Informer({ client, resource: serviceResource, networkOnly: true, clock, random, logger });
   const slices = new Informer({ client, resource: endpointSlices, networkOnly: true, clock, random, logger });
   const objects = new Objects({ client, clock, random, logger, signal });

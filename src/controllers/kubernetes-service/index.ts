@@ -4,7 +4,7 @@
  */
 
 import { isIPv6 } from 'node:net';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
+import { managedByLabel, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { unless } from '../../machinery/status.ts';
@@ -16,7 +16,6 @@ const namespace = 'default';
 const name = 'kubernetes';
 const key = `${namespace}/${name}`;
 const recheckMs = 5_000;
-const managedBy = 'endpointslice.kubernetes.io/managed-by';
 
 /** Those that the service is to have. `present`: what it has. Pure. */
 export function servingAddresses(addresses: readonly ApiAddress[], present: readonly string[]): readonly ApiAddress[] {
@@ -99,7 +98,7 @@ export function kubernetesServiceController(context: ControllerContext): Control
     if (existing && sameJson(existing.endpoints, rest.endpoints) && sameJson(existing.ports, rest.ports)) return;
     if (existing) await client.update(r.endpointSlices, { ...existing, ...rest }, { signal });
     else {
-      const labels = { [serviceNameLabel]: name, [managedBy]: 'kontiki' };
+      const labels = { [serviceNameLabel]: name, [managedByLabel]: 'kontiki' };
       await unless(
         'AlreadyExists',
         client.create(r.endpointSlices, { metadata: { name, namespace, labels }, addressType, ...rest }, { namespace, signal }),
