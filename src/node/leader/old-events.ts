@@ -1,14 +1,17 @@
 /**
  * Deletes Events an hour after they were last written, as Kubernetes does: a few CronJobs make a hundred thousand in a week. Their age is
- * that of their revision, which the leader notes each minute; so a new leader begins after its first hour.
+ * that of their revision, which the leader notes each minute; so a new leader begins after its first hour. Of very many, the
+ * oldest go earlier.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import type { ClusterStore } from '../../store/types.ts';
+import type { ClusterStore, StoreRecord } from '../../store/types.ts';
 
 const prefix = '/registry/core/events/';
 const keptMs = 3_600_000;
+/** Each pod that starts makes five, of 1 KB each, and every machine that holds the state has them in its memory. */
+export const eventsMax = 50_000;
 const lookMs = 60_000;
 const deletedAtOnceMax = 128;
 
@@ -21,10 +24,10 @@ export function oldEvents({ store, clock, logger }: { store: ClusterStore; clock
       const nowMs = clock.monotonicMs();
       noted.push({ atMs: nowMs, revision: store.revision });
       const last = noted.findLastIndex(({ atMs }) => atMs <= nowMs - keptMs);
-      if (last < 0) return;
-      noted = noted.slice(last);
-      const { revision } = noted[0]!;
-      const old = store.list(prefix).records.filter(({ modRevision }) => modRevision <= revision);
+      noted = noted.slice(Math.max(0, last));
+      const { records } = store.list(prefix);
+      const revision = Math.max(last < 0 ? 0 : noted[0]!.revision, lastOfSurplus(records));
+      const old = records.filter(({ modRevision }) => modRevision <= revision);
       for (let from = 0; from < old.length; from += deletedAtOnceMax) {
         const some = old.slice(from, from + deletedAtOnceMax);
         // If one has just happened again, all of these stay for another minute.
@@ -34,4 +37,11 @@ export function oldEvents({ store, clock, logger }: { store: ClusterStore; clock
     },
     onError: (error) => logger.warn({ error }, 'old events could not be deleted; that will be repeated'),
   });
+}
+
+/** The revision of the latest event for which there is no room; 0 if there is room for all. */
+function lastOfSurplus(records: readonly StoreRecord[]): number {
+  if (records.length <= eventsMax) return 0;
+  const revisions = new Float64Array(records.map(({ modRevision }) => modRevision));
+  return revisions.sort().at(-eventsMax - 1)!;
 }
