@@ -10,8 +10,26 @@ const eventOverheadBytes = 160;
 interface Batch {
   events: readonly StoreEvent[];
   bytes: number;
+  /** The `collectionOf` all its keys. */
+  collection: number;
   /** When it was added, on the monotonic clock. */
   atMs: number;
+}
+
+const anyCollection = -1;
+const slash = 0x2f;
+
+/**
+ * A hash of a key's first three folders, as in /registry/core/pods/. When a machine fails, thousands of watches go on at another one, and each looks
+ * through the window. To compare its prefix with every key would take that machine minutes.
+ */
+function collectionOf(key: string): number {
+  for (let at = 0, slashes = 0, hash = 0; at < key.length; at++) {
+    const code = key.charCodeAt(at);
+    if (code === slash && ++slashes === 4) return hash;
+    hash = (Math.imul(hash, 31) + code) & 0x3fffffff;
+  }
+  return anyCollection;
 }
 
 export interface HistoryOptions {
@@ -58,11 +76,14 @@ export class History {
   /** Adds the events of the next revision. */
   add(events: readonly StoreEvent[]): void {
     let bytes = 0;
+    let collection: number | undefined;
     for (const { record, previous } of events) {
+      const own = collectionOf(record.key);
+      collection = (collection ?? own) === own ? own : anyCollection;
       bytes += eventOverheadBytes + record.key.length + record.value.length;
       if (previous && previous !== record) bytes += previous.value.length;
     }
-    this.#batches.push({ events, bytes, atMs: this.#nowMs() });
+    this.#batches.push({ events, bytes, collection: collection ?? anyCollection, atMs: this.#nowMs() });
     this.#bytes += bytes;
     this.expire();
     while (this.revisions > this.#revisionsMax || (this.#bytes > this.#bytesMax && this.revisions > 1)) this.#drop();
@@ -74,13 +95,16 @@ export class History {
     while (this.revisions > 1 && this.#batches[this.#head]!.atMs < oldest) this.#drop();
   }
 
-  /** Calls `visit` with the events of each revision after `revision`, oldest first. The revision must not be compacted. */
-  forEachAfter(revision: number, visit: (events: readonly StoreEvent[]) => void): void {
+  /** Calls `visit` with the events with `prefix` of each revision after `revision`, oldest first. The revision must not be compacted. */
+  forEachAfter(revision: number, prefix: string, visit: (events: readonly StoreEvent[]) => void): void {
+    const wanted = collectionOf(prefix);
     // Counts revisions, not indexes, in case the window shrinks during `visit`.
     const end = this.#compacted + this.revisions;
     for (let next = Math.max(revision, this.#compacted) + 1; next <= end; next++) {
       const batch = this.#batches[this.#head + (next - this.#compacted) - 1];
-      if (batch) visit(batch.events);
+      if (!batch || (batch.collection !== wanted && batch.collection !== anyCollection && wanted !== anyCollection)) continue;
+      const matched = batch.events.filter(({ record }) => record.key.startsWith(prefix));
+      if (matched.length > 0) visit(matched);
     }
   }
 
@@ -89,10 +113,8 @@ export class History {
    */
   recordsAt(revision: number, prefix: string): Map<string, StoreRecord | undefined> {
     const records = new Map<string, StoreRecord | undefined>();
-    this.forEachAfter(revision, (events) => {
-      for (const { record, previous } of events) {
-        if (record.key.startsWith(prefix) && !records.has(record.key)) records.set(record.key, previous);
-      }
+    this.forEachAfter(revision, prefix, (events) => {
+      for (const { record, previous } of events) if (!records.has(record.key)) records.set(record.key, previous);
     });
     return records;
   }

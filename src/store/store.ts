@@ -178,10 +178,7 @@ export class Store implements StoreReader {
     this.#check();
     this.#checkWindow(afterRevision);
     const watcher: Watcher = { prefix, listener, revision: this.revision, cancelled: false };
-    this.#history.forEachAfter(afterRevision, (events) => {
-      const matched = events.filter((event) => event.record.key.startsWith(prefix));
-      if (matched.length > 0) callListener(() => listener.onEvents(matched));
-    });
+    this.#history.forEachAfter(afterRevision, prefix, (events) => callListener(() => listener.onEvents(events)));
     return this.#watches.add(watcher);
   }
 

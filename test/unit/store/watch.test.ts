@@ -131,4 +131,32 @@ test('closing the store ends its watches', async () => {
   );
 });
 
+test('the missed events are those that a live watch got, wherever its prefix ends and whatever a transaction mixes', async () => {
+  const store = await Store.open();
+  const keys = [
+    '/registry/core/pods/a/b',
+    '/registry/core/podtemplates/a/b',
+    '/registry/core/nodes/a',
+    '/registry/core',
+    '/lock',
+  ];
+  const prefixes = keys.flatMap((key) => Array.from({ length: key.length + 1 }, (_, length) => key.slice(0, length)));
+  const watchAll = () =>
+    prefixes.map((prefix) => {
+      const watcher = recorder();
+      store.watch(prefix, 0, watcher);
+      return watcher.seen;
+    });
+  const live = watchAll();
+  for (const first of keys) {
+    for (const second of keys)
+      write(
+        store,
+        [...new Set([first, second])].map((key) => put(key, second)),
+      );
+  }
+  assert.is(live[0]?.length, 45);
+  assert.equal(watchAll(), live);
+});
+
 test.run();
