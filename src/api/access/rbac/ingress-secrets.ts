@@ -8,22 +8,55 @@ import { gatewayGroup } from '../../../routing/gateway/resources.ts';
 import type { Gateway } from '../../../routing/gateway/types.ts';
 import { isServed, secretsOf } from '../../../routing/ingress/classes.ts';
 import { ownClassOfRoute } from '../../../routing/ingress/traefik-classes.ts';
-import { kongClusterPlugins, kongConsumers, kongPlugins } from '../../../routing/kong/types.ts';
+import { kongClusterPlugins, kongConsumers, kongGroup, kongPlugins } from '../../../routing/kong/types.ts';
 import type { KongView } from '../../../routing/kong/view.ts';
 import { secretsOfRoutes } from '../../../routing/traefik/routing.ts';
-import { ingressRoutes, middlewares, tlsOptions } from '../../../routing/traefik/types.ts';
+import { ingressRoutes, middlewares, tlsOptions, traefikGroups } from '../../../routing/traefik/types.ts';
 import { namesObjects, type TraefikView } from '../../../routing/traefik/view.ts';
-import type { StoreReader } from '../../../store/types.ts';
+import type { StoreReader, Watch } from '../../../store/types.ts';
 import { storedList, storedObject } from '../../objects/lookups.ts';
 
 const group = 'networking.k8s.io';
+/** Everything that the answers depend on. */
+const sources = [`${group}/ingress`, 'core/services/', ...[gatewayGroup, kongGroup, ...traefikGroups].map((one) => `${one}/`)];
+
+/** Every machine asks for the same objects, and an answer takes a look at all Ingresses. So a yes is kept until one of its sources changes. */
+export class RouteReferences {
+  readonly #store: StoreReader;
+  readonly #named = new Set<string>();
+  readonly #watches: Watch[] = [];
+
+  constructor(store: StoreReader) {
+    this.#store = store;
+  }
+
+  has(resource: string, namespace: string, name: string): boolean {
+    const store = this.#store;
+    const key = `${resource}/${namespace}/${name}`;
+    if (this.#named.has(key)) return true;
+    const isNamed =
+      isNamedByGateway(store, resource, namespace, name) || (resource === 'secrets' && isNamedByIngress(store, namespace, name));
+    if (!isNamed) return false;
+    if (this.#watches.length === 0) {
+      const listener = { onEvents: () => this.forget(), onEnd: () => this.forget() };
+      this.#watches.push(...sources.map((source) => store.watch(`/registry/${source}`, store.revision, listener)));
+    }
+    this.#named.add(key);
+    return true;
+  }
+
+  forget(): void {
+    this.#named.clear();
+    for (const watch of this.#watches.splice(0)) watch.cancel();
+  }
+}
 
 /** Whether an Ingress or IngressRoute that the cluster serves refers to the Secret. */
-export function isNamedByIngress(store: StoreReader, namespace: string, secret: string): boolean {
+function isNamedByIngress(store: StoreReader, namespace: string, secret: string): boolean {
   const traefik = storedTraefik(store);
   const classes = storedList<IngressClass>(store, `${group}/ingressclasses`);
   const kong = storedKong(store, classes);
-  // Every agent asks for each Secret, and to understand all annotations of thousands of Ingresses each time takes long.
+  // To understand all annotations of thousands of Ingresses for each Secret takes long.
   const mayName = ({ metadata, spec }: Ingress) =>
     metadata.namespace === namespace &&
     (spec?.tls?.some(({ secretName }) => secretName === secret) ||
@@ -61,7 +94,7 @@ function storedKong(store: StoreReader, classes: readonly IngressClass[]): KongV
 }
 
 /** Whether a Gateway that the cluster serves needs the Secret or ConfigMap. */
-export function isNamedByGateway(store: StoreReader, resource: string, namespace: string, name: string): boolean {
+function isNamedByGateway(store: StoreReader, resource: string, namespace: string, name: string): boolean {
   if (resource !== 'secrets' && resource !== 'configmaps') return false;
   const list = <T extends KubeObject>(plural: string) => storedList<T>(store, `${gatewayGroup}/${plural}`);
   const gateways = list<Gateway>('gateways');

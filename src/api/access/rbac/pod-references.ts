@@ -12,7 +12,7 @@ import type { StoreReader, StoreRecord } from '../../../store/types.ts';
 import { objectOf } from '../../objects/stored-objects.ts';
 import { type PodChange, PodsByNode } from '../../reads/pods-by-node.ts';
 import type { NodeReferences } from '../node-rules.ts';
-import { isNamedByGateway, isNamedByIngress } from './ingress-secrets.ts';
+import { RouteReferences } from './ingress-secrets.ts';
 import { isAttachmentOf, isNamedByVolume, isSliceOf } from './volume-objects.ts';
 
 /** How a pod changed since it was last counted. */
@@ -27,10 +27,12 @@ export class PodReferences implements NodeReferences {
   readonly #counts = new Map<string, Map<string, number>>();
   /** Node → key of a pod → its change. Counted when somebody asks about the node: to parse each pod at once costs every write of one. */
   readonly #changes = new Map<string, Map<string, Change>>();
+  readonly #routes: RouteReferences;
   readonly pods: PodsByNode;
 
   constructor(store: StoreReader) {
     this.#store = store;
+    this.#routes = new RouteReferences(store);
     this.pods = new PodsByNode(store, {
       onReset: () => {
         this.#counts.clear();
@@ -43,6 +45,7 @@ export class PodReferences implements NodeReferences {
   /** Stops following changes. */
   close(): void {
     this.pods.close();
+    this.#routes.forget();
   }
 
   has(node: string, resource: string, namespace: string, name: string): boolean {
@@ -50,9 +53,8 @@ export class PodReferences implements NodeReferences {
     if (this.#counts.get(node)?.has(`${resource}/${namespace}/${name}`)) return true;
     if (resource === 'resourceslices') return isSliceOf(this.#store, node, name);
     if (resource === 'volumeattachments') return isAttachmentOf(this.#store, node, name);
-    if (isNamedByGateway(this.#store, resource, namespace, name)) return true;
-    if (resource !== 'secrets') return false;
-    return isNamedByIngress(this.#store, namespace, name) || isNamedByVolume(this.#store, this.#claimsOf(node), namespace, name);
+    if (this.#routes.has(resource, namespace, name)) return true;
+    return resource === 'secrets' && isNamedByVolume(this.#store, this.#claimsOf(node), namespace, name);
   }
 
   #claimsOf(node: string): string[] {
