@@ -1,13 +1,15 @@
 /**
  * Watches the ConfigMaps, Secrets and trust bundles that pods of this machine reference, and only while a pod needs them. So changes arrive
  * quickly, and containers can restart while the API is unavailable. An agent reads no other objects, except what Ingresses and Gateways need.
- * One watch is kept for the next pod: of the cluster's certificate, which nearly every pod has.
+ * Watches that last share requests. One watch is kept for the next pod: of the cluster's certificate, which nearly every pod has.
  */
+
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
-import type { Client } from '../../machinery/client/client.ts';
+import type { Client, WatchEvent, WatchOptions } from '../../machinery/client/client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
+import { WatchBundles } from '../../machinery/client/watch-bundles.ts';
 import type { ClusterTrustBundle } from '../../machinery/kind-types.ts';
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import { clusterTrustBundles, configMaps, type Resource, secrets } from '../../machinery/resources.ts';
@@ -15,7 +17,7 @@ import type { ConfigMap, KubeObject, Pod, Secret, Volume } from '../../machinery
 import { AgentError } from '../errors.ts';
 
 export interface ObjectsOptions {
-  client: Client;
+  client: Pick<Client, 'list' | 'watch'>;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -60,9 +62,12 @@ export class Objects {
   readonly #entries = new Map<string, Entry>();
   /** The watch that nobody may need now. */
   #spare: string | undefined;
+  readonly #bundles = new Map<Resource, WatchBundles<KubeObject>>();
 
   constructor(options: ObjectsOptions) {
     this.#options = options;
+    for (const resource of [configMaps, secrets] as Resource[])
+      this.#bundles.set(resource, new WatchBundles({ ...options, resource }));
   }
 
   /** Watches all objects that `pod` references; calls `onChange` when one of them changes. */
@@ -122,7 +127,8 @@ export class Objects {
     const key = keyOf(resource, namespace, fieldSelector);
     let entry = this.#entries.get(key);
     if (!entry) {
-      const informer = new Informer({ ...this.#options, resource, ...(namespace ? { namespace } : {}), fieldSelector });
+      const client = this.#clientFor(resource, namespace, fieldSelector);
+      const informer = new Informer({ ...this.#options, client, resource, ...(namespace ? { namespace } : {}), fieldSelector });
       const created: Entry = { informer, abort: new AbortController(), listeners: new Set() };
       const tell = () => {
         for (const listener of created.listeners) listener();
@@ -137,6 +143,18 @@ export class Objects {
     }
     entry.listeners.add(onChange);
     return entry;
+  }
+
+  #clientFor(resource: Resource, namespace: string | undefined, fieldSelector: string): ObjectsOptions['client'] {
+    const { client } = this.#options;
+    const bundles = this.#bundles.get(resource);
+    if (!bundles || namespace === undefined) return client;
+    const name = fieldSelector.slice(byName('').length);
+    return {
+      list: (kind, options) => client.list(kind, options),
+      watch: <T extends KubeObject>(_: Resource<T>, options: WatchOptions) =>
+        bundles.watch(namespace, name, options) as AsyncIterable<WatchEvent<T>>,
+    };
   }
 
   #release(key: string, onChange: () => void): void {

@@ -36,7 +36,7 @@ import { isNetworkView, isTrue } from './negotiation.ts';
 import { callerTimeout, timedOut } from './request-timeout.ts';
 import { requestWidth } from './request-width.ts';
 import type { ResourceHandler } from './resource-handler.ts';
-import { isPodStream, parseResourcePath, type ResourceRoute, verbOf } from './routes.ts';
+import { isPodStream, parseResourcePath, type ResourceRoute, verbOf, watchedObjectsOf } from './routes.ts';
 import { warningHeaders } from './warnings.ts';
 
 /** The limit for all requests but watches, logs and streams. Slower ones get 504. */
@@ -198,6 +198,11 @@ export class RequestHandler {
     const { route, verb } = asked;
     const attributes = { ...asked.attributes, user };
     const decided = (decision: Decision) => audit?.decided(decision);
+    const objects = watchedObjectsOf(route, verb, line.query);
+    if (objects) {
+      for (const { namespace, name } of objects) demandAccess(authorizer, { ...attributes, namespace, name }, decided);
+      return { route: { ...route, objects }, verb };
+    }
     demandAccess(authorizer, attributes, decided);
     // A WebSocket begins with GET, but whoever may only read must not get a shell.
     if (verb === 'get' && isPodStream(route)) demandAccess(authorizer, { ...attributes, verb: 'create' }, decided);

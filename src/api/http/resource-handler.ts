@@ -13,6 +13,7 @@ import { groupResource, type ResolvedKind, verbsOf } from '../objects/kind-table
 import { toStorage } from '../objects/stored-objects.ts';
 import { forward } from '../proxy/forward.ts';
 import { proxiedPath, proxyTarget } from '../proxy/targets.ts';
+import { BundledWatches } from '../reads/bundled-watch.ts';
 import { Entry } from '../reads/read.ts';
 import { methodNotAllowed, type Registry, unknownResource } from '../registry.ts';
 import { type Exchange, searchOf } from '../requests/exchange.ts';
@@ -64,6 +65,7 @@ export class ResourceHandler {
   readonly #logger: Logger;
   readonly #encoded = new EncodedEvents();
   readonly #crowds = new Crowds();
+  readonly #bundles: BundledWatches;
   /** For events of watches and long lists. */
   readonly #turns: Turns;
 
@@ -75,6 +77,7 @@ export class ResourceHandler {
   }) {
     this.#upstreams = options.upstreams;
     this.#registry = options.registry;
+    this.#bundles = new BundledWatches(options.registry.context);
     this.#turns = new Turns(options.registry.context.clock);
     this.#agents = options.agents;
     this.#logger = options.logger;
@@ -230,16 +233,21 @@ export class ResourceHandler {
     const byName = route.name === undefined ? undefined : `metadata.name=${route.name}`;
     const fieldSelector = [list.fieldSelector, byName].filter(Boolean).join(',');
     const initial = query.get('sendInitialEvents');
-    const prepared = await this.#registry.watch(target, {
-      ...list,
-      fieldSelector,
-      ...(initial === null ? {} : { sendInitialEvents: isTrue(initial) }),
+    const timing = {
       allowWatchBookmarks: isTrue(query.get('allowWatchBookmarks')),
       timeoutMs: watchTimeoutMs(integer(query.get('timeoutSeconds')), this.#registry.context.random),
-    });
+    };
+    const prepared = route.objects
+      ? await this.#bundles.prepare(target, route.objects, timing)
+      : await this.#registry.watch(target, {
+          ...list,
+          fieldSelector,
+          ...(initial === null ? {} : { sendInitialEvents: isTrue(initial) }),
+          ...timing,
+        });
     const { resolved } = target;
     const shared = { encoded: this.#encoded, turns: this.#turns, clock: this.#registry.context.clock };
-    const isSelection = fieldSelector !== '' || list.labelSelector !== undefined;
+    const isSelection = fieldSelector !== '' || list.labelSelector !== undefined || route.objects !== undefined;
     const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}/${nameOfView(form.view)}`;
     const ofMachines = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';
     const pace = form.view.type === 'network' ? ofMachines : 'usual';

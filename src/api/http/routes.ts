@@ -1,6 +1,12 @@
 /** Parses paths into a resource with name and subresource, or one of the fixed paths. */
 
 import { unescaped } from '../../lib/escapes.ts';
+import {
+  canBeBundled,
+  parseWatchedObjects,
+  type WatchedObject,
+  watchedObjectParameter,
+} from '../../machinery/watched-objects.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import type { AuditedResource } from '../audit/audit.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
@@ -9,6 +15,8 @@ export interface ResourceRoute extends AuditedResource {
   resolved: ResolvedKind | undefined;
   /** The path had the deprecated prefix `watch/`. */
   watch: boolean;
+  /** A watch is for these objects alone, and was authorized for each. */
+  objects?: readonly WatchedObject[];
 }
 
 /** Undefined when the path is not below a group and version, or names no resource. */
@@ -72,4 +80,11 @@ export function verbOf(method: string, route: ResourceRoute, query: { watch: boo
     default:
       return undefined;
   }
+}
+
+/** The objects that a watch of all namespaces names; undefined for other requests. StatusError 400. */
+export function watchedObjectsOf(route: ResourceRoute, verb: string, query: URLSearchParams): WatchedObject[] | undefined {
+  if (verb !== 'watch' || !canBeBundled(route) || !route.resolved) return undefined;
+  if (route.namespace !== undefined || route.name !== undefined || !query.has(watchedObjectParameter)) return undefined;
+  return parseWatchedObjects(query.getAll(watchedObjectParameter));
 }

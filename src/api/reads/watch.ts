@@ -2,7 +2,6 @@
  * Turns the store's events into those of a selection. An object that starts to match is ADDED, one that stops is DELETED. Events arrive in
  * the store's order, each exactly once. The sink is called synchronously and must not block.
  */
-import type { Timer } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { expired, internalError, invalid, StatusError } from '../../machinery/status.ts';
@@ -13,14 +12,12 @@ import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
 import { approach, parseResourceVersion, podsOfNode, type ReadContext, reach, recordsBetweenLooks } from './read.ts';
 import { type Selection, selectionOf } from './selection.ts';
+import { WatchTimers, type WatchTiming } from './watch-timers.ts';
 
-const bookmarkIntervalMs = 60_000;
 /**
  * The most records of a watch that wait for a conversion webhook or for the end of the initial list. With more, the watch ends with 410.
  */
 const waitingRecordsMax = 50_000;
-/** A bookmark is sent this long before the time is up, so that the client can continue from there. */
-const bookmarkBeforeEndMs = 2_000;
 /** Shared, because a thousand watches may end at once and creating their stacks would take most of that time. */
 const stopped = new Error('the watch is over');
 
@@ -28,16 +25,13 @@ export interface WatchContext extends ReadContext {
   table: KindTable;
 }
 
-export interface WatchRequest {
+export interface WatchRequest extends WatchTiming {
   labelSelector?: string;
   fieldSelector?: string;
   /** Missing or '0': start with all existing objects, as ADDED. */
   resourceVersion?: string;
   resourceVersionMatch?: string;
   sendInitialEvents?: boolean;
-  allowWatchBookmarks?: boolean;
-  /** Left out: no limit. */
-  timeoutMs?: number;
 }
 
 export interface ObjectNotice {
@@ -106,7 +100,7 @@ class WatchSession {
   readonly #onlyKey: string | undefined;
   readonly #selection: Selection;
   readonly #sink: WatchSink;
-  readonly #timers: Timer[] = [];
+  #timers: WatchTimers | undefined;
   readonly #kind: KindDefinition;
   /** Aborted when the watch ends, to cancel pending work. Created on demand, since most watches have none. */
   #over: AbortController | undefined;
@@ -114,7 +108,6 @@ class WatchSession {
   #chain: Promise<void> | undefined;
   #waiting = 0;
   readonly #watches: Watch[] = [];
-  #endMs = Number.POSITIVE_INFINITY;
   #stopped = false;
 
   constructor(context: WatchContext, target: Target, selection: Selection, sink: WatchSink) {
@@ -152,18 +145,18 @@ class WatchSession {
       this.#end(this.#startError(error, from.after ?? 0));
     }
     if (this.#stopped) return;
-    if (request.timeoutMs !== undefined) {
-      this.#endMs = this.#context.clock.monotonicMs() + request.timeoutMs;
-      this.#timer(request.timeoutMs, () => this.#end(undefined));
-    }
-    if (request.allowWatchBookmarks) this.#scheduleBookmark();
+    const bookmark = () => {
+      const { revision } = store;
+      this.#whenReady([], () => this.#bookmark(revision, false));
+    };
+    this.#timers = new WatchTimers(this.#context.clock, request, { bookmark, end: () => this.#end(undefined) });
   }
 
   stop(): void {
     this.#stopped = true;
     this.#over?.abort(stopped);
     for (const watch of this.#watches) watch.cancel();
-    for (const timer of this.#timers) timer.cancel();
+    this.#timers?.cancel();
   }
 
   #open(after: number, listener: WatchListener): Watch {
@@ -303,23 +296,6 @@ class WatchSession {
 
   #bookmark(revision: number, initialEnd: boolean): void {
     if (!this.#stopped) this.#sink.onNotice({ type: 'BOOKMARK', revision, initialEnd });
-  }
-
-  #scheduleBookmark(): void {
-    const beforeEndMs = this.#endMs - bookmarkBeforeEndMs - this.#context.clock.monotonicMs();
-    this.#timer(beforeEndMs > 0 ? Math.min(bookmarkIntervalMs, beforeEndMs) : bookmarkIntervalMs, () => {
-      const { revision } = this.#context.store;
-      this.#whenReady([], () => this.#bookmark(revision, false));
-      if (!this.#stopped) this.#scheduleBookmark();
-    });
-  }
-
-  #timer(delayMs: number, callback: () => void): void {
-    const timer = this.#context.clock.setTimer(delayMs, () => {
-      this.#timers.splice(this.#timers.indexOf(timer), 1);
-      callback();
-    });
-    this.#timers.push(timer);
   }
 
   #end(error: StatusError | undefined): void {

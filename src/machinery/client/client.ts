@@ -4,8 +4,10 @@
  * Kubernetes returns a Status, and with the signal's reason when aborted. Returned objects may be shared by caches: copy them with
  * structuredClone before changing them.
  */
+
 import type { Resource } from '../resources.ts';
 import type { KubeObject, ObjectMeta } from '../types.ts';
+import type { WatchedObject } from '../watched-objects.ts';
 
 export interface ListOptions {
   /** Leave out for all namespaces. */
@@ -39,6 +41,8 @@ export interface WatchOptions extends ListOptions {
    */
   ownedOnly?: boolean;
   allowWatchBookmarks?: boolean;
+  /** Only these ConfigMaps or Secrets are needed. Others may come all the same. */
+  objects?: readonly WatchedObject[];
 }
 
 export interface GetOptions {

@@ -3,6 +3,7 @@
  * Connections are reused; each watch has its own and delivers an event as soon as its line is complete. A server that cannot be reached, or
  * that disconnects, causes a StatusError 503, which callers retry like any other 503.
  */
+
 import http from 'node:http';
 import https from 'node:https';
 import { Readable } from 'node:stream';
@@ -11,7 +12,8 @@ import { readJson } from '../bodies/exact-json.ts';
 import { apiVersionOf, type Resource } from '../resources.ts';
 import { failure, internalError, type Status, StatusError, type StatusReason, serviceUnavailable } from '../status.ts';
 import type { KubeObject } from '../types.ts';
-import type { Client, List, ListOptions, PatchType, WatchEvent, WatchOptions, WriteOptions } from './client.ts';
+import type { Client, List, ListOptions, PatchType, WatchEvent, WatchOptions } from './client.ts';
+import { listQuery, pathOf, type Query, queryText, watchQuery, writeQuery } from './request-paths.ts';
 
 /** How a client shows who it is. */
 export interface Credentials {
@@ -80,7 +82,7 @@ const reasons: Record<number, StatusReason> = {
 interface Ask {
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   path: string;
-  query?: Record<string, string | undefined>;
+  query?: Query;
   body?: unknown;
   contentType?: string;
   accept?: string;
@@ -108,7 +110,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
       const answer = await ask<{ metadata?: { resourceVersion?: string }; items?: T[] | null }>({
         method: 'GET',
         path: pathOf(resource, options.namespace),
-        query: selection(resource, options),
+        query: listQuery(resource, options),
         signal: options.signal,
       });
       const items = answer.items ?? [];
@@ -125,7 +127,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
       ask({
         method: 'POST',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, options.name, options.subresource),
-        query: writing(options),
+        query: writeQuery(options),
         body: { apiVersion: apiVersionOf(resource), kind: resource.kind, ...object },
         signal: options.signal,
       }),
@@ -134,7 +136,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
       ask({
         method: 'PUT',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, object.metadata.name, options.subresource),
-        query: writing(options),
+        query: writeQuery(options),
         body: object,
         signal: options.signal,
       }),
@@ -143,7 +145,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
       ask({
         method: 'PATCH',
         path: pathOf(resource, options.namespace, name, options.subresource),
-        query: writing(options),
+        query: writeQuery(options),
         body: patch,
         contentType: patchContentTypes[type],
         signal: options.signal,
@@ -286,11 +288,7 @@ async function* watchEvents<T extends KubeObject>(
   const response = await connection.open({
     method: 'GET',
     path: pathOf(resource, options.namespace),
-    query: {
-      ...selection(resource, options),
-      watch: 'true',
-      allowWatchBookmarks: options.allowWatchBookmarks ? 'true' : undefined,
-    },
+    query: watchQuery(resource, options),
     signal,
     silenceMs: watchSilenceMsMax,
   });
@@ -338,33 +336,4 @@ function statusOf(code: number, body: string): StatusError {
     // The response is not from an API server but, for example, from a proxy; its text becomes the message.
   }
   return failure(code, reasons[code] ?? 'InternalError', body.slice(0, 1024).trim() || `the server answered ${code}`);
-}
-
-type Place = Pick<Resource, 'group' | 'version' | 'resource' | 'namespaced'>;
-
-function pathOf(resource: Place, namespace: string | undefined, name?: string, subresource?: string): string {
-  const root = resource.group ? `/apis/${resource.group}/${resource.version}` : `/api/${resource.version}`;
-  const scope = resource.namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : '';
-  const own = name ? `/${encodeURIComponent(name)}` : '';
-  return `${root}${scope}/${resource.resource}${own}${subresource ? `/${subresource}` : ''}`;
-}
-
-/** See isNetworkView. */
-const networkViews: Record<string, string> = { pods: 'network', nodes: 'neighbours' };
-
-function selection({ resource }: Place, options: ListOptions): Record<string, string | undefined> {
-  const { labelSelector, fieldSelector, resourceVersion, networkOnly, namesOnly } = options;
-  const view = networkOnly ? (networkViews[resource] ?? 'routes') : undefined;
-  return { labelSelector, fieldSelector, resourceVersion, view: namesOnly ? 'names' : view };
-}
-
-function writing({ fieldManager, dryRun, force }: WriteOptions): Record<string, string | undefined> {
-  return { fieldManager, dryRun: dryRun ? 'All' : undefined, force: force ? 'true' : undefined };
-}
-
-function queryText(query: Record<string, string | undefined> = {}): string {
-  const parameters = new URLSearchParams();
-  for (const [key, value] of Object.entries(query)) if (value) parameters.set(key, value);
-  const text = parameters.toString();
-  return text ? `?${text}` : '';
 }

@@ -19,10 +19,10 @@ import type { Client, WatchOptions } from './client.ts';
  * Selects objects of a resource, and their fields. With `ownershipOnly` the copy needs a tenth of the memory. To learn of every deletion with
  * `ownedOnly`, `onMissed` is also needed.
  */
-export type Selection = Omit<WatchOptions, 'resourceVersion' | 'signal' | 'allowWatchBookmarks'>;
+export type Selection = Omit<WatchOptions, 'resourceVersion' | 'signal' | 'allowWatchBookmarks' | 'objects'>;
 
 export interface ObjectCopyOptions<T extends KubeObject> extends Selection {
-  readonly client: Client;
+  readonly client: Pick<Client, 'list' | 'watch'>;
   readonly resource: Resource<T>;
   readonly clock: Clock;
   readonly random: Random;

@@ -1,0 +1,121 @@
+/**
+ * One watch for several ConfigMaps or Secrets, which the client names, each with the version that it knows (docs/adr/0042-large-clusters.md). It
+ * begins with the present state of those that have changed since, and a bookmark. So it needs no history, however long the client was away.
+ */
+import { errorMessage } from '../../lib/errors.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
+import { expired, internalError, type StatusError } from '../../machinery/status.ts';
+import type { WatchedObject } from '../../machinery/watched-objects.ts';
+import type { StoreEvent, StoreRecord, Watch } from '../../store/types.ts';
+import { encodeObject, keyOf } from '../objects/stored-objects.ts';
+import type { Target } from '../requests/types.ts';
+import { approach, type ReadContext } from './read.ts';
+import type { PreparedWatch, WatchSink } from './watch.ts';
+import { WatchTimers, type WatchTiming } from './watch-timers.ts';
+
+/** An object with all that watch it. Hundreds of machines may, and a watch of the store for each would take a kilobyte. */
+interface Followed {
+  readonly key: string;
+  readonly watch: Watch;
+  readonly bundles: Set<Bundle>;
+}
+
+interface Bundle {
+  readonly sink: WatchSink;
+  readonly followed: Followed[];
+  timers?: WatchTimers;
+}
+
+export class BundledWatches {
+  readonly #context: ReadContext;
+  readonly #followed = new Map<string, Followed>();
+
+  constructor(context: ReadContext) {
+    this.#context = context;
+  }
+
+  /** The caller has checked that the user may watch each of them. StatusError 410 for a version that the cluster does not have. */
+  async prepare(target: Target, objects: readonly WatchedObject[], timing: WatchTiming): Promise<PreparedWatch> {
+    const { store, turns } = this.#context;
+    const latest = Math.max(...objects.map(({ revision }) => revision));
+    await approach(this.#context, target, String(latest));
+    await turns.next();
+    target.signal?.throwIfAborted();
+    if (store.revision < latest) throw expired(`too large resource version: ${latest} (${store.revision})`);
+    return {
+      start: (sink) => {
+        const bundle: Bundle = { sink, followed: [] };
+        try {
+          this.#start(bundle, target.resolved.kind, objects, timing);
+        } catch (error) {
+          // After a broken connection the client would ask for the same again, and one unreadable Secret would hold up the others.
+          this.#end(bundle, internalError(errorMessage(error)));
+        }
+        return () => this.#stop(bundle);
+      },
+    };
+  }
+
+  #start(bundle: Bundle, kind: KindDefinition, objects: readonly WatchedObject[], timing: WatchTiming): void {
+    const { store, clock } = this.#context;
+    const { sink } = bundle;
+    const { revision } = store;
+    for (const known of objects) {
+      const key = keyOf(kind, known.namespace, known.name);
+      const record = store.get(key);
+      const followed = this.#followed.get(key) ?? this.#follow(key);
+      followed.bundles.add(bundle);
+      bundle.followed.push(followed);
+      if (!record) sink.onNotice({ type: 'DELETED', record: remains(kind, known, revision), revision, event: undefined });
+      else if (record.modRevision > known.revision) {
+        sink.onNotice({ type: 'MODIFIED', record, revision: record.modRevision, event: undefined });
+      }
+    }
+    const bookmark = () => sink.onNotice({ type: 'BOOKMARK', revision: store.revision, initialEnd: false });
+    bookmark();
+    sink.onWatching?.();
+    bundle.timers = new WatchTimers(clock, timing, { bookmark, end: () => this.#end(bundle, undefined) });
+  }
+
+  #follow(key: string): Followed {
+    const { store } = this.#context;
+    const bundles = new Set<Bundle>();
+    const watch = store.watch(key, store.revision, {
+      onEvents(events) {
+        // The store also tells of longer keys that begin with this one.
+        for (const event of events) if (event.record.key === key) for (const { sink } of bundles) tell(sink, event);
+      },
+      onEnd: (reason) => {
+        for (const bundle of bundles) this.#end(bundle, expired(`the watch has ended (${reason}): list again`));
+      },
+    });
+    const followed = { key, watch, bundles };
+    this.#followed.set(key, followed);
+    return followed;
+  }
+
+  #stop(bundle: Bundle): void {
+    bundle.timers?.cancel();
+    for (const { key, watch, bundles } of bundle.followed.splice(0)) {
+      if (!bundles.delete(bundle) || bundles.size > 0) continue;
+      watch.cancel();
+      this.#followed.delete(key);
+    }
+  }
+
+  #end(bundle: Bundle, error: StatusError | undefined): void {
+    this.#stop(bundle);
+    bundle.sink.onEnd(error);
+  }
+}
+
+function tell(sink: WatchSink, event: StoreEvent): void {
+  const { type, record, previous, revision } = event;
+  sink.onNotice({ type: type === 'delete' ? 'DELETED' : previous ? 'MODIFIED' : 'ADDED', record, revision, event });
+}
+
+/** All that is known of an object that does not exist. */
+function remains(kind: KindDefinition, { namespace, name }: WatchedObject, revision: number): StoreRecord {
+  const value = encodeObject({ apiVersion: 'v1', kind: kind.kind, metadata: { name, namespace } });
+  return { key: keyOf(kind, namespace, name), value, createRevision: revision, modRevision: revision };
+}

@@ -1,0 +1,47 @@
+/** The paths and queries of a client's requests. */
+import type { Resource } from '../resources.ts';
+import { watchedObjectParameter, watchedObjectText } from '../watched-objects.ts';
+import type { ListOptions, WatchOptions, WriteOptions } from './client.ts';
+
+export type Query = Record<string, string | string[] | undefined>;
+
+type Place = Pick<Resource, 'group' | 'version' | 'resource' | 'namespaced'>;
+
+export function pathOf(resource: Place, namespace: string | undefined, name?: string, subresource?: string): string {
+  const root = resource.group ? `/apis/${resource.group}/${resource.version}` : `/api/${resource.version}`;
+  const scope = resource.namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : '';
+  const own = name ? `/${encodeURIComponent(name)}` : '';
+  return `${root}${scope}/${resource.resource}${own}${subresource ? `/${subresource}` : ''}`;
+}
+
+/** See isNetworkView. */
+const networkViews: Record<string, string> = { pods: 'network', nodes: 'neighbours' };
+
+export function listQuery({ resource }: Place, options: ListOptions): Query {
+  const { labelSelector, fieldSelector, resourceVersion, networkOnly, namesOnly } = options;
+  const view = networkOnly ? (networkViews[resource] ?? 'routes') : undefined;
+  return { labelSelector, fieldSelector, resourceVersion, view: namesOnly ? 'names' : view };
+}
+
+export function watchQuery(resource: Place, options: WatchOptions): Query {
+  return {
+    ...listQuery(resource, options),
+    watch: 'true',
+    allowWatchBookmarks: options.allowWatchBookmarks ? 'true' : undefined,
+    [watchedObjectParameter]: options.objects?.map(watchedObjectText),
+  };
+}
+
+export function writeQuery({ fieldManager, dryRun, force }: WriteOptions): Query {
+  return { fieldManager, dryRun: dryRun ? 'All' : undefined, force: force ? 'true' : undefined };
+}
+
+export function queryText(query: Query = {}): string {
+  const parameters = new URLSearchParams();
+  for (const [key, value] of Object.entries(query)) {
+    if (Array.isArray(value)) for (const one of value) parameters.append(key, one);
+    else if (value) parameters.set(key, value);
+  }
+  const text = parameters.toString();
+  return text ? `?${text}` : '';
+}

@@ -1,0 +1,167 @@
+/**
+ * Lets the watches of single ConfigMaps or Secrets share requests. A watch begins with a request of its own, so that nothing is late, and moves into a
+ * bundle if it lasts. Its former request ends only when the new one is answered. Why: docs/adr/0042-large-clusters.md.
+ */
+import { Readable } from 'node:stream';
+import { type Clock, delay, type Timer } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
+import type { Resource } from '../resources.ts';
+import { isReason, StatusError } from '../status.ts';
+import type { KubeObject } from '../types.ts';
+import { type WatchedObject, watchedObjectsMax } from '../watched-objects.ts';
+import type { Client, WatchEvent, WatchOptions } from './client.ts';
+
+/** How long after a watch has come or gone the bundles are formed anew. */
+export const regroupMs = 30_000;
+const retryMsMin = 50;
+const retryMsMax = 5_000;
+
+export interface WatchBundlesOptions<T extends KubeObject> {
+  client: Pick<Client, 'watch'>;
+  resource: Resource<T>;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+}
+
+/** The watch of one object. Its revision is that of the last event that it was given. */
+interface Member extends WatchedObject {
+  readonly events: Readable;
+  request: Request | undefined;
+}
+
+/** A request to the server, and the watches that rely on it. It ends with the last of them. */
+interface Request {
+  readonly members: Set<Member>;
+  readonly stop: AbortController;
+}
+
+export class WatchBundles<T extends KubeObject> {
+  readonly #options: WatchBundlesOptions<T>;
+  readonly #members = new Set<Member>();
+  /** The bundles that were formed last, which may have no answer yet. */
+  readonly #latest: Request[] = [];
+  #regrouping: Timer | undefined;
+
+  constructor(options: WatchBundlesOptions<T>) {
+    this.#options = options;
+  }
+
+  /** Like the client's `watch` with `options`, which must select this object alone and have a version. Versions in between may be left out. */
+  async *watch(namespace: string, name: string, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
+    const { signal } = options;
+    const events = new Readable({ objectMode: true, read: () => undefined, signal });
+    const member: Member = { namespace, name, revision: Number(options.resourceVersion), events, request: undefined };
+    this.#members.add(member);
+    void this.#watchAlone(member, options);
+    this.#regroupSoon();
+    try {
+      yield* events;
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      this.#members.delete(member);
+      move(member, undefined);
+      this.#regroupSoon();
+    }
+  }
+
+  async #watchAlone(member: Member, options: WatchOptions): Promise<void> {
+    const { client, resource } = this.#options;
+    const request = newRequest();
+    move(member, request);
+    try {
+      for await (const event of client.watch(resource, { ...options, signal: request.stop.signal })) give(member, event);
+      if (member.request === request) end(member);
+    } catch (error) {
+      if (member.request === request) member.events.destroy(error as Error);
+    }
+  }
+
+  #regroupSoon(): void {
+    if (this.#members.size > 0) this.#regrouping ??= this.#options.clock.setTimer(regroupMs, () => this.#regroup());
+    else this.#regroup();
+  }
+
+  /** Full bundles stay. The others are replaced, so the server also stops sending objects that nobody needs any more. */
+  #regroup(): void {
+    this.#regrouping?.cancel();
+    this.#regrouping = undefined;
+    for (const { members, stop } of this.#latest.splice(0)) if (members.size === 0) stop.abort();
+    const loose = [...this.#members].filter(({ request }) => request && request.members.size < watchedObjectsMax);
+    while (loose.length > 0) void this.#watchTogether(loose.splice(0, watchedObjectsMax));
+  }
+
+  /** Never rejects. A server of an earlier release refuses the request, and then all stay where they are. */
+  async #watchTogether(candidates: readonly Member[]): Promise<void> {
+    const { clock, random, logger, resource } = this.#options;
+    const request = newRequest();
+    const { signal } = request.stop;
+    this.#latest.push(request);
+    for (let members = candidates, pauseMs = retryMsMin; members.length > 0; members = [...request.members]) {
+      const beganMs = clock.monotonicMs();
+      try {
+        await this.#follow(request, members);
+      } catch (error) {
+        if (signal.aborted) return;
+        logger.debug({ resource: resource.resource, error }, 'a bundle of watches has ended');
+        if (!isReason(error, 'ServiceUnavailable')) return dissolve(request, members, error);
+      }
+      pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : Math.min(2 * pauseMs, retryMsMax);
+      if (request.members.size === 0) break;
+      await delay(clock, (pauseMs * (1 + random.float())) / 2, signal).catch(() => undefined);
+    }
+    // The server was away when they were to move.
+    if (!signal.aborted) this.#regroupSoon();
+  }
+
+  async #follow(request: Request, members: readonly Member[]): Promise<void> {
+    const { client, resource } = this.#options;
+    const objects = members.map(({ namespace, name, revision }) => ({ namespace, name, revision }));
+    // For a server that ignores the names, and lets this client see everything.
+    const resourceVersion = String(Math.min(...objects.map(({ revision }) => revision)));
+    const options = { objects, resourceVersion, allowWatchBookmarks: true, signal: request.stop.signal };
+    let isAnswered = request.members.size > 0;
+    for await (const event of client.watch(resource, options)) {
+      if (!isAnswered) for (const member of members) if (member.request) move(member, request);
+      isAnswered = true;
+      if (request.members.size === 0) return request.stop.abort();
+      for (const member of request.members) if (isAbout(event, member)) give(member, event);
+    }
+  }
+}
+
+const newRequest = (): Request => ({ members: new Set(), stop: new AbortController() });
+
+function move(member: Member, to: Request | undefined): void {
+  const from = member.request;
+  member.request = to;
+  to?.members.add(member);
+  from?.members.delete(member);
+  if (from?.members.size === 0) from.stop.abort();
+}
+
+function isAbout({ type, object }: WatchEvent<KubeObject>, { namespace, name }: Member): boolean {
+  return type === 'BOOKMARK' || (object.metadata.name === name && object.metadata.namespace === namespace);
+}
+
+/** While a watch moves, two requests may bring the same change, and either may be ahead. */
+function give(member: Member, event: WatchEvent<KubeObject>): void {
+  const revision = Number(event.object.metadata.resourceVersion);
+  if (!member.request || revision <= member.revision) return;
+  member.revision = revision;
+  member.events.push(event);
+}
+
+/** As if the server had ended the watch. Its reader begins another one. */
+function end(member: Member): void {
+  move(member, undefined);
+  member.events.push(null);
+}
+
+/** Each begins alone again, and learns whether the error concerns it. So does one that has only spoiled the request, and would spoil the next. */
+function dissolve(request: Request, named: readonly Member[], error: unknown): void {
+  const refused = error instanceof StatusError ? error.status.details?.name : undefined;
+  for (const member of named) if (member.request === request || (member.request && member.name === refused)) end(member);
+}
