@@ -1,20 +1,20 @@
 /**
  * A machine without processes that speaks to the others as a real worker does: it joins by a token, sends heartbeats, asks for its lease, follows
- * what an agent follows, and says of its pods that they run. What each event holds is read only where the machine's answer depends on it.
+ * what an agent follows, and has pods (fleet-pods.ts). What each event holds is read only where the machine's answer depends on it.
  */
 import http from 'node:http';
-import { createInterface } from 'node:readline';
-import { type Duplex, Readable } from 'node:stream';
+import type { Duplex } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { SharedConnection } from '../src/api/relay/shared-connection.ts';
 import { daemonClock } from '../src/lib/aligned-clock.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import { createLogger } from '../src/lib/logger.ts';
 import { systemRandom as random } from '../src/lib/random.ts';
+import type { ListOptions } from '../src/machinery/client/client.ts';
 import { createHttpClient, type HttpClient } from '../src/machinery/client/http-client.ts';
-import { nodes, pods } from '../src/machinery/resources.ts';
+import * as r from '../src/machinery/resources.ts';
 import { unless } from '../src/machinery/status.ts';
-import type { Node, Pod } from '../src/machinery/types.ts';
+import type { Node } from '../src/machinery/types.ts';
 import { joinCluster } from '../src/node/members/entering/join.ts';
 import { ClusterRelay } from '../src/node/members/workers/cluster-relay.ts';
 import { MemberFeed } from '../src/node/members/workers/feed.ts';
@@ -24,7 +24,11 @@ import { LeaseKeeper } from '../src/node/peer/lease.ts';
 import type { Member } from '../src/node/peer/peer-protocol.ts';
 import { type RelayedService, VoterRelay } from '../src/node/peer/voter-relay.ts';
 import type { MemberRecord } from '../src/node/records/cluster-records.ts';
+import { gatewayClasses, gateways } from '../src/routing/gateway/resources.ts';
+import { ingressRoutes } from '../src/routing/traefik/types.ts';
 import { createTransport, generateIdentity } from '../src/transport/index.ts';
+import { FleetPods } from './fleet-pods.ts';
+import { FleetReads } from './fleet-reads.ts';
 
 export interface FleetOptions {
   /** Where these machines listen, each on a port of its own. */
@@ -42,21 +46,14 @@ const summary: Summary = {
   usage: { cpuMilli: 100, memoryBytes: 2 ** 30, load1: 0.1 },
 };
 const allocatable = { cpu: '64', memory: '256Gi', 'ephemeral-storage': '1Ti', pods: '250' };
-/** What the agent, the service proxy and the name server of a machine follow, besides the machine's own pods. */
+const [routes, names] = [{ networkOnly: true }, { namesOnly: true }];
+/** What the agent, the service proxy and the name server of a machine follow, besides what fleet-pods.ts does. */
 const followed = [
-  ...[
-    '/api/v1/nodes?view=neighbours',
-    '/api/v1/nodes?view=neighbours',
-    '/api/v1/services?view=routes',
-    '/api/v1/services?view=names',
-    '/api/v1/persistentvolumes',
-  ],
-  ...['/apis/discovery.k8s.io/v1/endpointslices?view=routes', '/apis/discovery.k8s.io/v1/endpointslices?view=names'],
-  ...['/apis/networking.k8s.io/v1/servicecidrs', '/apis/networking.k8s.io/v1/networkpolicies'],
-  ...['/apis/networking.k8s.io/v1/ingresses?view=routes', '/apis/networking.k8s.io/v1/ingressclasses'],
-  ...['/apis/gateway.networking.k8s.io/v1/gateways', '/apis/gateway.networking.k8s.io/v1/gatewayclasses'],
-  ...['/apis/traefik.io/v1alpha1/ingressroutes', '/apis/traefik.containo.us/v1alpha1/ingressroutes'],
-];
+  ...[r.nodes, r.nodes, r.services, r.endpointSlices].map((resource) => [resource, routes]),
+  ...[r.services, r.endpointSlices].map((resource) => [resource, names]),
+  ...[r.persistentVolumes, r.serviceCidrs, r.networkPolicies, r.ingressClasses].map((resource) => [resource, {}]),
+  ...[gateways, gatewayClasses, ...ingressRoutes].map((resource) => [resource, {}]),
+] as [r.Resource, ListOptions][];
 
 export const isReady = ({ status }: Node) =>
   status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
@@ -191,16 +188,18 @@ export class FleetMachine {
     this.#stops.push(() => feed.stop());
     const open = () => relay.open('door-api', signal);
     const agent = new Streams(open);
-    const reads = new SharedConnection(open, clock);
+    const connection = new SharedConnection(open, clock);
+    const reads = new FleetReads(connection, signal);
     const client = createHttpClient({ url: 'http://localhost', agent, userAgent: 'kontiki-agent' });
     this.#stops.push(
       () => client.close(),
-      () => reads.close(),
+      () => connection.close(),
     );
     await this.#insist(() => this.#register(client));
-    for (const path of followed) this.#follow(() => this.#read(reads, path));
+    for (const [resource, options] of followed) this.#follow(() => reads.skim(resource, options));
     this.#follow(() => this.#keepNode(client, reads));
-    this.#follow(() => this.#runPods(client, reads));
+    const machine = { nodeName: this.name, address: this.#ownAddress, insist: this.#insist.bind(this) };
+    new FleetPods({ ...machine, client: reads, writes: client, clock, random, logger, signal }).start();
   }
 
   get #number(): number {
@@ -229,7 +228,7 @@ export class FleetMachine {
     const number = this.#number;
     const podCIDR = `100.${64 + (number >> 8)}.${number & 255}.0/24`;
     const node = { metadata: { name: this.name, labels }, spec: { podCIDR, podCIDRs: [podCIDR] } } as Partial<Node> as Node;
-    await unless('AlreadyExists', client.create(nodes, node));
+    await unless('AlreadyExists', client.create(r.nodes, node));
     await this.#report(client);
   }
 
@@ -238,7 +237,7 @@ export class FleetMachine {
     const ready = { type: 'Ready', status: 'True', reason: 'KubeletReady', lastHeartbeatTime: now, lastTransitionTime: now };
     const addresses = [{ type: 'InternalIP', address: this.#ownAddress }];
     const status = { capacity: allocatable, allocatable, addresses, conditions: [ready] };
-    await client.patch(nodes, this.name, 'strategic', { status }, { subresource: 'status' });
+    await client.patch(r.nodes, this.name, 'strategic', { status }, { subresource: 'status' });
   }
 
   /** Tries until it succeeds, or the machine stops. */
@@ -261,68 +260,11 @@ export class FleetMachine {
     void this.#insist(forever);
   }
 
-  async #read(reads: SharedConnection, path: string): Promise<void> {
-    const { signal } = this.#stopping;
-    const list = await reads.get(path, {}, signal);
-    let text = '';
-    for await (const chunk of list ?? []) if (text.length < 4_096) text += chunk;
-    const version = /"resourceVersion":"(\d+)"/.exec(text)?.[1] ?? '0';
-    const watch = new URLSearchParams({ watch: '1', allowWatchBookmarks: '1', resourceVersion: version });
-    const events = await reads.get(`${path}${path.includes('?') ? '&' : '?'}${watch}`, {}, signal);
-    for await (const _ of events ?? []);
-  }
-
   /** A machine that was called dead says that it is ready, as soon as it sees that. */
-  async #keepNode(client: HttpClient, reads: SharedConnection): Promise<void> {
-    for await (const node of this.#own<Node>(client, reads, 'nodes', 'metadata.name')) {
-      if (!isReady(node)) await this.#report(client);
+  async #keepNode(client: HttpClient, reads: FleetReads): Promise<void> {
+    const own = { fieldSelector: `metadata.name=${this.name}`, allowWatchBookmarks: true, signal: this.#stopping.signal };
+    for await (const { type, object } of reads.watch(r.nodes, own)) {
+      if (type !== 'BOOKMARK' && !isReady(object)) await this.#report(client);
     }
-  }
-
-  async #runPods(client: HttpClient, reads: SharedConnection): Promise<void> {
-    for await (const pod of this.#own<Pod>(client, reads, 'pods', 'spec.nodeName')) void this.#run(client, pod);
-  }
-
-  /** The objects whose `field` names this machine, and then each of them again when it has changed. */
-  async *#own<T>(client: HttpClient, reads: SharedConnection, plural: 'nodes' | 'pods', field: string): AsyncGenerator<T> {
-    const { signal } = this.#stopping;
-    const fieldSelector = `${field}=${this.name}`;
-    const { items, resourceVersion } = await client.list<Node | Pod>({ nodes, pods }[plural], { fieldSelector, signal });
-    yield* items as T[];
-    const query = new URLSearchParams({ watch: '1', fieldSelector, resourceVersion });
-    const events = await reads.get(`/api/v1/${plural}?${query}`, {}, signal);
-    try {
-      for await (const line of createInterface({ input: events ?? Readable.from([]) })) {
-        const { type, object } = JSON.parse(line) as { type: string; object: T };
-        if (type === 'ERROR') return;
-        if (type !== 'BOOKMARK' && type !== 'DELETED') yield object;
-      }
-    } finally {
-      events?.destroy();
-    }
-  }
-
-  /** As an agent does, it tries again: the first write after minutes of silence meets a connection that the other side has closed. */
-  #run(client: HttpClient, pod: Pod): Promise<void> {
-    return this.#insist(() => unless('NotFound', this.#tellOf(client, pod)));
-  }
-
-  async #tellOf(client: HttpClient, { metadata, spec, status }: Pod): Promise<void> {
-    const { name, namespace = '', deletionTimestamp } = metadata;
-    if (deletionTimestamp) return await client.delete(pods, name, { namespace, gracePeriodSeconds: 0 });
-    if (status?.phase !== 'Pending') return;
-    const now = new Date().toISOString().replace(/\.\d+/, '');
-    const containerStatuses = spec?.containers.map((container) => ({
-      ...{ name: container.name, image: container.image, imageID: '', ready: true, started: true, restartCount: 0 },
-      state: { running: { startedAt: now } },
-    }));
-    const conditions = ['Initialized', 'Ready', 'ContainersReady'].map((type) => ({
-      type,
-      status: 'True',
-      lastTransitionTime: now,
-    }));
-    const podIP = `10.77.${64 + random.int(64)}.${1 + random.int(250)}`;
-    const running = { phase: 'Running', startTime: now, podIP, podIPs: [{ ip: podIP }], containerStatuses, conditions };
-    await client.patch(pods, name, 'strategic', { status: running }, { namespace, subresource: 'status' });
   }
 }

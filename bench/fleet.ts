@@ -11,21 +11,22 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { bridgeAddress, LabNetwork } from '../src/cli/lab/network.ts';
 import { type LabPeer, peerPort, pidOf } from '../src/cli/lab-state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
-import { ingresses, nodes, pods, services } from '../src/machinery/resources.ts';
+import { regroupMs } from '../src/machinery/client/watch-bundles.ts';
+import { configMaps, events, nodes, pods } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
+import { isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
 import { isReady } from './fleet-machine.ts';
 import { percentile } from './measure.ts';
 import { memoryMb, processorMs, sentMb } from './process-usage.ts';
 
 const machineCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * machineCount);
-/** On each day every pod is replaced once, as when all Deployments roll. The days follow each other without a pause. */
+/** On each day all Deployments roll once. The days follow each other without a pause. */
 const days = Number(process.argv[4] ?? 0);
 const perProcess = 250;
-const podsPerService = 100;
-const namespace = 'default';
-/** A prime, so that its multiples reach each pod once. */
-const stride = 1_000_003;
+const apps = Math.ceil(podCount / podsPerApp);
+const rolloutsAtOnce = 5;
+const probeMs = 100;
 const quietMs = 20_000;
 
 const lab = new Lab();
@@ -71,52 +72,41 @@ async function usage(what: string): Promise<void> {
   row(`${what}: memory, now / the most so far`, `${memoryMb(pid()).toFixed(0)} / ${memoryMb(pid(), 'most').toFixed(0)} MB`);
 }
 
-const spec = {
-  nodeSelector: { simulated: 'yes' },
-  terminationGracePeriodSeconds: 0,
-  containers: [{ name: 'c', image: 'none:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } }],
-};
-
-const labelsOf = (pod: number) => ({ app: `app-${Math.floor(pod / podsPerService)}` });
-
-/** Each pod is behind a service, so every machine hears of it. The first service is balanced, and every fifth has an Ingress: these name all machines. */
-async function createServices(client: Client): Promise<void> {
-  for (let number = 0; number * podsPerService < podCount; number++) {
-    const selector = labelsOf(number * podsPerService);
-    const metadata = { name: selector.app };
-    const spec = { type: number === 0 ? 'LoadBalancer' : 'ClusterIP', selector, ports: [{ port: 8080 }] };
-    await client.create(services, { metadata, spec }, { namespace });
-    if (number % 5 > 0) continue;
-    const backend = { service: { name: metadata.name, port: { number: 8080 } } };
-    const rules = [{ host: `${metadata.name}.example`, http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }];
-    await client.create(ingresses, { metadata, spec: { rules } }, { namespace });
+/** The times of a client's creates, until the signal is aborted. */
+async function probe(client: Client, signal: AbortSignal): Promise<number[]> {
+  const samples: number[] = [];
+  while (!signal.aborted) {
+    const beganMs = performance.now();
+    const { metadata } = await client.create(configMaps, { metadata: { generateName: 'probe-' } }, { namespace });
+    samples.push(performance.now() - beganMs);
+    await client.delete(configMaps, metadata.name, { namespace });
+    await wait(probeMs);
   }
+  return samples.sort((a, b) => a - b);
 }
 
-/** Creates the pods of a day, each in place of one of the day before, and waits until all run. */
+/** Rolls all Deployments out, a few at a time. */
 async function runPods(client: Client, day: number): Promise<void> {
   const what = day === 0 ? `${podCount} pods` : `day ${day}, ${podCount} pods replaced`;
   const startedMs = performance.now();
   const before = { used: processorMs(pid(), threads), sentMb: sentMb(pid()) };
-  const samples: number[] = [];
-  let next = 0;
-  const createSome = async () => {
-    while (next < podCount) {
-      const number = next++;
-      // Not in the order of their creation: in a real cluster, neighbours in memory do not go together.
-      if (day > 0) await client.delete(pods, `p-${day - 1}-${(number * stride) % podCount}`, { namespace });
-      const beganMs = performance.now();
-      await client.create(pods, { metadata: { name: `p-${day}-${number}`, labels: labelsOf(number) }, spec }, { namespace });
-      samples.push(performance.now() - beganMs);
+  const waiting = Array.from({ length: apps }).keys();
+  const rollSome = async () => {
+    for (const app of waiting) {
+      await rollOut(client, app, day);
+      while (!(await isRolledOut(client, app))) await wait(250);
     }
   };
-  await Promise.all(Array.from({ length: 16 }, createSome));
-  row(`${what}: all are created`, seconds(startedMs));
-  samples.sort((a, b) => a - b);
-  row(`${what}: a create, p50 / p99`, `${percentile(samples, 0.5).toFixed(1)} / ${percentile(samples, 0.99).toFixed(0)} ms`);
-  const pending = { fieldSelector: 'status.phase=Pending', namespace };
-  while ((await client.list(pods, pending)).items.length > 0) await wait(1_000);
+  const done = new AbortController();
+  const [samples] = await Promise.all([
+    probe(client, done.signal),
+    Promise.all(Array.from({ length: rolloutsAtOnce }, rollSome)).finally(() => done.abort()),
+  ]);
   row(`${what}: all run`, seconds(startedMs));
+  row(
+    `${what}: a create meanwhile, p50 / p99`,
+    `${percentile(samples, 0.5).toFixed(1)} / ${percentile(samples, 0.99).toFixed(0)} ms`,
+  );
   const used = [...processorMs(pid(), threads)].map(
     ([name, ms]) => `${name} ${((ms - before.used.get(name)!) / podCount).toFixed(1)}`,
   );
@@ -125,6 +115,8 @@ async function runPods(client: Client, day: number): Promise<void> {
   const listMs = performance.now();
   const { items } = await client.list(pods, { namespace });
   row(`${what}: list of all ${items.length}`, seconds(listMs));
+  row(`${what}: events`, String((await client.list(events, { namespace })).items.length));
+  await wait(regroupMs);
   await usage(what);
 }
 
@@ -142,7 +134,7 @@ async function main(): Promise<void> {
     row(`${machineCount} machines join, until all are Ready`, seconds(startedMs));
     await usage(`${machineCount} machines at rest`);
 
-    await createServices(client);
+    for (let app = 0; app < apps; app++) await prepareApp(client, app);
     await runPods(client, 0);
     for (let day = 1; day <= days; day++) await runPods(client, day);
 

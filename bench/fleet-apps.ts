@@ -1,0 +1,48 @@
+/** What runs on the simulated machines: Deployments with what they usually have around them. */
+import type { Client } from '../src/machinery/client/client.ts';
+import { configMaps, deployments, ingresses, secrets, services } from '../src/machinery/resources.ts';
+
+export const namespace = 'default';
+export const podsPerApp = 100;
+
+const nameOf = (app: number) => `app-${app}`;
+
+/**
+ * Each has a ConfigMap, a Secret and a service, so every machine hears of its pods. The first service is balanced, and every fifth has an Ingress with a
+ * certificate: these name all machines, and all machines read the certificates.
+ */
+export async function prepareApp(client: Client, app: number): Promise<void> {
+  const name = nameOf(app);
+  const metadata = { name };
+  await client.create(configMaps, { metadata, data: { settings: 'x'.repeat(1_000) } }, { namespace });
+  await client.create(secrets, { metadata, stringData: { password: name } }, { namespace });
+  const spec = { type: app === 0 ? 'LoadBalancer' : 'ClusterIP', selector: { app: name }, ports: [{ port: 8080 }] };
+  await client.create(services, { metadata, spec }, { namespace });
+  if (app % 5 > 0) return;
+  const [host, secretName] = [`${name}.example`, `${name}-tls`];
+  const stringData = { 'tls.crt': 'c'.repeat(2_000), 'tls.key': 'k'.repeat(250) };
+  await client.create(secrets, { metadata: { name: secretName }, type: 'kubernetes.io/tls', stringData }, { namespace });
+  const paths = [{ path: '/', pathType: 'Prefix', backend: { service: { name, port: { number: 8080 } } } }];
+  const routes = { tls: [{ hosts: [host], secretName }], rules: [{ host, http: { paths } }] };
+  await client.create(ingresses, { metadata, spec: routes }, { namespace });
+}
+
+/** Creates the Deployment on day 0, and gives it another image on later ones. */
+export async function rollOut(client: Client, app: number, day: number): Promise<void> {
+  const name = nameOf(app);
+  const labels = { app: name };
+  const container = {
+    ...{ name: 'c', image: `none:${day + 1}`, resources: { requests: { cpu: '10m', memory: '16Mi' } } },
+    envFrom: [{ configMapRef: { name } }, { secretRef: { name } }],
+  };
+  const template = { metadata: { labels }, spec: { nodeSelector: { simulated: 'yes' }, containers: [container] } };
+  const spec = { replicas: podsPerApp, selector: { matchLabels: labels }, template };
+  if (day === 0) await client.create(deployments, { metadata: { name }, spec }, { namespace });
+  else await client.patch(deployments, name, 'merge', { spec }, { namespace });
+}
+
+export async function isRolledOut(client: Client, app: number): Promise<boolean> {
+  const { metadata, status } = await client.get(deployments, nameOf(app), { namespace });
+  const counts = [status?.replicas, status?.updatedReplicas, status?.availableReplicas];
+  return status?.observedGeneration === metadata.generation && counts.every((count) => count === podsPerApp);
+}
