@@ -51,6 +51,10 @@ export class History {
   #head = 0;
   #bytes = 0;
   #compacted: number;
+  /** The revision at which this window began. */
+  readonly #first: number;
+  /** Collection → the last revision with an event in it that was dropped. */
+  readonly #dropped = new Map<number, number>();
 
   constructor(options: HistoryOptions) {
     this.#revisionsMax = options.revisionsMax;
@@ -58,11 +62,18 @@ export class History {
     this.#ageMsMax = options.ageMsMax;
     this.#nowMs = options.nowMs;
     this.#compacted = options.revision;
+    this.#first = options.revision;
   }
 
   /** All events after this revision are here, and none up to it. */
   get compactedRevision(): number {
     return this.#compacted;
+  }
+
+  /** The same for the events with a prefix. It is earlier if only other collections have changed: a rollout must not make all clients list everything. */
+  compactedRevisionOf(prefix: string): number {
+    const collection = collectionOf(prefix);
+    return collection === anyCollection ? this.#compacted : (this.#dropped.get(collection) ?? this.#first);
   }
 
   get revisions(): number {
@@ -95,7 +106,7 @@ export class History {
     while (this.revisions > 1 && this.#batches[this.#head]!.atMs < oldest) this.#drop();
   }
 
-  /** Calls `visit` with the events with `prefix` of each revision after `revision`, oldest first. The revision must not be compacted. */
+  /** Calls `visit` with the events with `prefix` of each revision after `revision`, oldest first. None of them must be compacted. */
   forEachAfter(revision: number, prefix: string, visit: (events: readonly StoreEvent[]) => void): void {
     const wanted = collectionOf(prefix);
     // Counts revisions, not indexes, in case the window shrinks during `visit`.
@@ -120,10 +131,13 @@ export class History {
   }
 
   #drop(): void {
-    this.#bytes -= this.#batches[this.#head]!.bytes;
+    const { bytes, collection, events } = this.#batches[this.#head]!;
+    this.#bytes -= bytes;
     this.#batches[this.#head] = undefined;
     this.#head++;
     this.#compacted++;
+    if (collection !== anyCollection) this.#dropped.set(collection, this.#compacted);
+    else for (const { record } of events) this.#dropped.set(collectionOf(record.key), this.#compacted);
     if (this.#head > 1024 && this.#head * 2 > this.#batches.length) {
       this.#batches = this.#batches.slice(this.#head);
       this.#head = 0;

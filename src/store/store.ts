@@ -176,7 +176,7 @@ export class Store implements StoreReader {
 
   watch(prefix: string, afterRevision: number, listener: WatchListener): Watch {
     this.#check();
-    this.#checkWindow(afterRevision);
+    this.#checkWindow(afterRevision, this.#history.compactedRevisionOf(prefix));
     const watcher: Watcher = { prefix, listener, revision: this.revision, cancelled: false };
     this.#history.forEachAfter(afterRevision, prefix, (events) => callListener(() => listener.onEvents(events)));
     return this.#watches.add(watcher);
@@ -352,8 +352,8 @@ export class Store implements StoreReader {
     if (this.#failure) throw this.#failure;
   }
 
-  #checkWindow(revision: number): void {
-    const { revision: currentRevision, compactedRevision } = this;
+  #checkWindow(revision: number, compactedRevision = this.compactedRevision): void {
+    const { revision: currentRevision } = this;
     if (revision > currentRevision) {
       throw new StoreError('FutureRevision', `revision ${revision} is not applied yet, the last is ${currentRevision}`, {
         revision,

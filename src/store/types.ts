@@ -105,7 +105,7 @@ export interface StoreRecorder {
 export interface StoreReader {
   /** The revision of the last applied change. */
   readonly revision: number;
-  /** Lists and watches below this revision fail with StoreError 'Compacted'. */
+  /** Lists below this revision fail with StoreError 'Compacted'. Watches may go on if their collection has not changed since. */
   readonly compactedRevision: number;
   get(key: string): StoreRecord | undefined;
   /** Keys that start with `prefix`, in byte order. Throws StoreError 'Compacted' or 'FutureRevision'. */

@@ -30,6 +30,8 @@ export interface PodsByNodeOptions {
   onChange(change: PodChange): void;
 }
 
+/** More nodes than a cluster has, since their names may come and go. */
+const changedNodesMax = 10_000;
 const nothing = { record: undefined, nodes: [] };
 
 export class PodsByNode {
@@ -38,6 +40,9 @@ export class PodsByNode {
   /** Node → keys of pods. */
   readonly #keys = new Map<string, Set<string>>();
   readonly #followers = new Map<string, Set<Follower>>();
+  /** Node → the revision of the last change of one of its pods. For all others that was `#notedAfter` at the latest. */
+  readonly #changedAt = new Map<string, number>();
+  #notedAfter = 0;
   #watch: Watch | undefined;
 
   constructor(store: StoreReader, options?: PodsByNodeOptions) {
@@ -58,8 +63,10 @@ export class PodsByNode {
 
   /** Like the store's `watch`, but what concerns other nodes only may be left out. */
   watch(store: StoreReader, node: string, prefix: string, afterRevision: number, listener: WatchListener): Watch {
+    // Most machines that come back have missed nothing, and need not look at the past of all other pods.
+    const isCurrent = (this.#changedAt.get(node) ?? this.#notedAfter) <= afterRevision;
     // Past events come synchronously, so nothing happens between them and the next ones.
-    store.watch(prefix, afterRevision, listener).cancel();
+    store.watch(prefix, isCurrent ? Math.max(afterRevision, store.revision) : afterRevision, listener).cancel();
     const follower: Follower = { listener, prefix, revision: store.revision, cancelled: false };
     add(this.#followers, node, follower);
     return {
@@ -74,6 +81,7 @@ export class PodsByNode {
     this.#keys.clear();
     this.#options?.onReset();
     const { records, revision } = this.#store.list(podsPrefix);
+    this.#noteAfter(revision);
     for (const record of records) this.#change({ key: record.key, before: nothing, now: { record, nodes: nodesIn(record) } });
     this.#watch = this.#store.watch(podsPrefix, revision, {
       onEvents: (events) => this.#take(events),
@@ -84,6 +92,11 @@ export class PodsByNode {
         for (const { listener, cancelled } of all) if (!cancelled) listener.onEnd(reason);
       },
     });
+  }
+
+  #noteAfter(revision: number): void {
+    this.#changedAt.clear();
+    this.#notedAfter = revision;
   }
 
   #take(events: readonly StoreEvent[]): void {
@@ -97,6 +110,7 @@ export class PodsByNode {
       };
       this.#change(change);
       for (const node of new Set([...change.before.nodes, ...change.now.nodes])) {
+        if (this.#changedAt.set(node, revision).size > changedNodesMax) this.#noteAfter(revision);
         for (const follower of this.#followers.get(node) ?? []) {
           if (follower.revision >= revision || !record.key.startsWith(follower.prefix)) continue;
           const own = told.get(follower);

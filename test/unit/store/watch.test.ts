@@ -159,4 +159,27 @@ test('the missed events are those that a live watch got, wherever its prefix end
   assert.equal(watchAll(), live);
 });
 
+test('a watch goes on from beyond the window if no change of its own collection was dropped', async () => {
+  const store = await Store.open({ historyRevisionsMax: 2 });
+  const [services, secrets, pods] = ['/registry/core/services/', '/registry/core/secrets/', '/registry/core/pods/'] as const;
+  write(store, [put(`${services}a`, '1')]);
+  write(store, [put(`${secrets}a`, '2'), put(`${pods}a`, '2')]);
+  for (const value of ['3', '4']) write(store, [put(`${pods}a`, value)]);
+  write(store, [put(`${services}a`, '5')]);
+  const seen = (prefix: string, after: number) => {
+    const watcher = recorder();
+    try {
+      store.watch(prefix, after, watcher);
+      return watcher.seen.map((line) => line.at(-1)).join();
+    } catch (error) {
+      return (error as { code?: string }).code;
+    }
+  };
+  const fromEach = (prefix: string) => [0, 1, 2, 3].map((after) => seen(prefix, after));
+  assert.equal(fromEach(services), ['Compacted', '5', '5', '5']);
+  assert.equal(fromEach(secrets), ['Compacted', 'Compacted', '', '']);
+  assert.equal(fromEach(pods), ['Compacted', 'Compacted', 'Compacted', '4']);
+  assert.equal(fromEach('/registry/core/s'), ['Compacted', 'Compacted', 'Compacted', '5']);
+});
+
 test.run();

@@ -89,4 +89,27 @@ test('a copy that may not be served tells no machine that it has no pods', async
   assert.is((await failureOf(read())).code, 503);
 });
 
+test('a machine goes on after the window has passed, unless it has missed a change of its own pods', async () => {
+  const { client, store } = await testRegistry({ historyRevisionsMax: 2 });
+  const run = (name: string, nodeName: string) =>
+    client.create(
+      pods,
+      { metadata: { name }, spec: { nodeName, containers: [{ name: 'c', image: 'i' }] } },
+      { namespace: 'default' },
+    );
+  await run('old', 'a');
+  const resourceVersion = String(store.revision);
+  for (const name of ['one', 'two', 'three']) await run(name, 'b');
+  const stop = new AbortController();
+  const next = (node: string) => {
+    const events = client.watch(pods, { fieldSelector: `spec.nodeName=${node}`, resourceVersion, signal: stop.signal });
+    return events[Symbol.asyncIterator]().next();
+  };
+  const quiet = next('a');
+  assert.is((await failureOf(next('b'))).code, 410);
+  await run('new', 'a');
+  assert.is((await quiet).value.object.metadata.name, 'new');
+  stop.abort(new Error('done'));
+});
+
 test.run();
