@@ -2,7 +2,9 @@
 
 import { listChange } from '../../machinery/network/list-changes.ts';
 import { networkPart } from '../../machinery/network/network-part.ts';
-import type { KubeObject } from '../../machinery/types.ts';
+import { podAddresses } from '../../machinery/pods/addresses.ts';
+import { identicalJson } from '../../machinery/same-json.ts';
+import type { KubeObject, Pod } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { objectAt, objectOf } from '../objects/stored-objects.ts';
 import type { Entry } from '../reads/read.ts';
@@ -24,8 +26,11 @@ export function networkJson(entry: Entry, namesOnly: boolean): string {
 /** The object of a watch's event. Undefined when nothing has changed in this view. */
 export function networkEventJson({ type, record, revision, event }: ObjectNotice, namesOnly: boolean): string | undefined {
   const now = networkPart(objectAt(record, revision), namesOnly);
+  if (type === 'ADDED' && hasNoAddress(now)) return undefined;
   if (type !== 'MODIFIED' || !event?.previous) return JSON.stringify(now);
   const before = networkPart(objectOf(event.previous), namesOnly);
+  // The pod's own machine knows the address first, and relies on the labels in its copy.
+  if (hasNoAddress(now) && hasNoAddress(before) && identicalJson(now.metadata.labels, before.metadata.labels)) return undefined;
   // It is sent even if it says nothing new, because the next one refers to its revision.
   const change = listChange(before, now);
   if (change) return JSON.stringify(change);
@@ -33,5 +38,8 @@ export function networkEventJson({ type, record, revision, event }: ObjectNotice
   const isAwaited = now.kind === 'EndpointSlice' && !namesOnly;
   return isAwaited || contentOf(before) !== contentOf(now) ? JSON.stringify(now) : undefined;
 }
+
+/** No policy can name such a pod, so machines hear of a new one once instead of three times. */
+const hasNoAddress = (object: KubeObject) => object.kind === 'Pod' && podAddresses(object as Pod).length === 0;
 
 const contentOf = (object: KubeObject) => JSON.stringify({ ...object, metadata: { ...object.metadata, resourceVersion: '' } });
