@@ -20,7 +20,15 @@ export interface Crowd {
   leave(): void;
 }
 
+/** The watches of a connection share their pauses and write together, since a packet costs more than what is in it. */
+export class Gathering {
+  writtenMs = Number.NEGATIVE_INFINITY;
+  /** Each writes what its watch has held back. */
+  readonly waiting = new Set<() => void>();
+}
+
 export class Crowds {
+  readonly #gatherings = new WeakMap<object, Gathering>();
   readonly #sizes = new Map<string, number>();
 
   /** `collection`: all watches with the same one get the same events. */
@@ -36,6 +44,12 @@ export class Crowds {
       pauseMs: () => (this.#size(collection) > sizeMin ? this.#size(collection) * eachMs : 0),
       leave: () => change(-1),
     };
+  }
+
+  gatheringOf(connection: object): Gathering {
+    const gathering = this.#gatherings.get(connection) ?? new Gathering();
+    this.#gatherings.set(connection, gathering);
+    return gathering;
   }
 
   #size(collection: string): number {

@@ -16,7 +16,7 @@ import { proxiedPath, proxyTarget } from '../proxy/targets.ts';
 import { BundledWatches } from '../reads/bundled-watch.ts';
 import { Entry } from '../reads/read.ts';
 import { methodNotAllowed, type Registry, unknownResource } from '../registry.ts';
-import { type Exchange, searchOf } from '../requests/exchange.ts';
+import { type Exchange, searchOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { RequestNotes } from '../requests/notes.ts';
 import { isRecord } from '../requests/object-input.ts';
 import { WriteIds } from '../requests/relayed-write.ts';
@@ -28,7 +28,7 @@ import type { Upstreams } from '../upstream/upstream.ts';
 import { isUnclaimed } from '../writes/unclaimed-definitions.ts';
 import { type ObjectAnswer, sendList, sendObject } from './answers.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';
-import { Crowds } from './crowds.ts';
+import { Crowds, type Gathering } from './crowds.ts';
 import { decodeObject, decodePatch } from './decoding.ts';
 import { type Asked, type Form, isTrue, nameOfView, negotiate } from './negotiation.ts';
 import { checkInitialEvents, deleteOptions, integer, listRequest, programOf, writeOptions } from './options.ts';
@@ -205,7 +205,7 @@ export class ResourceHandler {
 
   async #watch({ exchange, route, signal, onWatching }: ResourceRequest, target: Target): Promise<void> {
     const watch = await this.#prepareWatch(exchange, { route, signal, onWatching }, target);
-    await watch(exchange);
+    await watch(exchange, this.#crowds.gatheringOf(wholeConnectionOf(exchange.request)));
   }
 
   /**
@@ -225,7 +225,7 @@ export class ResourceHandler {
     asked: Asked,
     { route, signal, onWatching }: Pick<ResourceRequest, 'route' | 'signal' | 'onWatching'>,
     target: Target,
-  ): Promise<(output: WatchOutput) => Promise<void>> {
+  ): Promise<(output: WatchOutput, gathering?: Gathering) => Promise<void>> {
     const form = negotiate(asked, target.resolved);
     const { query } = asked;
     const list = listRequest(asked);
@@ -247,13 +247,13 @@ export class ResourceHandler {
         });
     const { resolved } = target;
     const shared = { encoded: this.#encoded, turns: this.#turns, clock: this.#registry.context.clock };
-    const isSelection = fieldSelector !== '' || list.labelSelector !== undefined || route.objects !== undefined;
+    const isSelection = fieldSelector !== '' || list.labelSelector !== '' || route.objects !== undefined;
     const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}/${nameOfView(form.view)}`;
     const ofMachines = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';
     const pace = form.view.type === 'network' ? ofMachines : 'usual';
-    return (exchange) => {
+    return (exchange, gathering) => {
       const crowd = isSelection ? undefined : this.#crowds.enter(collection, pace);
-      const over = streamWatch({ exchange, prepared, resolved, form, crowd, signal, onWatching, ...shared });
+      const over = streamWatch({ exchange, prepared, resolved, form, crowd, gathering, signal, onWatching, ...shared });
       return over.finally(() => crowd?.leave());
     };
   }

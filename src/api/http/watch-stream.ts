@@ -14,7 +14,7 @@ import { fromStorage, objectAt, withRevision } from '../objects/stored-objects.t
 import { partialObject, table, tableRow } from '../reads/table.ts';
 import type { BookmarkNotice, ObjectNotice, PreparedWatch } from '../reads/watch.ts';
 import type { Exchange } from '../requests/exchange.ts';
-import type { Crowd } from './crowds.ts';
+import { type Crowd, Gathering } from './crowds.ts';
 import { type Form, nameOfView } from './negotiation.ts';
 import { networkEventJson } from './network-json.ts';
 
@@ -82,6 +82,8 @@ export interface WatchStreamOptions {
   turns: Turns;
   /** Left out for a selection, of which there are no others. */
   crowd?: Crowd | undefined;
+  /** Left out where the watch has a connection of its own. */
+  gathering?: Gathering | undefined;
   /**
    * The signal of this request alone: aborted when the client disconnects or the server stops. With a shared signal, every new listener would be
    * compared with all others.
@@ -93,7 +95,7 @@ export interface WatchStreamOptions {
 
 /** Resolves when the watch is over, for whatever reason. */
 export async function streamWatch(options: WatchStreamOptions): Promise<void> {
-  const { exchange, prepared, form, clock, turns, crowd, signal } = options;
+  const { exchange, prepared, form, clock, turns, crowd, gathering = new Gathering(), signal } = options;
   exchange.open(200, contentTypeOf(form));
   const over = Promise.withResolvers<void>();
   const finish = () => over.resolve();
@@ -104,29 +106,35 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   let waiting: Buffer[] = [];
   let waitingBytes = 0;
   let hasEvents = false;
-  let writtenMs = Number.NEGATIVE_INFINITY;
   let later: Timer | undefined;
   const flush = () => {
     later?.cancel();
     later = undefined;
+    gathering.waiting.delete(flush);
     if (waiting.length === 0) return;
-    if (crowd && hasEvents) writtenMs = clock.monotonicMs();
     const writes = waiting.length === 1 || exchange.messages ? waiting : [Buffer.concat(waiting, waitingBytes)];
     waiting = [];
     waitingBytes = 0;
     for (const bytes of writes) exchange.write(bytes);
+    if (hasEvents && crowd?.pauseMs()) {
+      gathering.writtenMs = clock.monotonicMs();
+      for (const other of gathering.waiting) other();
+    }
     if (behind || exchange.pendingBytes <= pendingBytesMax + initialBytes) return;
     behind = true;
     exchange.write(errorLine(expired('the watch has ended (its client does not read as fast as objects change): list again')));
     finish();
   };
   const flushInTurn = () => {
-    if (turns.over()) void turns.next().then(flush);
+    const due = waiting;
+    // If these have gone with another watch's meanwhile, the next ones have their own time.
+    if (turns.over()) void turns.next().then(() => waiting === due && flush());
     else flush();
   };
   const flushInTime = () => {
     const pauseMs = crowd?.pauseMs() ?? 0;
-    const leftMs = pauseMs > 0 ? writtenMs + pauseMs - clock.monotonicMs() : 0;
+    const leftMs = pauseMs > 0 ? gathering.writtenMs + pauseMs - clock.monotonicMs() : 0;
+    if (pauseMs > 0) gathering.waiting.add(flush);
     if (leftMs > 0) later ??= clock.setTimer(leftMs, flushInTurn);
     else flushInTurn();
   };

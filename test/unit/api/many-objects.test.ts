@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sendList } from '../../../src/api/http/answers.ts';
-import { Crowds } from '../../../src/api/http/crowds.ts';
+import { Crowds, Gathering } from '../../../src/api/http/crowds.ts';
 import type { Form } from '../../../src/api/http/negotiation.ts';
 import { ResourceHandler } from '../../../src/api/http/resource-handler.ts';
 import { EncodedEvents, streamWatch } from '../../../src/api/http/watch-stream.ts';
@@ -322,6 +322,35 @@ test('while events follow each other, a watch that many others share gets them g
   closing.abort();
   await over;
   assert.is(clock.timers, 0);
+});
+
+test('gathered events of watches that share a connection leave together', async () => {
+  const { client, registry, target } = await withWidgets(['a', 'b']);
+  const clock = new ManualClock();
+  const closing = new AbortController();
+  const form: Form = { view: { type: 'plain' }, encoding: 'json', pretty: false, contentType: 'application/json' };
+  const crowd = { pauseMs: () => 200, leave: () => undefined };
+  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock), crowd };
+  const gathering = new Gathering();
+  const beganMs = clock.monotonicMs();
+  const written: string[] = [];
+  const watches = ['a', 'b'].map(async (name) => {
+    const write = () => written.push(`${name} ${clock.monotonicMs() - beganMs}`) > 0;
+    const exchange = { pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, write };
+    const prepared = await registry.watch(target, { fieldSelector: `metadata.name=${name}`, sendInitialEvents: false });
+    await streamWatch({ exchange, prepared, signal: closing.signal, gathering, ...shared });
+  });
+  await clock.advance(0);
+  for (let step = 0; step < 7; step++) {
+    for (const name of step === 0 ? ['a'] : ['a', 'b']) {
+      await client.patch(widgets, name, 'merge', { metadata: { labels: { step: String(step) } } }, { namespace });
+    }
+    await clock.advance(60);
+  }
+  assert.equal(written, ['a 0', 'a 200', 'b 200', 'a 400', 'b 400']);
+  closing.abort();
+  await Promise.all(watches);
+  assert.equal([clock.timers, gathering.waiting.size], [0, 0]);
 });
 
 test('requests that a control loop makes all at once begin a few at a time', async () => {

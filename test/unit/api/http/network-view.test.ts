@@ -1,8 +1,10 @@
 /** What the agents of other machines see of Nodes and pods, and when they are told. */
+
 import { createInterface } from 'node:readline';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KubeObject, Node, Pod } from '../../../../src/machinery/types.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 
 const test = suite<{ it: ListeningApi }>('network view');
@@ -65,6 +67,61 @@ test('they see no commands of pods', async ({ it }) => {
   assert.is((await it.request(path, { method: 'POST', headers, body: JSON.stringify(pod) })).code, 201);
   const [seen] = (await it.request(`${path}?view=network`)).json<{ items: Pod[] }>().items;
   assert.equal(seen?.spec, { containers: [{ name: 'c' }] });
+});
+
+test('they hear of a pod when it gets an address, other labels, or ends', async ({ it }) => {
+  const path = '/api/v1/namespaces/default/pods';
+  const send = async (method: string, to: string, body: object) => {
+    const headers = method === 'PATCH' ? merge : { 'content-type': 'application/json' };
+    const { code, text } = await it.request(path + to, { method, headers, body: JSON.stringify(body) });
+    assert.ok(code < 300, text);
+  };
+  const watch = await follow<Pod>(it, `${path}?view=network`, String(it.store.revision));
+  await send('POST', '', {
+    metadata: { name: 'one', labels: { is: 'new' } },
+    spec: { containers: [{ name: 'c', image: 'app:1' }] },
+  });
+  await send('PATCH', '/one', { metadata: { labels: { is: 'other' } } });
+  await send('POST', '/one/binding', { metadata: { name: 'one' }, target: { name: 'far' } });
+  await send('PATCH', '/one/status', { status: { phase: 'Running', podIP: '10.42.0.5' } });
+  await send('PATCH', '/one/status', { status: { phase: 'Succeeded' } });
+  await send('DELETE', '/one', { gracePeriodSeconds: 0 });
+  const told: string[] = [];
+  while (!told.at(-1)?.startsWith('DELETED')) {
+    const { type, object } = await watch.next();
+    told.push(`${type} ${object.metadata.labels?.is} ${object.status?.phase}`);
+  }
+  assert.equal(told, ['MODIFIED other Pending', 'MODIFIED other Running', 'MODIFIED other Succeeded', 'DELETED other Succeeded']);
+  watch.end();
+});
+
+test('among many machines, changes that follow each other are told together; a selection hears at once', async () => {
+  const clock = new ManualClock();
+  const it = await listeningApi({ clock });
+  const path = '/api/v1/namespaces/default/services';
+  const create = async (name: string) => {
+    const body = JSON.stringify({ metadata: { name, labels: { is: 'new' } }, spec: { ports: [{ port: 80 }] } });
+    assert.is((await it.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body })).code, 201);
+  };
+  const since = String(it.store.revision);
+  const machines = await Promise.all(Array.from({ length: 60 }, () => follow(it, `${path}?view=routes`, since)));
+  const selection = await follow(it, `${path}?view=routes&labelSelector=is`, since);
+  try {
+    await create('first');
+    for (const { next } of [selection, ...machines]) assert.is((await next()).object.metadata.name, 'first');
+    let told = 0;
+    const seconds = machines.map(({ next }) => next().then(() => told++));
+    for (const name of ['second', 'third']) {
+      await create(name);
+      assert.is((await selection.next()).object.metadata.name, name);
+    }
+    assert.is(told, 0);
+    await clock.advance(60);
+    await Promise.all(seconds);
+  } finally {
+    for (const { end } of [selection, ...machines]) end();
+    await it.close();
+  }
 });
 
 test.run();
