@@ -1,14 +1,23 @@
 /** What runs on the simulated machines: Deployments with what they usually have around them. */
 import type { Client } from '../src/machinery/client/client.ts';
-import { configMaps, deployments, ingresses, secrets, services } from '../src/machinery/resources.ts';
+import {
+  configMaps,
+  daemonSets,
+  deployments,
+  ingresses,
+  podDisruptionBudgets,
+  secrets,
+  services,
+} from '../src/machinery/resources.ts';
 
 export const namespace = 'default';
 export const podsPerApp = 100;
 
+const nodeSelector = { simulated: 'yes' };
 const nameOf = (app: number) => `app-${app}`;
 
 /**
- * Each has a ConfigMap, a Secret and a service, so every machine hears of its pods. The first service is balanced, and every fifth has an Ingress with a
+ * Each has a ConfigMap, a Secret, a disruption budget and a service, so every machine hears of its pods. The first service is balanced, and every fifth has an Ingress with a
  * certificate: these name all machines, and all machines read the certificates.
  */
 export async function prepareApp(client: Client, app: number): Promise<void> {
@@ -16,6 +25,8 @@ export async function prepareApp(client: Client, app: number): Promise<void> {
   const metadata = { name };
   await client.create(configMaps, { metadata, data: { settings: 'x'.repeat(1_000) } }, { namespace });
   await client.create(secrets, { metadata, stringData: { password: name } }, { namespace });
+  const budget = { selector: { matchLabels: { app: name } }, maxUnavailable: 1 };
+  await client.create(podDisruptionBudgets, { metadata, spec: budget }, { namespace });
   const spec = { type: app === 0 ? 'LoadBalancer' : 'ClusterIP', selector: { app: name }, ports: [{ port: 8080 }] };
   await client.create(services, { metadata, spec }, { namespace });
   if (app % 5 > 0) return;
@@ -35,7 +46,13 @@ export async function rollOut(client: Client, app: number, day: number): Promise
     ...{ name: 'c', image: `none:${day + 1}`, resources: { requests: { cpu: '10m', memory: '16Mi' } } },
     envFrom: [{ configMapRef: { name } }, { secretRef: { name } }],
   };
-  const template = { metadata: { labels }, spec: { nodeSelector: { simulated: 'yes' }, containers: [container] } };
+  const spread = {
+    maxSkew: 1,
+    topologyKey: 'kubernetes.io/hostname',
+    whenUnsatisfiable: 'ScheduleAnyway',
+    labelSelector: { matchLabels: labels },
+  };
+  const template = { metadata: { labels }, spec: { nodeSelector, topologySpreadConstraints: [spread], containers: [container] } };
   const spec = { replicas: podsPerApp, selector: { matchLabels: labels }, template };
   if (day === 0) await client.create(deployments, { metadata: { name }, spec }, { namespace });
   else await client.patch(deployments, name, 'merge', { spec }, { namespace });
@@ -45,4 +62,13 @@ export async function isRolledOut(client: Client, app: number): Promise<boolean>
   const { metadata, status } = await client.get(deployments, nameOf(app), { namespace });
   const counts = [status?.replicas, status?.updatedReplicas, status?.availableReplicas];
   return status?.observedGeneration === metadata.generation && counts.every((count) => count === podsPerApp);
+}
+
+/** Returns a question: whether all machines run its pod. */
+export async function createDaemonSet(client: Client, machines: number): Promise<() => Promise<boolean>> {
+  const name = 'on-each';
+  const labels = { app: name };
+  const template = { metadata: { labels }, spec: { nodeSelector, containers: [{ name: 'c', image: 'none:1' }] } };
+  await client.create(daemonSets, { metadata: { name }, spec: { selector: { matchLabels: labels }, template } }, { namespace });
+  return async () => (await client.get(daemonSets, name, { namespace })).status?.numberReady === machines;
 }

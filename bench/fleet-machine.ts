@@ -47,11 +47,11 @@ const summary: Summary = {
 };
 const allocatable = { cpu: '64', memory: '256Gi', 'ephemeral-storage': '1Ti', pods: '250' };
 const [routes, names] = [{ networkOnly: true }, { namesOnly: true }];
-/** What the agent, the service proxy and the name server of a machine follow, besides what fleet-pods.ts does. */
+/** What the agent, the service proxy and the name server of a machine follow in a cluster with network policies, besides what fleet-pods.ts does. */
 const followed = [
-  ...[r.nodes, r.nodes, r.services, r.endpointSlices].map((resource) => [resource, routes]),
+  ...[r.nodes, r.nodes, r.services, r.endpointSlices, r.pods].map((resource) => [resource, routes]),
   ...[r.services, r.endpointSlices].map((resource) => [resource, names]),
-  ...[r.persistentVolumes, r.serviceCidrs, r.networkPolicies, r.ingressClasses].map((resource) => [resource, {}]),
+  ...[r.persistentVolumes, r.serviceCidrs, r.networkPolicies, r.namespaces, r.ingressClasses].map((resource) => [resource, {}]),
   ...[gateways, gatewayClasses, ...ingressRoutes].map((resource) => [resource, {}]),
 ] as [r.Resource, ListOptions][];
 
@@ -196,7 +196,7 @@ export class FleetMachine {
       () => connection.close(),
     );
     await this.#insist(() => this.#register(client));
-    for (const [resource, options] of followed) this.#follow(() => reads.skim(resource, options));
+    for (const [resource, options] of followed) this.#follow(reads.skimmer(resource, options));
     this.#follow(() => this.#keepNode(client, reads));
     const machine = { nodeName: this.name, address: this.#ownAddress, insist: this.#insist.bind(this) };
     new FleetPods({ ...machine, client: reads, writes: client, clock, random, logger, signal }).start();

@@ -32,6 +32,16 @@ async function lateMs(): Promise<number> {
   return performance.now() - beganMs - afterMs;
 }
 
+/** Whoever reads the figures must know when machines were called dead because this process stood still. */
+async function tellStandstills(): Promise<void> {
+  for (;;) {
+    const ms = await lateMs();
+    if (ms > 1_000)
+      console.error(`${new Date().toISOString()} machines ${first} to ${last} stood still for ${Math.round(ms)} ms`);
+  }
+}
+
+void tellStandstills();
 createInterface({ input: process.stdin })
   .on('line', async (name) => {
     await machines.get(name)?.stop();

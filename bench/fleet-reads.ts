@@ -9,6 +9,13 @@ import type { Resource } from '../src/machinery/resources.ts';
 import { StatusError, serviceUnavailable } from '../src/machinery/status.ts';
 import type { KubeObject } from '../src/machinery/types.ts';
 
+const versionStart = '"resourceVersion":"';
+
+function versionAt(chunk: Buffer, at: number): string | undefined {
+  const from = at + versionStart.length;
+  return at < 0 ? undefined : /^\d+(?=")/.exec(chunk.toString('latin1', from, from + 16))?.[0];
+}
+
 export class FleetReads {
   readonly #connection: SharedConnection;
   readonly #stopped: AbortSignal;
@@ -42,16 +49,27 @@ export class FleetReads {
     }
   }
 
-  /** Lists and watches without parsing what comes, which would take a thousand machines more time than the computer has. */
-  async skim(resource: Resource, options: ListOptions): Promise<void> {
+  /**
+   * Returns what follows a resource until its watch ends, and goes on from there when called again. It parses nothing, which would take a thousand
+   * machines more time than the computer has.
+   */
+  skimmer(resource: Resource, options: ListOptions): () => Promise<void> {
     const path = pathOf(resource, undefined);
-    let head = '';
-    for await (const chunk of await this.#get(path + queryText(listQuery(resource, options)))) {
-      if (head.length < 4_096) head += chunk;
-    }
-    const resourceVersion = /"resourceVersion":"(\d+)"/.exec(head)?.[1] ?? '0';
-    const query = watchQuery(resource, { ...options, resourceVersion, allowWatchBookmarks: true, signal: this.#stopped });
-    for await (const _ of await this.#get(path + queryText(query)));
+    let resourceVersion: string | undefined;
+    return async () => {
+      if (resourceVersion === undefined) {
+        let first: string | undefined;
+        for await (const chunk of await this.#get(path + queryText(listQuery(resource, options)))) {
+          first ??= versionAt(chunk, chunk.indexOf(versionStart));
+        }
+        resourceVersion = first ?? '0';
+      }
+      const query = watchQuery(resource, { ...options, resourceVersion, allowWatchBookmarks: true, signal: this.#stopped });
+      for await (const chunk of await this.#get(path + queryText(query))) {
+        const isExpired = chunk.includes('"type":"ERROR"');
+        resourceVersion = isExpired ? undefined : (versionAt(chunk, chunk.lastIndexOf(versionStart)) ?? resourceVersion);
+      }
+    };
   }
 
   async #get(path: string, signal = this.#stopped): Promise<AnswerStream> {

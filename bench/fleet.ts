@@ -14,7 +14,7 @@ import type { Client } from '../src/machinery/client/client.ts';
 import { regroupMs } from '../src/machinery/client/watch-bundles.ts';
 import { configMaps, events, nodes, pods } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
-import { isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
+import { createDaemonSet, isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
 import { isReady } from './fleet-machine.ts';
 import { percentile } from './measure.ts';
 import { memoryMb, processorMs, sentMb } from './process-usage.ts';
@@ -23,7 +23,8 @@ const machineCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * machineCount);
 /** On each day all Deployments roll once. The days follow each other without a pause. */
 const days = Number(process.argv[4] ?? 0);
-const perProcess = 250;
+/** With more, a process stands still for seconds when it collects garbage. */
+const perProcess = 125;
 const apps = Math.ceil(podCount / podsPerApp);
 const rolloutsAtOnce = 5;
 const probeMs = 100;
@@ -133,6 +134,11 @@ async function main(): Promise<void> {
     while ((await ready()) < machineCount + 1) await wait(500);
     row(`${machineCount} machines join, until all are Ready`, seconds(startedMs));
     await usage(`${machineCount} machines at rest`);
+
+    const createdMs = performance.now();
+    const runsEverywhere = await createDaemonSet(client, machineCount);
+    while (!(await runsEverywhere())) await wait(250);
+    row('a DaemonSet runs on all', seconds(createdMs));
 
     for (let app = 0; app < apps; app++) await prepareApp(client, app);
     await runPods(client, 0);
