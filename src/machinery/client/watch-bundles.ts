@@ -7,7 +7,7 @@ import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Resource } from '../resources.ts';
-import { isReason, StatusError } from '../status.ts';
+import { StatusError } from '../status.ts';
 import type { KubeObject } from '../types.ts';
 import { type WatchedObject, watchedObjectsMax } from '../watched-objects.ts';
 import type { Client, WatchEvent, WatchOptions } from './client.ts';
@@ -16,6 +16,8 @@ import type { Client, WatchEvent, WatchOptions } from './client.ts';
 export const regroupMs = 30_000;
 const retryMsMin = 50;
 const retryMsMax = 5_000;
+/** The server is busy, away or behind. A request for each watch would make that worse. */
+const passingCodes = [429, 503, 504];
 
 export interface WatchBundlesOptions<T extends KubeObject> {
   client: Pick<Client, 'watch'>;
@@ -106,7 +108,7 @@ export class WatchBundles<T extends KubeObject> {
       } catch (error) {
         if (signal.aborted) return;
         logger.debug({ resource: resource.resource, error }, 'a bundle of watches has ended');
-        if (!isReason(error, 'ServiceUnavailable')) return dissolve(request, members, error);
+        if (!(error instanceof StatusError && passingCodes.includes(error.code))) return dissolve(request, members, error);
       }
       pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : Math.min(2 * pauseMs, retryMsMax);
       if (request.members.size === 0) break;

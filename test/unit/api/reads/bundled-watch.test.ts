@@ -10,7 +10,7 @@ import type { Client } from '../../../../src/machinery/client/client.ts';
 import { createHttpClient, type HttpClient } from '../../../../src/machinery/client/http-client.ts';
 import { regroupMs } from '../../../../src/machinery/client/watch-bundles.ts';
 import { ingresses, pods, secrets } from '../../../../src/machinery/resources.ts';
-import { serviceUnavailable, unless } from '../../../../src/machinery/status.ts';
+import { failure, serviceUnavailable, unless } from '../../../../src/machinery/status.ts';
 import type { Secret } from '../../../../src/machinery/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import type { Identity } from '../certificates.ts';
@@ -69,7 +69,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
       open.set(cut, objects?.map(({ name }) => name) ?? []);
       news.emit('news');
       try {
-        if (seen.isAway) throw serviceUnavailable('away');
+        if (seen.isAway) throw seen.failures % 2 === 0 ? serviceUnavailable('away') : failure(429, 'TooManyRequests', 'busy');
         const named = objects && !isEarlierRelease ? { objects } : {};
         yield* client.watch(resource, { ...options, ...named, signal: AbortSignal.any([options.signal, cut.signal]) });
       } catch (error) {
