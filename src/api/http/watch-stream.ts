@@ -112,14 +112,13 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     later = undefined;
     gathering.waiting.delete(flush);
     if (waiting.length === 0) return;
+    // These go first, so that a machine knows a new Service when it hears of a pod that was created after it.
+    for (const other of gathering.waiting) other();
+    if (hasEvents && crowd?.pauseMs()) gathering.writtenMs = clock.monotonicMs();
     const writes = waiting.length === 1 || exchange.messages ? waiting : [Buffer.concat(waiting, waitingBytes)];
     waiting = [];
     waitingBytes = 0;
     for (const bytes of writes) exchange.write(bytes);
-    if (hasEvents && crowd?.pauseMs()) {
-      gathering.writtenMs = clock.monotonicMs();
-      for (const other of gathering.waiting) other();
-    }
     if (behind || exchange.pendingBytes <= pendingBytesMax + initialBytes) return;
     behind = true;
     exchange.write(errorLine(expired('the watch has ended (its client does not read as fast as objects change): list again')));

@@ -324,21 +324,28 @@ test('while events follow each other, a watch that many others share gets them g
   assert.is(clock.timers, 0);
 });
 
-test('gathered events of watches that share a connection leave together', async () => {
-  const { client, registry, target } = await withWidgets(['a', 'b']);
+test('gathered events of watches that share a connection leave together, and before any later event', async () => {
+  const { client, registry, target } = await withWidgets(['a', 'b', 'own']);
   const clock = new ManualClock();
   const closing = new AbortController();
   const form: Form = { view: { type: 'plain' }, encoding: 'json', pretty: false, contentType: 'application/json' };
   const crowd = { pauseMs: () => 200, leave: () => undefined };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock), crowd };
+  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
   const gathering = new Gathering();
   const beganMs = clock.monotonicMs();
   const written: string[] = [];
-  const watches = ['a', 'b'].map(async (name) => {
+  const watches = ['a', 'b', 'own'].map(async (name) => {
     const write = () => written.push(`${name} ${clock.monotonicMs() - beganMs}`) > 0;
     const exchange = { pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, write };
     const prepared = await registry.watch(target, { fieldSelector: `metadata.name=${name}`, sendInitialEvents: false });
-    await streamWatch({ exchange, prepared, signal: closing.signal, gathering, ...shared });
+    await streamWatch({
+      exchange,
+      prepared,
+      signal: closing.signal,
+      gathering,
+      crowd: name === 'own' ? undefined : crowd,
+      ...shared,
+    });
   });
   await clock.advance(0);
   for (let step = 0; step < 7; step++) {
@@ -347,7 +354,11 @@ test('gathered events of watches that share a connection leave together', async 
     }
     await clock.advance(60);
   }
-  assert.equal(written, ['a 0', 'a 200', 'b 200', 'a 400', 'b 400']);
+  assert.equal(written.splice(0).sort(), ['a 0', 'a 200', 'a 400', 'b 200', 'b 400']);
+  for (const name of ['b', 'own'])
+    await client.patch(widgets, name, 'merge', { metadata: { labels: { step: 'last' } } }, { namespace });
+  await clock.advance(0);
+  assert.equal(written, ['b 420', 'own 420']);
   closing.abort();
   await Promise.all(watches);
   assert.equal([clock.timers, gathering.waiting.size], [0, 0]);
