@@ -146,6 +146,8 @@ export class Listeners {
   #keepSessions(server: http2.Http2Server | http2.Http2SecureServer): void {
     server.on('session', (session) => {
       this.#sessions.add(session);
+      // Connections through other machines may be half open. Their watches would outlive the client, and gather events for it.
+      session.socket.allowHalfOpen = false;
       session.on('close', () => this.#sessions.delete(session));
       session.on('error', (error) => this.#logger.debug({ error }, 'a connection broke'));
       // The session's handshake has ended too late. Otherwise requests would come until all connections are broken.
