@@ -84,6 +84,11 @@ test('owners are told why nobody gets in, and agents read the Secrets that middl
     assert.is(await reads('other'), true);
     const events = async () => (await client.list(r.events)).items.map(({ reason }) => reason);
     await look(async () => (await events()).includes('UsersMissing'), 'owners are told that the Secret has no password');
+
+    await client.delete(kongConsumers, 'ann', into);
+    assert.equal([await reads('other'), await reads('old')], [false, true], 'a yes lasts no longer than its reason');
+    await client.delete(former!, 'old', into);
+    assert.is(await reads('old'), false);
   } finally {
     await it.close();
   }
