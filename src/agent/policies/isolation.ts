@@ -27,9 +27,11 @@ export interface PlacedPod {
 export interface PolicyView {
   policies: readonly NetworkPolicy[];
   namespaces: readonly Namespace[];
-  /** All pods of the cluster. */
+  /** At least those of `peerNamespacesOf`. */
   pods: readonly PlacedPod[];
 }
+
+export type PeerNamespaces = ReadonlySet<string> | 'all';
 
 const everyone: NetworkPolicyPeer = { namespaceSelector: {} };
 const protocols = { TCP: 'tcp', UDP: 'udp', SCTP: 'sctp' } as const;
@@ -45,8 +47,33 @@ export function isolationsOf(own: readonly PlacedPod[], view: PolicyView): PodIs
 
 /** Returns a test that fails only for pods on which the isolations of `own` do not depend. Most pods of a large cluster are such. */
 export function mayBePeerOf(own: readonly PlacedPod[], policies: readonly NetworkPolicy[]): (pod: Pod) => boolean {
+  const named = namedPeersOf(own, policies);
+  return ({ metadata }) =>
+    named.some(
+      ({ namespace, namespaceSelector, podSelector }) =>
+        (namespaceSelector || namespace === metadata.namespace) &&
+        labelSelectorMatches((podSelector ?? {}) as LabelSelector, metadata.labels),
+    );
+}
+
+/** The namespaces on whose pods the isolations of `own` may depend. */
+export function peerNamespacesOf(own: readonly PlacedPod[], { policies, namespaces }: Omit<PolicyView, 'pods'>): PeerNamespaces {
+  const found = new Set<string>();
+  for (const { namespace, namespaceSelector } of namedPeersOf(own, policies)) {
+    const selector = namespaceSelector as LabelSelector | undefined;
+    if (selector && !selector.matchExpressions?.length && Object.keys(selector.matchLabels ?? {}).length === 0) return 'all';
+    for (const name of selector ? namesOf(namespaces, selector) : [namespace]) found.add(name);
+  }
+  return found;
+}
+
+/** The selectors of pods in the policies of `own`, each with the namespace of its policy. */
+function namedPeersOf(
+  own: readonly PlacedPod[],
+  policies: readonly NetworkPolicy[],
+): (NetworkPolicyPeer & { namespace: string })[] {
   const applying = policies.filter((policy) => own.some(({ pod }) => appliesTo(policy, pod)));
-  const named = applying.flatMap(({ metadata: { namespace }, spec }) => {
+  return applying.flatMap(({ metadata: { namespace = '' }, spec }) => {
     const from = ((spec?.ingress ?? []) as NetworkPolicyIngressRule[]).flatMap(({ from }) => from ?? []);
     const to = (spec?.egress ?? []).flatMap(({ to, ports }) => {
       if (to?.length) return to;
@@ -54,12 +81,10 @@ export function mayBePeerOf(own: readonly PlacedPod[], policies: readonly Networ
     });
     return [...from, ...to].filter(({ ipBlock }) => !ipBlock).map((peer) => ({ ...peer, namespace }));
   });
-  return ({ metadata }) =>
-    named.some(
-      ({ namespace, namespaceSelector, podSelector }) =>
-        (namespaceSelector || namespace === metadata.namespace) &&
-        labelSelectorMatches((podSelector ?? {}) as LabelSelector, metadata.labels),
-    );
+}
+
+function namesOf(namespaces: readonly Namespace[], selector: LabelSelector): string[] {
+  return namespaces.flatMap(({ metadata }) => (labelSelectorMatches(selector, metadata.labels) ? [metadata.name] : []));
 }
 
 function appliesTo({ metadata, spec }: NetworkPolicy, pod: Pod): boolean {
@@ -118,13 +143,13 @@ function onPorts(named: unknown[] | undefined, ports: AllowedPort[] = [], peers:
 class Peers {
   readonly #family: Family;
   readonly #pods: readonly PlacedPod[];
-  readonly #namespaces: ReadonlyMap<string, Namespace>;
+  readonly #namespaces: readonly Namespace[];
   readonly #selected = new Map<string, PlacedPod[]>();
 
   constructor({ pods, namespaces }: PolicyView, family: Family) {
     this.#family = family;
     this.#pods = pods;
-    this.#namespaces = new Map(namespaces.map((namespace) => [namespace.metadata.name, namespace]));
+    this.#namespaces = namespaces;
   }
 
   of(peers: readonly NetworkPolicyPeer[] | undefined, namespace: string): Allowance[] {
@@ -162,7 +187,7 @@ class Peers {
     const name = JSON.stringify([namespaceSelector ?? own, podSelector ?? {}]);
     let found = this.#selected.get(name);
     if (!found) {
-      const within = namespaceSelector ? this.#namespacesOf(namespaceSelector as LabelSelector) : new Set([own]);
+      const within = new Set(namespaceSelector ? namesOf(this.#namespaces, namespaceSelector as LabelSelector) : [own]);
       found = this.#pods.filter(
         ({ pod: { metadata } }) =>
           within.has(metadata.namespace ?? '') && labelSelectorMatches((podSelector ?? {}) as LabelSelector, metadata.labels),
@@ -170,11 +195,6 @@ class Peers {
       this.#selected.set(name, found);
     }
     return { name, found };
-  }
-
-  #namespacesOf(selector: LabelSelector): Set<string> {
-    const all = [...this.#namespaces.values()];
-    return new Set(all.flatMap(({ metadata }) => (labelSelectorMatches(selector, metadata.labels) ? [metadata.name] : [])));
   }
 }
 

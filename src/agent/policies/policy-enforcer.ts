@@ -1,6 +1,6 @@
 /**
- * Applies the cluster's network policies to this machine's pods. It follows the policies, and once there are any, namespaces and the
- * addresses of all pods. A pod's first process starts only after its policies are in effect.
+ * Applies the cluster's network policies to this machine's pods. It follows the policies, and once there are any, namespaces, the
+ * labels of its pods, and the pods that their policies name. A pod's first process starts only after its policies are in effect.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
@@ -14,7 +14,8 @@ import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Namespace, Pod } from '../../machinery/types.ts';
 import type { PodIsolation, PodNetwork } from '../network/types.ts';
-import { isolationsOf, mayBePeerOf, type PlacedPod } from './isolation.ts';
+import { isolationsOf, mayBePeerOf, type PlacedPod, peerNamespacesOf } from './isolation.ts';
+import { PeerPods } from './peer-pods.ts';
 
 export interface PolicyEnforcerOptions {
   client: Client;
@@ -38,22 +39,25 @@ export class PolicyEnforcer {
   readonly #options: PolicyEnforcerOptions;
   readonly #policies: Informer<NetworkPolicy>;
   readonly #namespaces: Informer<Namespace>;
-  /** With only those fields that agents may read of other machines' pods. */
+  /** This machine's pods as the API has them, for their labels. */
   readonly #pods: Informer<Pod>;
+  readonly #peers: PeerPods;
   readonly #writes: GatheredWrites;
   /** This machine's pods, by uid. Their addresses are known here before the API has them. */
   readonly #own = new Map<string, { pod: Pod; ips: readonly string[] }>();
   /** As of the last write. What changes the answer causes another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
-  #peersFollowed: Promise<unknown> | undefined;
+  /** Set with the first policy. */
+  #followed: Promise<unknown> | undefined;
 
   constructor(options: PolicyEnforcerOptions) {
     this.#options = options;
-    const { network, logger, retry } = options;
+    const { network, nodeName, logger, retry } = options;
     this.#policies = new Informer({ ...options, resource: r.networkPolicies });
     this.#namespaces = new Informer({ ...options, resource: r.namespaces });
-    this.#pods = new Informer({ ...options, resource: r.pods, networkOnly: true });
+    this.#pods = new Informer({ ...options, resource: r.pods, fieldSelector: `spec.nodeName=${nodeName}`, networkOnly: true });
+    this.#peers = new PeerPods({ ...options, onChange: (change) => this.#peerChanged(change) });
     this.#writes = new GatheredWrites({
       write: async () => network.setPolicies(await this.#isolations()),
       onError: (error) => logger.warn({ error }, 'network policies could not be written; trying again'),
@@ -61,17 +65,16 @@ export class PolicyEnforcer {
     });
     this.#policies.onChange(() => this.refresh());
     this.#namespaces.onChange((change) => differs(change, ({ metadata }) => metadata.labels) && this.refresh());
-    const matters = (pod: Pod | undefined) => pod && (this.#own.has(pod.metadata.uid as string) || this.#mayBePeer(pod));
     this.#pods.onChange((change) => {
-      if (!matters(change.object) && !matters(change.previous)) return;
-      if (differs(change, (pod) => [pod.metadata.labels, podAddresses(pod)])) this.refresh();
+      const own = this.#own.get(change.object.metadata.uid as string);
+      if (own && differs({ previous: own.pod, ...change }, ({ metadata }) => metadata.labels)) this.refresh();
     });
   }
 
   /** Resolves after the signal was aborted. */
   async follow(): Promise<void> {
     await this.#policies.start(this.#options.signal);
-    await this.#peersFollowed;
+    await Promise.all([this.#followed, this.#peers.close()]);
   }
 
   /** Called when the pod network is up. Resolves when the policies of all running pods are in effect. */
@@ -125,26 +128,34 @@ export class PolicyEnforcer {
     if (this.#live) this.#writes.changed();
   }
 
+  #peerChanged(change: Change<Pod>): void {
+    const { object, previous } = change;
+    if (object.spec?.nodeName === this.#options.nodeName) return;
+    if (!this.#mayBePeer(object) && !(previous && this.#mayBePeer(previous))) return;
+    if (differs(change, (pod) => [pod.metadata.labels, podAddresses(pod)])) this.refresh();
+  }
+
   async #isolations(): Promise<PodIsolation[]> {
-    const policies = this.#policies.list();
-    if (policies.length === 0) return [];
     const { signal, nodeName } = this.#options;
-    this.#peersFollowed ??= Promise.all([this.#namespaces.start(signal), this.#pods.start(signal)]);
+    if (this.#policies.list().length === 0) {
+      await this.#peers.follow(new Set());
+      return [];
+    }
+    this.#followed ??= Promise.all([this.#namespaces.start(signal), this.#pods.start(signal)]);
     await Promise.all([this.#namespaces.synced(signal), this.#pods.synced(signal)]);
     const further = (await this.#options.furtherPods?.()) ?? [];
     const own = [...this.#own.values()].flatMap(({ pod, ips }) => {
       const latest = this.#latest(pod);
       return ips.map((ip) => ({ pod: latest, ip }));
     });
-    const others = this.#pods
-      .list()
-      .flatMap((pod) => (pod.spec?.nodeName === nodeName ? [] : podAddresses(pod).map((ip) => ({ pod, ip }))));
-    this.#mayBePeer = mayBePeerOf(own, this.#policies.list());
-    return isolationsOf(own, {
-      policies: this.#policies.list(),
-      namespaces: this.#namespaces.list(),
-      pods: [...own, ...others, ...further],
-    });
+    // What changes while peers are listed causes another write.
+    const rules = { policies: this.#policies.list(), namespaces: this.#namespaces.list() };
+    this.#mayBePeer = mayBePeerOf(own, rules.policies);
+    const peers = await this.#peers.follow(peerNamespacesOf(own, rules));
+    const others = peers().flatMap((pod) =>
+      pod.spec?.nodeName === nodeName ? [] : podAddresses(pod).map((ip) => ({ pod, ip })),
+    );
+    return isolationsOf(own, { ...rules, pods: [...own, ...others, ...further] });
   }
 
   /** The pod as last seen, since its labels may have changed. */

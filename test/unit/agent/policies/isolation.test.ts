@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isolationsOf, mayBePeerOf, type PlacedPod } from '../../../../src/agent/policies/isolation.ts';
+import { isolationsOf, mayBePeerOf, type PlacedPod, peerNamespacesOf } from '../../../../src/agent/policies/isolation.ts';
 import type { NetworkPolicy } from '../../../../src/machinery/kind-types.ts';
 import type { Namespace } from '../../../../src/machinery/types.ts';
 
@@ -46,6 +46,19 @@ test('isolations are the same without the pods that cannot be peers', () => {
   };
   fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
   assert.ok(leftOut > 3_000, `${leftOut}`);
+});
+
+test('isolations are the same without the namespaces that no policy names', () => {
+  let leftOut = 0;
+  const isTheSame = (policies: NetworkPolicy[]) => {
+    const named = peerNamespacesOf([own], { policies, namespaces });
+    const kept = others.filter(({ pod }) => named === 'all' || named.has(pod.metadata.namespace as string));
+    leftOut += others.length - kept.length;
+    const among = (pods: PlacedPod[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
+    assert.equal(among(kept), among(others));
+  };
+  fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
+  assert.ok(leftOut > 2_000, `${leftOut}`);
 });
 
 test.run();

@@ -1,15 +1,19 @@
 /** How a machine learns of policies and of other machines' pods: as an agent, from a whole API. */
+import { isDeepStrictEqual } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PodIsolation } from '../../../../src/agent/network/types.ts';
+import { lingerMs, namespacesMax } from '../../../../src/agent/policies/peer-pods.ts';
 import { PolicyEnforcer } from '../../../../src/agent/policies/policy-enforcer.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { abortable } from '../../../../src/lib/deferred.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
+import type { Client } from '../../../../src/machinery/client/client.ts';
 import { createHttpClient } from '../../../../src/machinery/client/http-client.ts';
-import { networkPolicies, pods } from '../../../../src/machinery/resources.ts';
+import { namespaces, networkPolicies, pods, serviceAccounts } from '../../../../src/machinery/resources.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { type ListeningApi, listeningApi } from '../../api/listening.ts';
 import { failureOf } from '../../api/widgets.ts';
 
@@ -145,6 +149,116 @@ test('a pod that overtakes a policy made before it is isolated from the start', 
     told.map(({ ip, ingress }) => [ip, ingress]),
     [['10.42.1.2', []]],
   );
+});
+
+/** An enforcer on n1, with the namespaces whose pods it watches ('*' for all), and the peers of its first pod. */
+async function observed(api: ListeningApi, signal: AbortSignal) {
+  const { admin, agent } = await clientsOf(api);
+  const watched: string[] = [];
+  let peers: string[] | undefined;
+  let onChange = () => {};
+  const reads: Pick<Client, 'list' | 'watch'> = {
+    list: agent.list.bind(agent),
+    async *watch(resource, options) {
+      const name = resource.resource === 'pods' && !options.fieldSelector ? (options.namespace ?? '*') : undefined;
+      if (name) watched.push(name);
+      onChange();
+      try {
+        yield* agent.watch(resource, options);
+      } finally {
+        if (name) watched.splice(watched.indexOf(name), 1);
+        onChange();
+      }
+    },
+  };
+  const setPolicies = async ([first]: readonly PodIsolation[]) => {
+    peers = first?.ingress?.flatMap(({ pods: group }) => group?.ips ?? []);
+    onChange();
+  };
+  const clock = new ManualClock();
+  const options = {
+    client: reads as Client,
+    network: { setPolicies },
+    nodeName: 'n1',
+    clock,
+    random: systemRandom,
+    logger: silentLogger,
+    signal,
+  };
+  const enforcer = new PolicyEnforcer({ ...options, retry: () => assert.unreachable() });
+  void enforcer.follow();
+  await enforcer.start();
+  return {
+    ...{ admin, enforcer, clock },
+    now: () => ({ watched: watched.toSorted(), peers }),
+    until(wanted: { watched: string[]; peers: string[] | undefined }) {
+      return new Promise<void>((resolve) => {
+        onChange = () => isDeepStrictEqual(this.now(), wanted) && resolve();
+        onChange();
+      });
+    },
+    async run(namespace: string, name: string, nodeName: string, podIP: string) {
+      await admin.create(pods, podOf(name, nodeName), { namespace });
+      return admin.patch(pods, name, 'merge', { status: { podIP } }, { namespace, subresource: 'status' });
+    },
+    async addNamespace(name: string, labels = {}) {
+      await admin.create(namespaces, { metadata: { name, labels } });
+      await admin.create(serviceAccounts, { metadata: { name: 'default' } }, { namespace: name });
+    },
+    allow(app: string, from: object[]) {
+      const spec = { podSelector: { matchLabels: { app } }, policyTypes: ['Ingress'], ingress: [{ from }] };
+      return admin.create(networkPolicies, { metadata: { name: app }, spec } as never, inDefault);
+    },
+  };
+}
+
+test('a machine follows only the namespaces that the policies of its own pods name', async ({ api, stop }) => {
+  const machine = await observed(api, stop.signal);
+  const { admin, enforcer, clock } = machine;
+  await machine.addNamespace('shop');
+  await machine.run('shop', 'customer', 'n2', '10.42.2.2');
+  await machine.run('default', 'neighbour', 'n2', '10.42.2.3');
+  await machine.allow('elsewhere', [{ namespaceSelector: {} }]);
+  await machine.allow('db', [
+    { podSelector: { matchLabels: { app: 'neighbour' } } },
+    { namespaceSelector: { matchLabels: { trusted: 'yes' } } },
+  ]);
+  await enforcer.admit(await machine.run('default', 'mine', 'n1', '10.42.1.2'), ['10.42.1.2']);
+  assert.equal(machine.now(), { watched: [], peers: undefined }, 'no policy selects its pod');
+
+  await admin.patch(pods, 'mine', 'merge', { metadata: { labels: { app: 'db' } } }, inDefault);
+  await machine.until({ watched: ['default'], peers: ['10.42.2.3'] });
+  await admin.patch(namespaces, 'shop', 'merge', { metadata: { labels: { trusted: 'yes' } } });
+  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.2'] });
+
+  await admin.patch(namespaces, 'shop', 'merge', { metadata: { labels: { trusted: 'no' } } });
+  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3'] });
+  await admin.delete(pods, 'customer', { namespace: 'shop', gracePeriodSeconds: 0 });
+  await machine.run('shop', 'next', 'n2', '10.42.2.4');
+  await admin.patch(namespaces, 'shop', 'merge', { metadata: { labels: { trusted: 'yes' } } });
+  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.4'] });
+  await clock.advance(lingerMs);
+  await machine.run('shop', 'later', 'n2', '10.42.2.5');
+  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.4', '10.42.2.5'] });
+
+  await admin.patch(pods, 'mine', 'merge', { metadata: { labels: { app: 'mine' } } }, inDefault);
+  await machine.until({ watched: ['default', 'shop'], peers: undefined });
+  await clock.advance(lingerMs);
+  await machine.until({ watched: [], peers: undefined });
+});
+
+test('one watch takes the place of many, and a pod starts with the peers of all', async ({ api, stop }) => {
+  const machine = await observed(api, stop.signal);
+  const peers: string[] = [];
+  for (let number = 0; number <= namespacesMax; number++) {
+    await machine.addNamespace(`team-${number}`, { trusted: 'yes' });
+    peers.push(`10.42.2.${number + 2}`);
+    await machine.run(`team-${number}`, 'client', 'n2', peers[number]!);
+  }
+  await machine.allow('mine', [{ namespaceSelector: { matchLabels: { trusted: 'yes' } } }]);
+  await machine.enforcer.admit(await machine.admin.create(pods, podOf('mine', 'n1'), inDefault), ['10.42.1.2']);
+  assert.equal(machine.now().peers, peers);
+  await machine.until({ watched: ['*'], peers });
 });
 
 test.run();

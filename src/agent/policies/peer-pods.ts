@@ -1,0 +1,82 @@
+/**
+ * The pods that this machine's policies may name. It follows only their namespaces: many charts bring a policy, and each change of each pod would
+ * otherwise go to every machine. Pods have only those fields that agents may read of other machines' pods.
+ */
+import type { Timer } from '../../lib/clock.ts';
+import { type Change, Informer, type InformerOptions } from '../../machinery/client/informer.ts';
+import { pods } from '../../machinery/resources.ts';
+import type { Pod } from '../../machinery/types.ts';
+import type { PeerNamespaces } from './isolation.ts';
+
+export interface PeerPodsOptions extends Pick<InformerOptions<Pod>, 'client' | 'clock' | 'random' | 'logger'> {
+  /** Stops it. */
+  signal: AbortSignal;
+  onChange: (change: Change<Pod>) => void;
+}
+
+/** With more namespaces, one watch of all pods takes the place of theirs. */
+export const namespacesMax = 8;
+/** A namespace is still followed for this long when no policy needs it. The pods of a CronJob then cause no list each. */
+export const lingerMs = 600_000;
+
+interface Followed {
+  informer: Informer<Pod>;
+  stop: AbortController;
+  /** Set while no policy needs it. */
+  lingers?: Timer | undefined;
+}
+
+export class PeerPods {
+  readonly #options: PeerPodsOptions;
+  /** By namespace. Undefined stands for all. */
+  readonly #followed = new Map<string | undefined, Followed>();
+  readonly #running = new Set<Promise<void>>();
+
+  constructor(options: PeerPodsOptions) {
+    this.#options = options;
+  }
+
+  /** Follows these namespaces instead of those of the last call. Resolves when they are listed, with what returns their pods. */
+  async follow(namespaces: PeerNamespaces): Promise<() => Pod[]> {
+    const { clock, signal } = this.#options;
+    signal.throwIfAborted();
+    const wanted: (string | undefined)[] =
+      namespaces === 'all' || namespaces.size > namespacesMax ? [undefined] : [...namespaces];
+    for (const [namespace, followed] of this.#followed) {
+      if (!wanted.includes(namespace)) followed.lingers ??= clock.setTimer(lingerMs, () => this.#end(namespace));
+    }
+    const informers = wanted.map((namespace) => {
+      const followed = this.#followed.get(namespace) ?? this.#begin(namespace);
+      followed.lingers?.cancel();
+      followed.lingers = undefined;
+      return followed.informer;
+    });
+    await Promise.all(informers.map((informer) => informer.synced(signal)));
+    return () => informers.flatMap((informer) => informer.list());
+  }
+
+  /** Must be called after the signal was aborted. */
+  async close(): Promise<void> {
+    for (const namespace of this.#followed.keys()) this.#end(namespace);
+    await Promise.all(this.#running);
+  }
+
+  #begin(namespace: string | undefined): Followed {
+    const { client, clock, random, logger, onChange } = this.#options;
+    const informer = new Informer({ client, clock, random, logger, resource: pods, namespace, networkOnly: true });
+    const followed: Followed = { informer, stop: new AbortController() };
+    // The first list is awaited by the caller.
+    informer.onChange((change) => informer.isSynced && !followed.lingers && onChange(change));
+    const running = informer.start(followed.stop.signal).then(() => void this.#running.delete(running));
+    this.#running.add(running);
+    this.#followed.set(namespace, followed);
+    return followed;
+  }
+
+  #end(namespace: string | undefined): void {
+    const followed = this.#followed.get(namespace);
+    followed?.lingers?.cancel();
+    followed?.stop.abort(new Error('no policy needs these pods'));
+    this.#followed.delete(namespace);
+  }
+}
