@@ -48,9 +48,8 @@ class SocketOutput implements WatchOutput {
   /** The answer to the upgrade was the head. */
   open(): void {}
 
-  write(event: Buffer): boolean {
+  writeAtOnce(event: Buffer): void {
     if (this.#socket.readyState === this.#socket.OPEN) this.#socket.send(event, { binary: false });
-    return true;
   }
 
   end(): void {

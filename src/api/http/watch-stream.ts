@@ -64,7 +64,7 @@ export class EncodedEvents {
 }
 
 /** The destination of events: an HTTP response or a WebSocket. */
-export interface WatchOutput extends Pick<Exchange, 'open' | 'write' | 'pendingBytes' | 'end' | 'destroy'> {
+export interface WatchOutput extends Pick<Exchange, 'open' | 'writeAtOnce' | 'pendingBytes' | 'end' | 'destroy'> {
   /** Each write is a message, so events must not share one. */
   readonly messages?: true;
   /** See Exchange. */
@@ -118,10 +118,12 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     const writes = waiting.length === 1 || exchange.messages ? waiting : [Buffer.concat(waiting, waitingBytes)];
     waiting = [];
     waitingBytes = 0;
-    for (const bytes of writes) exchange.write(bytes);
+    for (const bytes of writes) exchange.writeAtOnce(bytes);
     if (behind || exchange.pendingBytes <= pendingBytesMax + initialBytes) return;
     behind = true;
-    exchange.write(errorLine(expired('the watch has ended (its client does not read as fast as objects change): list again')));
+    exchange.writeAtOnce(
+      errorLine(expired('the watch has ended (its client does not read as fast as objects change): list again')),
+    );
     finish();
   };
   const flushInTurn = () => {

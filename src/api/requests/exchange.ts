@@ -205,6 +205,14 @@ export class Exchange implements RequestLine {
     return this.over || this.#response.write(chunk);
   }
 
+  /** With HTTP/1.1, `write` holds bytes back until all promise callbacks have run. These answer the very requests that have caused a watch's events. */
+  writeAtOnce(chunk: Buffer): void {
+    const isHeldBack = this.request.httpVersionMajor < 2 && !this.over;
+    if (isHeldBack) this.#response.cork();
+    this.write(chunk);
+    if (isHeldBack) this.#response.uncork();
+  }
+
   /** Resolves when the client has caught up or disconnected. To be awaited after `write` has returned false. */
   drained(): Promise<void> {
     return this.#drained(this.#response);

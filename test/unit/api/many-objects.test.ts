@@ -185,7 +185,7 @@ test('a watch that begins with many objects writes them as fast as its client re
   let read = deferred<void>();
   const exchange = {
     ...{ pendingBytes: 1024 * 1024, open: () => undefined, end: () => undefined, destroy: () => undefined },
-    write: (bytes: Buffer) => {
+    writeAtOnce: (bytes: Buffer) => {
       written += bytes.toString();
       return false;
     },
@@ -218,7 +218,7 @@ test('an event that many watch is written to some of them at a time, and to each
         end: () => undefined,
         destroy: () => undefined,
       },
-      write: (bytes: Buffer) => {
+      writeAtOnce: (bytes: Buffer) => {
         written[index] += bytes.toString();
         return true;
       },
@@ -255,7 +255,7 @@ test('an event that cannot be written down ends its watch with an error, and not
   let written = '';
   const exchange = {
     ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined },
-    write: (bytes: Buffer) => {
+    writeAtOnce: (bytes: Buffer) => {
       written += bytes;
       return true;
     },
@@ -295,7 +295,7 @@ test('while events follow each other, a watch that many others share gets them g
   const written: string[] = [];
   const exchange = {
     ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined },
-    write: (bytes: Buffer) => written.push(bytes.toString()) > 0,
+    writeAtOnce: (bytes: Buffer) => written.push(bytes.toString()) > 0,
   };
   const prepared = await registry.watch(target, { resourceVersion: '0' });
   const over = streamWatch({ exchange, prepared, signal: closing.signal, ...shared });
@@ -335,8 +335,8 @@ test('gathered events of watches that share a connection leave together, and bef
   const beganMs = clock.monotonicMs();
   const written: string[] = [];
   const watches = ['a', 'b', 'own'].map(async (name) => {
-    const write = () => written.push(`${name} ${clock.monotonicMs() - beganMs}`) > 0;
-    const exchange = { pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, write };
+    const writeAtOnce = () => written.push(`${name} ${clock.monotonicMs() - beganMs}`) > 0;
+    const exchange = { pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, writeAtOnce };
     const prepared = await registry.watch(target, { fieldSelector: `metadata.name=${name}`, sendInitialEvents: false });
     await streamWatch({
       exchange,
