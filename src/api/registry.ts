@@ -10,6 +10,7 @@ import { subresourceOf } from '../machinery/subresources.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import { answerReview, isReview, type ReviewContext } from './access/reviews.ts';
 import { admissionRequest } from './admission/request.ts';
+import { AgentSummaries } from './computed/agent-summaries.ts';
 import { computedObjects } from './computed/computed-objects.ts';
 import type { ComputationContext } from './computed/types.ts';
 import { isStorageVersion } from './objects/kind-table.ts';
@@ -23,6 +24,7 @@ import { bindPod } from './subresources/pod-binding.ts';
 import { evictPod } from './subresources/pod-eviction.ts';
 import { patchScale, readScale, updateScale } from './subresources/scale.ts';
 import { requestToken } from './subresources/token-request.ts';
+import type { Upstreams } from './upstream/upstream.ts';
 import { createObject } from './writes/create.ts';
 import { deleteCollection, deleteObject } from './writes/delete.ts';
 import { patchObject } from './writes/patch.ts';
@@ -30,14 +32,23 @@ import { updateObject } from './writes/update.ts';
 import type { WriteContext } from './writes/write-loop.ts';
 
 /** All that the verbs need. Each of them sees only its own part. */
-export interface RegistryContext extends WriteContext, WatchContext, ReviewContext, ComputationContext {}
+export interface RegistryContext extends WriteContext, WatchContext, ReviewContext, ComputationContext {
+  upstreams: Pick<Upstreams, 'ask'>;
+}
 
 export class Registry {
   readonly context: RegistryContext;
 
-  constructor(context: Omit<RegistryContext, 'shared' | 'turns' | 'server'>) {
-    const { store, clock, random } = context;
-    this.context = { ...context, shared: new SharedWrites(store), turns: new Turns(clock), server: random.int(2 ** 32) };
+  constructor(context: Omit<RegistryContext, 'shared' | 'turns' | 'server' | 'summaries'>) {
+    const { store, clock, random, upstreams } = context;
+    const summaries = new AgentSummaries(upstreams, clock);
+    this.context = {
+      ...context,
+      summaries,
+      shared: new SharedWrites(store),
+      turns: new Turns(clock),
+      server: random.int(2 ** 32),
+    };
   }
 
   /** Reads an object or its scale. `entry` is set when the answer is the stored object in the storage version. */

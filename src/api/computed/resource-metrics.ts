@@ -1,8 +1,9 @@
 /**
- * The resource metrics API: the present usage of nodes and pods, for `kubectl top` and autoscalers. The agents are asked on demand and
- * cache their measurements for some seconds.
+ * The resource metrics API: the present usage of nodes and pods, for `kubectl top` and autoscalers. The agents are asked on demand
+ * (agent-summaries.ts).
  */
 
+import { abortable } from '../../lib/deferred.ts';
 import { goDuration } from '../../machinery/duration.ts';
 import type { NodeMetrics, PodMetrics, ResourceUsage } from '../../machinery/kind-types.ts';
 import { canonicalQuantity, formatBytes } from '../../machinery/quantity.ts';
@@ -12,33 +13,13 @@ import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { apiVersionOf, groupResource, type ResolvedKind } from '../objects/kind-table.ts';
 import { getEntry, listEntries } from '../reads/read.ts';
 import type { Target } from '../requests/types.ts';
+import type { Summary, Used } from './agent-summaries.ts';
 import type { ComputationContext, ComputedObjects } from './types.ts';
-
-/** An agent that takes longer, or answers with more, is missing in `kubectl top`. */
-const askMs = 5_000;
-const answerBytesMax = 4 * 1024 * 1024;
-
-/** The fields of an agent's `/stats/summary` that are read here. */
-interface Summary {
-  node: Used;
-  pods: { podRef: { name: string; namespace: string }; containers: (Used & { name: string })[] }[];
-  /** The period over which CPU usage was measured. */
-  windowMs: number;
-}
-
-interface Used {
-  cpu?: { time: string; usageNanoCores?: number };
-  memory?: { workingSetBytes: number };
-}
 
 type Measure<T> = (objects: KubeObject[], context: ComputationContext, target: Target) => Promise<T[]>;
 
 export const nodeMetrics = measured<NodeMetrics>(async (nodes, context, target) => {
-  const summaries = await summariesOf(
-    nodes.map(({ metadata }) => metadata.name),
-    context,
-    target.signal,
-  );
+  const summaries = await abortable(context.summaries.of(nodes.map(({ metadata }) => metadata.name)), target.signal);
   return nodes.flatMap((node) => {
     const summary = summaries.get(node.metadata.name);
     const usage = summary && usageOf(summary.node);
@@ -48,18 +29,11 @@ export const nodeMetrics = measured<NodeMetrics>(async (nodes, context, target) 
 
 export const podMetrics = measured<PodMetrics>(async (objects, context, target) => {
   const running = (objects as Pod[]).filter(({ spec, status }) => spec?.nodeName && status?.phase === 'Running');
-  const summaries = await summariesOf(
-    running.map(({ spec }) => spec?.nodeName ?? ''),
-    context,
-    target.signal,
-  );
-  const found = new Map(
-    [...summaries.values()].flatMap((summary) =>
-      summary.pods.map(({ podRef, containers }) => [`${podRef.namespace}/${podRef.name}`, { summary, containers }]),
-    ),
-  );
+  const nodeOf = ({ spec }: Pod) => spec?.nodeName ?? '';
+  const summaries = await abortable(context.summaries.of(running.map(nodeOf)), target.signal);
   return running.flatMap((pod) => {
-    const { summary, containers: used = [] } = found.get(`${pod.metadata.namespace}/${pod.metadata.name}`) ?? {};
+    const summary = summaries.get(nodeOf(pod));
+    const used = summary?.pods.get(`${pod.metadata.namespace}/${pod.metadata.name}`) ?? [];
     const containers = used.flatMap((container) => {
       const usage = usageOf(container);
       return usage ? [{ name: container.name, usage }] : [];
@@ -111,29 +85,4 @@ function headOf({ metadata }: KubeObject, { node, windowMs }: Summary, { clock }
 function usageOf({ cpu, memory }: Used): ResourceUsage | undefined {
   if (cpu?.usageNanoCores === undefined || !memory) return undefined;
   return { cpu: canonicalQuantity(`${cpu.usageNanoCores}n`), memory: formatBytes(memory.workingSetBytes) };
-}
-
-/** By node. Nodes that do not answer are left out: their conditions show that. Rejects with the signal's reason. */
-async function summariesOf(
-  nodeNames: readonly string[],
-  { upstreams }: ComputationContext,
-  signal = new AbortController().signal,
-): Promise<Map<string, Summary>> {
-  const summaries = new Map<string, Summary>();
-  const ask = async (nodeName: string) => {
-    const server = { key: `usage:${nodeName}`, place: () => ({ type: 'agent' as const, nodeName }) };
-    const asked = {
-      method: 'GET',
-      path: '/stats/summary?only_cpu_and_memory=true',
-      headers: { host: 'agent' },
-      body: Buffer.alloc(0),
-      bytesMax: answerBytesMax,
-      signal: AbortSignal.any([signal, AbortSignal.timeout(askMs)]),
-    };
-    const answer = await upstreams.ask(server, asked).catch(() => undefined);
-    signal.throwIfAborted();
-    if (answer?.code === 200) summaries.set(nodeName, JSON.parse(answer.body.toString('utf8')) as Summary);
-  };
-  await Promise.all([...new Set(nodeNames)].map(ask));
-  return summaries;
 }

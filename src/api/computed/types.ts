@@ -2,11 +2,11 @@ import type { KubeObject } from '../../machinery/types.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { ListRequest, ReadContext } from '../reads/read.ts';
 import type { NamedTarget, Target } from '../requests/types.ts';
-import type { Upstreams } from '../upstream/upstream.ts';
+import type { AgentSummaries } from './agent-summaries.ts';
 
 export interface ComputationContext extends ReadContext {
   table: KindTable;
-  upstreams: Pick<Upstreams, 'ask'>;
+  summaries: AgentSummaries;
 }
 
 /** The objects of a kind that is computed for each answer. */

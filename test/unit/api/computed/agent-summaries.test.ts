@@ -1,0 +1,44 @@
+/** How often agents are asked for their usage, however many autoscalers want it. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { AgentSummaries, keptMs, slowFactor } from '../../../../src/api/computed/agent-summaries.ts';
+import { delay } from '../../../../src/lib/clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const hangMs = 5_000;
+
+function agents() {
+  const clock = new ManualClock();
+  const asked: string[] = [];
+  const ask = async ({ key }: { key: string }) => {
+    asked.push(key.replace('usage:', ''));
+    if (key.endsWith('hung')) await delay(clock, hangMs).then(() => Promise.reject(new Error('no answer')));
+    return { code: 200, body: Buffer.from(JSON.stringify({ node: {}, pods: [], windowMs: asked.length })) };
+  };
+  return { clock, asked, summaries: new AgentSummaries({ ask } as never, clock) };
+}
+
+test('those who ask at about the same time share an answer, and later ones get a new one', async () => {
+  const { clock, asked, summaries } = agents();
+  await Promise.all([summaries.of(['a', 'a']), summaries.of(['a', 'b'])]);
+  await clock.advance(keptMs - 1);
+  assert.is((await summaries.of(['a'])).get('a')?.windowMs, 1);
+  assert.equal(asked, ['a', 'b']);
+  await clock.advance(1);
+  assert.is((await summaries.of(['a'])).get('a')?.windowMs, 3);
+});
+
+test('an agent that hangs is left out, and nobody waits for it again for a while', async () => {
+  const { clock, asked, summaries } = agents();
+  const first = summaries.of(['hung', 'a']);
+  await clock.advance(hangMs);
+  assert.equal([...(await first).keys()], ['a']);
+  await clock.advance(slowFactor * hangMs - 1);
+  assert.is((await summaries.of(['hung'])).size, 0);
+  assert.equal(asked, ['hung', 'a']);
+  await clock.advance(1);
+  void summaries.of(['hung']);
+  assert.equal(asked, ['hung', 'a', 'hung']);
+});
+
+test.run();
