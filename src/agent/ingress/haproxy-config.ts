@@ -100,10 +100,7 @@ export function haproxyState(
       [exactMap, exact],
       [prefixMap, prefix],
     ]),
-    servers: new Map([
-      ...spareBackends.map((name): [string, string[]] => [name, []]),
-      ...backends.map((one): [string, string[]] => [one.name, serversOf(one).map(({ ip, port }) => `${ip}:${port}`)]),
-    ]),
+    servers: serversBy(routing, serversOf),
     serverOptions: new Map(backends.map((one) => [one.name, optionsOf(one, folder)])),
     sticky: new Set(backends.flatMap(({ name, treatment }) => (treatment.cookie ? name : []))),
   };
@@ -202,3 +199,17 @@ defaults
   srvtcpka-intvl 2s
   srvtcpka-cnt 3
 `;
+
+/** The only part of a HaproxyState that depends on pods. */
+export function serversBy(
+  { backends }: Routing,
+  serversOf: (backend: RoutedBackend) => readonly ServiceBackend[],
+): HaproxyState['servers'] {
+  return new Map([
+    ...spareBackends.map((name): [string, string[]] => [name, []]),
+    ...[...backends, ...askedServices(backends)].map((one): [string, string[]] => [
+      one.name,
+      serversOf(one).map(({ ip, port }) => `${ip}:${port}`),
+    ]),
+  ]);
+}

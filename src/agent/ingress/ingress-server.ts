@@ -2,13 +2,14 @@
  * Serves the cluster's Ingresses and Gateways on this machine: follows them with their services and Secrets, and configures haproxy, which
  * listens only while there is something to serve.
  */
+
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { Informer } from '../../machinery/client/informer.ts';
+import { Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import { configMaps, ingressClasses, ingresses, secrets } from '../../machinery/resources.ts';
 import { StatusError } from '../../machinery/status.ts';
@@ -23,9 +24,10 @@ import { merged } from '../../routing/ingress/merged.ts';
 import { routingOf } from '../../routing/ingress/routing.ts';
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
 import { KongObjects } from '../../routing/kong/objects.ts';
-import type { ListeningPort, RoutedBackend } from '../../routing/model.ts';
+import type { ListeningPort, RoutedBackend, Routing } from '../../routing/model.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
+import { namesObjects } from '../../routing/traefik/view.ts';
 import { machineResolver, serversIn } from '../dns/machine-resolver.ts';
 import type { Executor } from '../host/types.ts';
 import { type LocalName, routedNames } from '../local-names/wanted.ts';
@@ -33,10 +35,10 @@ import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 import type { Objects } from '../pod-facts/objects.ts';
 import type { MachinePorts } from '../ports/machine-ports.ts';
 import { backendsOf, type Place } from '../services/frontends.ts';
-import { sliceIndex } from '../services/service-proxy.ts';
+import { serviceOf, sliceIndex } from '../services/service-proxy.ts';
 import { datagramFrontends } from './datagrams.ts';
 import { Haproxy, type TrafficSettings } from './haproxy.ts';
-import { haproxyState } from './haproxy-config.ts';
+import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
 import { HeldObjects } from './held-objects.ts';
 
 export interface IngressServerOptions {
@@ -72,6 +74,8 @@ const lookMs = 1_000;
 const lookSoonMs = 10;
 /** Changes within this time are applied together. */
 const gatherMs = 30;
+/** A change takes time for each backend. So while one follows another, they are applied this far apart for each. */
+const pauseMsEach = 0.25;
 /** How long the first look waits for the Gateways. */
 const gatewayPatienceMs = 10_000;
 /** When ports of others are looked at again. */
@@ -87,14 +91,20 @@ export class IngressServer {
   readonly #kong: KongObjects;
   readonly #secrets: HeldObjects<Secret>;
   readonly #configMaps: HeldObjects<ConfigMap>;
-  readonly #onChange = () => this.#touch();
-  #changed = true;
+  readonly #onChange = () => this.#touch('routes');
+  /** Most changes are of pods, for which the routes need not be computed again. */
+  #changed: 'routes' | 'pods' | undefined = 'routes';
+  /** As last computed. Without a state, haproxy has nothing to serve. */
+  #routed: { routing: Routing; state?: HaproxyState } | undefined;
+  #labels: string | undefined;
+  /** The keys of the services that the routes were computed from, also of missing ones. Changes of others do not matter. */
+  readonly #needed = new Set<string>();
+  #pauseEndsMs = 0;
   /** How many changes have come, and how many of them haproxy has. */
   #touches = 1;
   #applied = 0;
   #patientUntilMs = 0;
   #gathering = false;
-  #isServing = false;
   #turn: Promise<void> = Promise.resolve();
   #warned: string | undefined;
   #toldPorts: string | undefined;
@@ -114,7 +124,10 @@ export class IngressServer {
     this.#configMaps = new HeldObjects({ ...options, resource: configMaps, onChange: this.#onChange });
     this.#ingresses = new Informer({ ...options, resource: ingresses, networkOnly: true });
     this.#classes = new Informer({ ...options, resource: ingressClasses });
-    for (const informer of [this.#ingresses, this.#classes, options.services, options.slices]) informer.onChange(this.#onChange);
+    for (const informer of [this.#ingresses, this.#classes]) informer.onChange(this.#onChange);
+    const isNeeded = (slice: EndpointSlice) => this.#needed.has(serviceOf(slice));
+    options.services.onChange(({ object }) => this.#needed.has(keyOf(object)) && this.#touch('routes'));
+    options.slices.onChange(({ object, previous = object }) => [object, previous].some(isNeeded) && this.#touch('pods'));
   }
 
   /** Resolves after the signal was aborted; haproxy continues. */
@@ -143,12 +156,13 @@ export class IngressServer {
     while (this.#applied < wanted && !this.#warned) await delay(clock, lookSoonMs, signal);
   }
 
-  #touch(): void {
-    this.#changed = true;
+  #touch(what: 'routes' | 'pods'): void {
+    if (this.#changed !== 'routes') this.#changed = what;
     this.#touches += 1;
     if (!this.#signal || this.#gathering) return;
     this.#gathering = true;
-    this.#options.clock.setTimer(gatherMs, () => {
+    const { clock } = this.#options;
+    clock.setTimer(Math.max(gatherMs, this.#pauseEndsMs - clock.monotonicMs()), () => {
       this.#gathering = false;
       this.#keepSoon();
     });
@@ -157,6 +171,10 @@ export class IngressServer {
   /** Starts haproxy again if it has ended, and applies changes that had to wait. */
   #watch(): void {
     if (this.#signal?.aborted) return;
+    // Classes choose their machines by labels, and one of these is the zone.
+    const labels = JSON.stringify(this.#options.labels());
+    if (labels !== this.#labels) this.#changed = 'routes';
+    this.#labels = labels;
     this.#keepSoon();
     this.#secrets.look();
     this.#configMaps.look();
@@ -170,7 +188,7 @@ export class IngressServer {
         await this.#keep();
         this.#warned = undefined;
       } catch (error) {
-        this.#changed = true;
+        this.#changed = 'routes';
         this.#warn(error);
       }
     });
@@ -185,29 +203,50 @@ export class IngressServer {
   }
 
   async #keep(): Promise<void> {
-    if (!this.#changed && (!this.#isServing || (await this.#haproxy.look()))) return;
-    const isComplete = this.#traefik.follow(this.#ownIngresses()) && this.#kong.isKnown && this.#gateways.isSynced;
-    // Haproxy serves what the agent before this one knew. Without these objects it would turn their clients away for a moment.
-    if (!isComplete && this.#options.clock.monotonicMs() < this.#patientUntilMs) return;
-    this.#changed = false;
+    if (!this.#changed && this.#routed?.state && !(await this.#haproxy.look())) this.#changed = 'routes';
+    if (!this.#changed || (this.#changed === 'routes' && !this.#knowsEnough())) return;
+    const { clock } = this.#options;
     const touches = this.#touches;
-    await this.#apply();
+    const known = this.#changed === 'pods' ? this.#routed : undefined;
+    this.#changed = undefined;
+    this.#routed = known ?? (await this.#route());
+    const { routing, state } = this.#routed;
+    this.#pauseEndsMs = clock.monotonicMs() + routing.backends.length * pauseMsEach;
+    if (known) this.#setDatagrams(routing);
+    if (!state) await this.#haproxy.end();
+    else {
+      const waitMs = await this.#haproxy.apply(known ? { ...state, servers: serversBy(routing, this.#requestedPods) } : state);
+      if (waitMs > 0) clock.setTimer(waitMs, () => this.#touch('pods'));
+    }
     this.#applied = touches;
   }
 
-  #ownIngresses(): Ingress[] {
-    return this.#ingresses.list().filter((one) => this.#serves(ownClassOf(one, this.#classes.list())));
+  /** Haproxy serves what the agent before this one knew. Without all objects it would turn their clients away for a moment. */
+  #knowsEnough(): boolean {
+    const isComplete =
+      this.#traefik.follow(this.#ownIngresses().some(namesObjects)) && this.#kong.isKnown && this.#gateways.isSynced;
+    return isComplete || this.#options.clock.monotonicMs() >= this.#patientUntilMs;
   }
 
-  async #apply(): Promise<void> {
+  #ownIngresses(): Ingress[] {
+    const classes = this.#classes.list();
+    return this.#ingresses.list().filter((one) => this.#serves(ownClassOf(one, classes)));
+  }
+
+  readonly #service = (namespace: string, name: string): Service | undefined => {
+    this.#needed.add(`${namespace}/${name}`);
+    return this.#options.services.get(namespace, name);
+  };
+
+  async #route(): Promise<{ routing: Routing; state?: HaproxyState }> {
+    this.#needed.clear();
     const served = this.#ownIngresses();
     const { view: found } = this.#traefik;
     const traefik = { ...found, routes: found.routes.filter((one) => this.#serves(ownClassOfRoute(one, this.#classes.list()))) };
     const referred = { traefik, kong: this.#kong.viewWith(this.#classes.list()) };
     const view = this.#gatewayView();
     const named = gatewayReferences(view);
-    const { services } = this.#options;
-    const findService = (namespace: string, name: string) => services.get(namespace, name);
+    const findService = this.#service;
     const secretsOfIngresses = served.flatMap((one) => secretsOf(one, referred, findService));
     await this.#secrets.hold(new Set([...secretsOfIngresses, ...secretsOfRoutes(traefik), ...named.secrets]));
     await this.#configMaps.hold(named.configMaps);
@@ -218,15 +257,16 @@ export class IngressServer {
     const ofGateways = gatewayRouting(view);
     const routing = merged(challengeRouting(asking), ...ofIngresses, ofTraefik, ofGateways.routing);
     this.#options.setNames?.(routedNames(served, ofGateways.routes));
-    this.#options.setDatagrams(datagramFrontends(routing.datagrams, (one) => this.#podsOf(one, 'UDP').flat()));
+    this.#setDatagrams(routing);
     const ports = await this.#usable(routing.ports);
-    this.#isServing = ports.length > 0;
-    if (!this.#isServing) return this.#haproxy.end();
+    if (ports.length === 0) return { routing };
     const resolver = await machineResolver(this.#options.resolvConf ?? '/etc/resolv.conf', { hostNetwork: true });
     const settings = { ...this.#haproxy.settings, nameservers: serversIn(resolver.text) };
-    const state = haproxyState({ ...routing, ports }, (backend) => this.#requestedPods(backend), settings);
-    const waitMs = await this.#haproxy.apply(state);
-    if (waitMs > 0) this.#options.clock.setTimer(waitMs, this.#onChange);
+    return { routing, state: haproxyState({ ...routing, ports }, this.#requestedPods, settings) };
+  }
+
+  #setDatagrams({ datagrams }: Routing): void {
+    this.#options.setDatagrams(datagramFrontends(datagrams, (one) => this.#podsOf(one, 'UDP').flat()));
   }
 
   #gatewayView(): GatewayView {
@@ -234,7 +274,7 @@ export class IngressServer {
     return {
       ...view,
       classes: view.classes.filter((one) => this.#serves(one)),
-      service: (namespace, name) => this.#options.services.get(namespace, name),
+      service: this.#service,
       secret: (namespace, name) => this.#secrets.get(namespace, name),
       configMap: (namespace, name) => this.#configMaps.get(namespace, name),
     };
@@ -283,17 +323,16 @@ export class IngressServer {
   }
 
   /** Each pod once, by the family that most have: those that came before the cluster's second family lack that. */
-  #requestedPods(backend: RoutedBackend): ServiceBackend[] {
-    return this.#podsOf(backend, 'TCP').reduce((most, others) => (others.length > most.length ? others : most), []);
-  }
+  readonly #requestedPods = (backend: RoutedBackend): ServiceBackend[] =>
+    this.#podsOf(backend, 'TCP').reduce((most, others) => (others.length > most.length ? others : most), []);
 
   /** By family. */
   #podsOf(
     { namespace, service: name, port }: Pick<RoutedBackend, 'namespace' | 'service' | 'port'>,
     wanted: 'TCP' | 'UDP',
   ): ServiceBackend[][] {
-    const { services, slices, place } = this.#options;
-    const spec = services.get(namespace, name)?.spec;
+    const { slices, place } = this.#options;
+    const spec = this.#service(namespace, name)?.spec;
     const isWanted = ({ protocol = 'TCP' }) => protocol === wanted;
     const found = spec?.ports?.find((one) => isWanted(one) && (one.name === port || one.port === port));
     if (!found || spec?.type === 'ExternalName') return [];

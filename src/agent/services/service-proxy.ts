@@ -48,6 +48,8 @@ export class ServiceProxy {
   readonly #changed = new Set<string>();
   #zone: string | undefined;
   #ranges: readonly string[] = [];
+  /** Frontends that need no further range. */
+  readonly #inRanges = new WeakSet<ServiceFrontend>();
   readonly #writes: GatheredWrites;
   /** The latest revision of a slice that this machine has heard of. */
   #heard = 0;
@@ -98,9 +100,12 @@ export class ServiceProxy {
   /** A cluster may get its second family, and further ranges, while this runs. */
   async #followRanges(frontends: readonly ServiceFrontend[]): Promise<void> {
     const known = this.#ranges.map((range) => addressesOf(range, familyOf(range))).filter((one) => one !== undefined);
-    const isNew = ({ ip, public: isPublic }: ServiceFrontend) => {
-      const address = ip === undefined || isPublic ? undefined : parseAddress(ip);
-      return address !== undefined && !known.some(([first, last]) => first <= address && address <= last);
+    const isNew = (frontend: ServiceFrontend) => {
+      if (this.#inRanges.has(frontend)) return false;
+      const address = frontend.ip === undefined || frontend.public ? undefined : parseAddress(frontend.ip);
+      if (address !== undefined && !known.some(([first, last]) => first <= address && address <= last)) return true;
+      this.#inRanges.add(frontend);
+      return false;
     };
     if (this.#signal && known.length > 0 && frontends.some(isNew)) this.#ranges = await this.#options.ranges(this.#signal);
   }
@@ -149,6 +154,7 @@ export async function serviceRanges(client: Client, signal: AbortSignal): Promis
   }
 }
 
-function serviceOf({ metadata }: KubeObject): string {
+/** The key of a slice's service. */
+export function serviceOf({ metadata }: KubeObject): string {
   return `${metadata.namespace}/${metadata.labels?.[serviceNameLabel] ?? ''}`;
 }

@@ -23,6 +23,7 @@ import { KongObjects } from '../../routing/kong/objects.ts';
 import type { RoutingProblem } from '../../routing/problems.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
+import { namesObjects } from '../../routing/traefik/view.ts';
 import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
@@ -35,6 +36,7 @@ const machinesKey = 'machines';
 const routesKey = 'routes';
 const hostIndex = 'host';
 const serviceIndex = 'service';
+const namingIndex = 'names-traefik-objects';
 /** Slices that people or other programs write, by service. */
 const writtenIndex = 'written';
 /** Secrets are read now and then instead of watched, since the leader would have to keep all of them. */
@@ -73,6 +75,8 @@ export function ingressController(context: ControllerContext): Controller {
   };
   ingresses.addIndex(hostIndex, hostsOf);
   ingresses.addIndex(serviceIndex, servicesOf);
+  ingresses.addIndex(namingIndex, (ingress) => (namesObjects(ingress) ? [''] : []));
+  const followTraefik = () => traefik.follow(ingresses.countIn(namingIndex, '') > 0);
   ingresses.onChange(({ type, object }) => {
     if (type === 'deleted') told.delete(object.metadata.uid ?? '');
     // Other Ingresses with the same host may gain or lose paths.
@@ -126,7 +130,7 @@ export function ingressController(context: ControllerContext): Controller {
 
   async function tell(ingress: Ingress, ofClass: RoutingProblem[], signal: AbortSignal): Promise<void> {
     // A change of the objects of other controllers brings all Ingresses here again.
-    if (!traefik.follow(ingresses.list()) || !kong.isKnown) return;
+    if (!followTraefik() || !kong.isKnown) return;
     const referred = { traefik: traefik.view, kong: kong.viewWith(classes.list()) };
     const secrets = new Map<string, Secret | undefined>();
     for (const name of secretsOf(ingress, referred, serviceIn)) secrets.set(name, await secretOf(name, signal));
@@ -151,7 +155,7 @@ export function ingressController(context: ControllerContext): Controller {
   }
 
   async function tellRoutes(signal: AbortSignal): Promise<void> {
-    if (!traefik.follow(ingresses.list())) return;
+    if (!followTraefik()) return;
     const { view: found } = traefik;
     const routes = found.routes.filter((one) => ownClassOfRoute(one, classes.list()));
     const view = { ...found, routes };

@@ -4,11 +4,10 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { OptionalInformer } from '../../machinery/client/optional-informer.ts';
-import type { Ingress } from '../../machinery/kind-types.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { ingressRoutes, middlewares, tlsOptions } from './types.ts';
-import { namesObjects, type TraefikView } from './view.ts';
+import type { TraefikView } from './view.ts';
 
 export interface TraefikObjectsOptions {
   client: Client;
@@ -45,10 +44,10 @@ export class TraefikObjects {
     await Promise.all(this.#ended);
   }
 
-  /** Returns whether everything that these Ingresses and the routes refer to was listed. */
-  follow(ingresses: readonly Ingress[]): boolean {
+  /** `byIngresses`: whether one names such objects (`namesObjects`). Returns whether everything that they and the routes refer to was listed. */
+  follow(byIngresses: boolean): boolean {
     if (!this.#routes.every((one) => one.isKnown)) return false;
-    const needed = ingresses.some(namesObjects) || this.#routes.some((one) => one.list().length > 0);
+    const needed = byIngresses || this.#routes.some((one) => one.list().length > 0);
     const others = [...this.#middlewares, ...this.#tlsOptions];
     if (needed && !this.#followed && this.#signal && !this.#signal.aborted) {
       this.#followed = new AbortController();

@@ -1,6 +1,7 @@
 /** What haproxy is told when pods come and go. */
+
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -14,12 +15,14 @@ import { serverChanges } from '../../../../src/agent/ingress/haproxy-changes.ts'
 import { haproxyState } from '../../../../src/agent/ingress/haproxy-config.ts';
 import { IngressServer } from '../../../../src/agent/ingress/ingress-server.ts';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
+import { serviceOf, sliceIndex } from '../../../../src/agent/services/service-proxy.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer } from '../../../../src/machinery/client/informer.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { gatewayClasses, gateways, httpRoutes } from '../../../../src/routing/gateway/resources.ts';
+import { machinesAnnotation } from '../../../../src/routing/ingress/classes.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
@@ -148,5 +151,94 @@ test('a new agent serves nothing before it knows the Gateways, whose clients wou
     rmSync(folder, { recursive: true });
   }
 });
+
+/** A machine that serves an Ingress of the service `web` while it has the label `edge`. */
+async function withEdge(use: (machine: Awaited<ReturnType<typeof edgeIn>>) => Promise<void>) {
+  const folder = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
+  const machine = await edgeIn(folder);
+  try {
+    await use(machine);
+  } finally {
+    await machine.stop();
+    rmSync(folder, { recursive: true });
+  }
+}
+
+async function edgeIn(folder: string) {
+  const { commands, executor, close } = await standIn(folder);
+  const common = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
+  const client = new MemoryClient(common);
+  const annotations = { 'ingressclass.kubernetes.io/is-default-class': 'true', [machinesAnnotation]: 'edge' };
+  await client.create(r.ingressClasses, {
+    metadata: { name: 'kontiki', annotations },
+    spec: { controller: 'kontiki.io/ingress' },
+  });
+  const backend = { service: { name: 'web', port: { number: 80 } } };
+  await client.create(r.ingresses, { metadata: { name: 'web' }, spec: { defaultBackend: backend } });
+  const services = new Informer({ ...common, client, resource: r.services });
+  const slices = new Informer({ ...common, client, resource: r.endpointSlices });
+  slices.addIndex(sliceIndex, (slice) => [serviceOf(slice)]);
+  const labels: Record<string, string> = {};
+  const looks = new EventEmitter();
+  /** What it has looked at, in order. */
+  const looked: string[] = [];
+  const server = new IngressServer({
+    ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }), executor },
+    ...{ place: () => ({ nodeName: 'm1', zone: undefined }), labels: () => labels, warn: () => undefined },
+    ...{ dataDir: folder, socket: join(folder, 's'), setDatagrams: () => void looked.push('pods') },
+    ports: {
+      async claim(usable) {
+        looked.push('ports');
+        looks.emit('ports', usable);
+        return { usable: [...usable], taken: [] };
+      },
+      tell: async () => undefined,
+    },
+  });
+  const stopping = new AbortController();
+  const nextPorts = async () => (await once(looks, 'ports'))[0];
+  const first = nextPorts();
+  const ended = Promise.all([services, slices, server].map((one) => one.start(stopping.signal)));
+  assert.equal(await first, []);
+  const settled = () => settle().then(() => server.settled(systemClock, stopping.signal));
+  await settled();
+  return {
+    ...{ client, commands, labels, looked, nextPorts, settled },
+    async stop() {
+      stopping.abort(new Error('end of test'));
+      await ended;
+      close();
+    },
+  };
+}
+
+test('a machine begins to serve a class when it gets the label that the class asks for', () =>
+  withEdge(async ({ labels, nextPorts }) => {
+    labels.edge = 'yes';
+    assert.equal(await nextPorts(), [80, 443]);
+  }));
+
+test('pods do not make a machine compute its routes again, and other services cost it nothing', () =>
+  withEdge(async ({ client, commands, labels, looked, nextPorts, settled }) => {
+    const addService = (name: string) => client.create(r.services, { metadata: { name }, spec: { ports: [{ port: 80 }] } });
+    const addPod = (name: string, ip: string) =>
+      client.create(r.endpointSlices, {
+        metadata: { name, labels: { 'kubernetes.io/service-name': name } },
+        ...{ addressType: 'IPv4', ports: [{ name: '', port: 8080, protocol: 'TCP' }], endpoints: [{ addresses: [ip] }] },
+      });
+    labels.edge = 'yes';
+    await nextPorts();
+    await addService('web');
+    await settled();
+    looked.length = 0;
+    await addService('other');
+    await addPod('other', '10.42.0.6');
+    await settled();
+    assert.equal(looked, []);
+    await addPod('web', '10.42.0.5');
+    await settled();
+    assert.equal(looked, ['pods']);
+    assert.match(commands.join('\n'), /add server \S+ 10\.42\.0\.5:8080/);
+  }));
 
 test.run();
