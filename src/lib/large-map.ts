@@ -39,6 +39,11 @@ export class LargeMap<V> {
     for (const part of this.#parts) yield* part.values();
   }
 
+  /** In the order of `values`, and several times as fast. */
+  forEach(visit: (value: V) => void): void {
+    for (const part of this.#parts) for (const value of part.values()) visit(value);
+  }
+
   #partOf(key: string): Map<string, V> {
     const { length } = this.#parts;
     return this.#parts[length === 1 ? 0 : hashOf(key) & (length - 1)] as Map<string, V>;

@@ -13,16 +13,18 @@ import { IpTool } from '../network/ip-tool.ts';
 import { linkTo } from '../network/neighbours.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { NameState, Publication, Publisher } from './types.ts';
-import { type LocalName, namesOf, serviceNames } from './wanted.ts';
+import { type LocalName, localNameAnnotation, namesOf, serviceNames } from './wanted.ts';
 
 /** Another machine of the cluster may still be giving the name up, so the first refusals are not told. */
 const againMs = [2_000, 5_000, 60_000, 600_000];
 const toldFrom = 2;
+const namedIndex = 'local-name';
+const wishesName = ({ metadata }: Service) => metadata.annotations?.[localNameAnnotation] !== undefined;
 
 export interface LocalNamesOptions {
   nodeName: string;
   nodeIp: string;
-  services: Pick<Informer<Service>, 'list' | 'onChange'>;
+  services: Pick<Informer<Service>, 'addIndex' | 'byIndex' | 'onChange'>;
   nodes: Pick<Informer<Node>, 'list' | 'onChange' | 'synced'>;
   executor: Executor;
   events: PodEvents;
@@ -65,7 +67,9 @@ export class LocalNames {
       onError: (error) => logger.warn({ error }, 'names that end in .local could not be announced; trying again'),
       retry,
     });
-    for (const followed of [services, nodes]) followed.onChange(() => this.#look());
+    services.addIndex(namedIndex, (service) => (wishesName(service) ? [''] : []));
+    services.onChange(({ object, previous = object }) => [object, previous].some(wishesName) && this.#look());
+    nodes.onChange(() => this.#look());
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -88,7 +92,7 @@ export class LocalNames {
   #wanted(): LocalName[] {
     const { nodeName, services, nodes } = this.#options;
     if (!this.#live || !this.#leased) return [];
-    const wishes = [...this.#routed, ...serviceNames(services.list())];
+    const wishes = [...this.#routed, ...serviceNames(services.byIndex(namedIndex, ''))];
     return wishes.length > 0 ? namesOf(nodeName, wishes, nodes.list()) : [];
   }
 

@@ -7,9 +7,17 @@ import type { ServiceFrontend } from './types.ts';
 
 type Group = readonly ServiceFrontend[];
 
+/** Every change goes through all frontends, and an address takes long to parse. */
+const keys = new WeakMap<ServiceFrontend, string>();
+
 /** The kernel refuses everything when two services want one address in different spellings. */
-export function keyOf({ ip, protocol, port }: ServiceFrontend): string {
-  return ip ? `${canonical(ip)} . ${protocol} . ${port}` : `${protocol} . ${port}`;
+export function keyOf(frontend: ServiceFrontend): string {
+  const { ip, protocol, port } = frontend;
+  const known = keys.get(frontend);
+  if (known !== undefined) return known;
+  const key = ip ? `${canonical(ip)} . ${protocol} . ${port}` : `${protocol} . ${port}`;
+  keys.set(frontend, key);
+  return key;
 }
 
 export class FrontendGroups {

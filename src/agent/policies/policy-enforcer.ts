@@ -1,5 +1,5 @@
 /**
- * Applies the cluster's network policies to this machine's pods. It follows the policies, and once there are any, namespaces, the
+ * Applies the cluster's network policies to this machine's pods. It follows the policies, and once one is in the namespace of its pods, also namespaces, the
  * labels of its pods, and the pods that their policies name. A pod's first process starts only after its policies are in effect.
  */
 import type { Clock } from '../../lib/clock.ts';
@@ -48,7 +48,7 @@ export class PolicyEnforcer {
   /** As of the last write. What changes the answer causes another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
-  /** Set with the first policy. */
+  /** Set with the first policy that may select a pod of this machine. */
   #followed: Promise<unknown> | undefined;
 
   constructor(options: PolicyEnforcerOptions) {
@@ -60,10 +60,10 @@ export class PolicyEnforcer {
     this.#peers = new PeerPods({ ...options, onChange: (change) => this.#peerChanged(change) });
     this.#writes = new GatheredWrites({
       write: async () => network.setPolicies(await this.#isolations()),
-      onError: (error) => logger.warn({ error }, 'network policies could not be written; trying again'),
+      onError: (error) => options.signal.aborted || logger.warn({ error }, 'network policies could not be written; trying again'),
       retry,
     });
-    this.#policies.onChange(() => this.refresh());
+    this.#policies.onChange(({ object }) => this.#ownNamespaces().has(object.metadata.namespace) && this.refresh());
     this.#namespaces.onChange((change) => differs(change, ({ metadata }) => metadata.labels) && this.refresh());
     this.#pods.onChange((change) => {
       const own = this.#own.get(change.object.metadata.uid as string);
@@ -128,6 +128,15 @@ export class PolicyEnforcer {
     if (this.#live) this.#writes.changed();
   }
 
+  #ownNamespaces(): Set<string | undefined> {
+    return new Set(this.#own.values().map(({ pod }) => pod.metadata.namespace));
+  }
+
+  /** Those that may select a pod of this machine. */
+  #ownPolicies(): NetworkPolicy[] {
+    return [...this.#ownNamespaces()].flatMap((namespace) => this.#policies.list(namespace));
+  }
+
   #peerChanged(change: Change<Pod>): void {
     const { object, previous } = change;
     if (object.spec?.nodeName === this.#options.nodeName) return;
@@ -137,7 +146,7 @@ export class PolicyEnforcer {
 
   async #isolations(): Promise<PodIsolation[]> {
     const { signal, nodeName } = this.#options;
-    if (this.#policies.list().length === 0) {
+    if (this.#ownPolicies().length === 0) {
       await this.#peers.follow(new Set());
       return [];
     }
@@ -149,7 +158,7 @@ export class PolicyEnforcer {
       return ips.map((ip) => ({ pod: latest, ip }));
     });
     // What changes while peers are listed causes another write.
-    const rules = { policies: this.#policies.list(), namespaces: this.#namespaces.list() };
+    const rules = { policies: this.#ownPolicies(), namespaces: this.#namespaces.list() };
     this.#mayBePeer = mayBePeerOf(own, rules.policies);
     const peers = await this.#peers.follow(peerNamespacesOf(own, rules));
     const others = peers().flatMap((pod) =>

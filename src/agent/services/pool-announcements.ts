@@ -9,7 +9,7 @@ import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import type { AddressAnnouncer } from '../network/address-announcer.ts';
 import { announcedHere } from './announced.ts';
-import { sliceIndex } from './service-proxy.ts';
+import { serviceOf, sliceIndex } from './service-proxy.ts';
 
 export interface PoolAnnouncementsOptions {
   pool: AddressPool;
@@ -25,6 +25,10 @@ export interface PoolAnnouncementsOptions {
   /** Calls back after a while, to try again. */
   retry: (again: () => void) => void;
 }
+
+/** Services of type LoadBalancer: all under '', and each under its key. */
+const balancedIndex = 'balanced';
+const isBalanced = ({ spec }: Service) => spec?.type === 'LoadBalancer';
 
 export class PoolAnnouncements {
   readonly #options: PoolAnnouncementsOptions;
@@ -42,7 +46,11 @@ export class PoolAnnouncements {
       onError: (error) => logger.warn({ error }, 'load balancer addresses could not be announced; trying again'),
       retry,
     });
-    for (const followed of [services, slices, nodes]) followed.onChange(() => this.#look());
+    services.addIndex(balancedIndex, (service) => (isBalanced(service) ? ['', keyOf(service)] : []));
+    const leadsToBalanced = (slice: EndpointSlice) => services.countIn(balancedIndex, serviceOf(slice)) > 0;
+    services.onChange(({ object, previous = object }) => [object, previous].some(isBalanced) && this.#look());
+    slices.onChange(({ object, previous = object }) => [object, previous].some(leadsToBalanced) && this.#look());
+    nodes.onChange(() => this.#look());
   }
 
   /** Called when the pod network is up and all services are routed. */
@@ -79,7 +87,7 @@ export class PoolAnnouncements {
     return announcedHere({
       pool,
       nodeName,
-      services: services.list(),
+      services: services.byIndex(balancedIndex, ''),
       nodes: nodes.list(),
       slicesOf: (service) => slices.byIndex(sliceIndex, keyOf(service)),
     });

@@ -10,6 +10,7 @@ import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject, Secret } from '../../machinery/types.ts';
 import { gatewayClasses, gateways } from '../../routing/gateway/resources.ts';
 import {
+  asksForCertificate,
   bindingAnnotation,
   contactAnnotation,
   directoryAnnotation,
@@ -42,7 +43,8 @@ export function acmeController(context: ControllerContext): Controller {
   let wanted = new Map<string, WantedCertificate>();
   const controller = queueController(context, { name: 'acme', concurrency: 1, reconcile });
   const { queue } = controller;
-  for (const informer of [ingresses, classes]) informer.onChange(() => queue.add(lookKey));
+  classes.onChange(() => queue.add(lookKey));
+  ingresses.onChange(({ object, previous = object }) => [object, previous].some(asksForCertificate) && queue.add(lookKey));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     if (key === lookKey) return look(signal);

@@ -29,7 +29,7 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
   const autoscalers = context.informer(r.horizontalPodAutoscalers);
   const recorder = context.recorder('horizontal-pod-autoscaler');
   const known = new Map<string, Known>();
-  const parts: LookContext = { client, pods: context.pods, options: context.options, recorder, known };
+  const parts: LookContext = { client, pods: context.pods, options: context.options, autoscalers, recorder, known };
   const keysOf = r.horizontalPodAutoscalers;
   const controller = queueController(context, { name: 'horizontal-pod-autoscaler', keysOf, concurrency, reconcile });
   const { queue } = controller;
@@ -44,7 +44,7 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
     if (!autoscaler?.spec) return;
     const status = { ...autoscaler.status } as Status;
     const nowMs = clock.monotonicMs();
-    const seen = known.get(key) ?? { history: { recommendations: [], changes: [] }, selector: '' };
+    const seen = known.get(key) ?? { history: { recommendations: [], changes: [] } };
     known.set(key, seen);
     const look: Look = {
       key,

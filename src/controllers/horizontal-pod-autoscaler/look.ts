@@ -1,5 +1,7 @@
 /** One look at an autoscaler: what it is given, and what its status will say. */
+
 import type { EventRecorder } from '../../machinery/client/events.ts';
+import type { Informer } from '../../machinery/client/informer.ts';
 import { withCondition } from '../../machinery/conditions.ts';
 import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 import type { ControllerContext } from '../context.ts';
@@ -13,10 +15,11 @@ type ConditionType = 'AbleToScale' | 'ScaledToZero' | 'ScalingActive' | 'Scaling
 export interface Known {
   history: History;
   /** The selector of its pods in the last run. */
-  selector: string;
+  selects?: (labels: Record<string, string> | undefined) => boolean;
 }
 
 export interface LookContext extends Pick<ControllerContext, 'client' | 'pods' | 'options'> {
+  autoscalers: Informer<HorizontalPodAutoscaler>;
   recorder: EventRecorder;
   /** Keyed by autoscaler. */
   known: Map<string, Known>;

@@ -1,7 +1,7 @@
 /** Asks for an autoscaler's metrics, and finds the replicas that they recommend. */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { demandedLabels, parseLabelSelector } from '../../machinery/selectors.ts';
 import type { Pod, Scale } from '../../machinery/types.ts';
 import { podsThatMayHave } from '../by-labels.ts';
@@ -33,8 +33,8 @@ export async function recommend(
   const demanded = demandedLabels(selector).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value] as const]));
   const candidates = podsThatMayHave(pods, autoscaler.metadata.namespace ?? '', Object.fromEntries(demanded));
   const chosen = candidates.filter(({ metadata }) => matches(metadata.labels));
-  known.selector = selector;
-  const rivals = rivalsOf(context, key, chosen);
+  known.selects = matches;
+  const rivals = rivalsOf(context, look, chosen);
   if (rivals.length > 0) {
     const all = [key, ...rivals].sort().join(' ');
     const message = `pods by selector ${selector} are controlled by multiple HPAs: [${all}]`;
@@ -81,11 +81,11 @@ export async function recommend(
 }
 
 /** Other autoscalers that select one of these pods. */
-function rivalsOf({ known }: LookContext, key: string, chosen: readonly Pod[]): string[] {
-  const { namespace } = splitKey(key);
-  return [...known].flatMap(([other, { selector }]) => {
-    if (other === key || !selector || splitKey(other).namespace !== namespace) return [];
-    const matches = parseLabelSelector(selector);
-    return chosen.some(({ metadata }) => matches(metadata.labels)) ? [other] : [];
-  });
+function rivalsOf({ autoscalers, known }: LookContext, { key, autoscaler }: Look, chosen: readonly Pod[]): string[] {
+  // The pods of a workload share their labels.
+  const labels = [...new Set(chosen.map(({ metadata }) => metadata.labels))];
+  return autoscalers
+    .list(autoscaler.metadata.namespace)
+    .map(keyOf)
+    .filter((other) => other !== key && labels.some((each) => known.get(other)?.selects?.(each)));
 }

@@ -37,6 +37,7 @@ export type ClaimStep =
 export interface Storage {
   /** The claims in the claim's namespace. */
   claims: readonly PersistentVolumeClaim[];
+  /** For a claim that names a volume, that one is enough. */
   volumes: readonly PersistentVolume[];
   classes: readonly StorageClass[];
   hasNode: (name: string) => boolean;

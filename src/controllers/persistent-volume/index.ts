@@ -26,6 +26,8 @@ type Volume = PersistentVolume;
 
 const claimKey = (key: string) => `claim/${key}`;
 const volumeKey = (name: string) => `volume/${name}`;
+/** Claims by the volume that they name, '' for none, and volumes by their claim. */
+const partnerIndex = 'partner';
 
 export function persistentVolumeController(context: ControllerContext): Controller {
   const { client, nodes } = context;
@@ -37,21 +39,20 @@ export function persistentVolumeController(context: ControllerContext): Controll
   const controller = queueController(context, { name: 'persistent-volume-binder', concurrency: 1, keysOf: placeOf, reconcile });
   const { queue } = controller;
   const hasNode = (name: string) => nodes.get(undefined, name) !== undefined;
-  const unbound = () => claims.list().filter(({ spec }) => !spec?.volumeName);
+  claims.addIndex(partnerIndex, ({ spec }) => [spec?.volumeName ?? '']);
+  volumes.addIndex(partnerIndex, ({ spec }) => (spec?.claimRef ? [`${spec.claimRef.namespace}/${spec.claimRef.name}`] : []));
+  const unbound = () => claims.byIndex(partnerIndex, '');
   claims.onChange(({ object }) => {
     for (const claim of [object, ...companionsOf(object, claims.list(object.metadata.namespace))])
       queue.add(claimKey(keyOf(claim)));
-    for (const { metadata, spec } of volumes.list()) {
-      const { namespace, name } = spec?.claimRef ?? {};
-      const isPartner = name === object.metadata.name && namespace === object.metadata.namespace;
-      if (isPartner || metadata.name === object.spec?.volumeName) queue.add(volumeKey(metadata.name));
-    }
+    for (const { metadata } of volumes.byIndex(partnerIndex, keyOf(object))) queue.add(volumeKey(metadata.name));
+    if (object.spec?.volumeName) queue.add(volumeKey(object.spec.volumeName));
   });
   volumes.onChange(({ object: { metadata, spec, status } }) => {
     queue.add(volumeKey(metadata.name));
     const { namespace, name } = spec?.claimRef ?? {};
     if (name) queue.add(claimKey(`${namespace}/${name}`));
-    for (const claim of claims.list()) if (claim.spec?.volumeName === metadata.name) queue.add(claimKey(keyOf(claim)));
+    for (const claim of claims.byIndex(partnerIndex, metadata.name)) queue.add(claimKey(keyOf(claim)));
     if (!name && status?.phase === 'Available') for (const claim of unbound()) queue.add(claimKey(keyOf(claim)));
     if (status?.phase === 'Bound') for (const claim of unbound()) if (dataSourceOf(claim)) queue.add(claimKey(keyOf(claim)));
   });
@@ -78,8 +79,14 @@ export function persistentVolumeController(context: ControllerContext): Controll
       return;
     }
     const claim = claims.get(namespace, name);
-    const storage = { claims: claims.list(namespace), volumes: volumes.list(), classes: classes.list(), hasNode };
-    if (claim) await take(claim, planClaim(claim, storage), signal);
+    if (!claim) return;
+    const named = claim.spec?.volumeName;
+    const candidates = named ? [volumes.get(undefined, named) ?? []].flat() : volumes.list();
+    await take(
+      claim,
+      planClaim(claim, { claims: claims.list(namespace), volumes: candidates, classes: classes.list(), hasNode }),
+      signal,
+    );
   }
 
   async function take(claim: Claim, next: ClaimStep, signal: AbortSignal): Promise<void> {

@@ -62,7 +62,7 @@ export class Informer<T extends KubeObject> {
   }
 
   list(namespace?: string): T[] {
-    return [...(namespace === undefined ? this.#copy.all() : this.#copy.in(namespace))];
+    return namespace === undefined ? this.#copy.all() : [...this.#copy.in(namespace)];
   }
 
   /**

@@ -137,8 +137,11 @@ export class ObjectCopy<T extends KubeObject> {
     return this.#objects.get(namespace ?? '')?.get(name);
   }
 
-  *all(): Iterable<T> {
-    for (const objects of this.#objects.values()) yield* objects.values();
+  all(): T[] {
+    const all: T[] = [];
+    const add = (object: T) => void all.push(object);
+    this.#objects.forEach((objects) => void objects.forEach(add));
+    return all;
   }
 
   in(namespace: string): Iterable<T> {
@@ -173,7 +176,7 @@ export class ObjectCopy<T extends KubeObject> {
     const { client, resource } = this.#options;
     const { items, resourceVersion } = await client.list(resource, { ...this.#selection(), signal });
     signal.throwIfAborted();
-    const former = [...this.all()];
+    const former = this.all();
     for (const item of items) this.#put(item);
     if (former.length > 0) {
       const listed = new LargeMap<true>();

@@ -31,7 +31,7 @@ export interface WantedCertificate {
   ownerClass: IngressClass | GatewayClass;
 }
 
-const asks = ({ metadata }: KubeObject) => metadata.annotations?.[acmeAnnotation] === 'true';
+export const asksForCertificate = ({ metadata }: KubeObject) => metadata.annotations?.[acmeAnnotation] === 'true';
 const isOrderable = ({ metadata }: KubeObject) => Boolean(metadata.annotations?.[directoryAnnotation]);
 /** This proof is not possible for all names below another. */
 const isSingle = (host: string | undefined): host is string => Boolean(host && !host.startsWith('*'));
@@ -62,11 +62,11 @@ export function wantedCertificates(
       ownerClass: known?.ownerClass ?? ownerClass,
     });
   };
-  for (const ingress of ingresses.filter(asks)) {
+  for (const ingress of ingresses.filter(asksForCertificate)) {
     for (const { secretName, hosts = [] } of ingress.spec?.tls ?? [])
       add(ingress, ownClassOf(ingress, classes), secretName, hosts);
   }
-  for (const gateway of gateways.filter(asks)) {
+  for (const gateway of gateways.filter(asksForCertificate)) {
     const own = gatewayClasses.find(({ metadata }) => metadata.name === gateway.spec.gatewayClassName);
     for (const { hostname, tls } of gateway.spec.listeners) {
       const { kind = 'Secret', name, namespace = gateway.metadata.namespace } = tls?.certificateRefs?.[0] ?? { name: undefined };

@@ -84,7 +84,7 @@ test('a name that somebody has is asked for again, told when that lasts, and tol
   let tell: (state: NameState) => void = () => {};
   const link = { ifindex: 2, ifname: 'eth0', addr_info: [{ local: '192.0.2.1', prefixlen: 24 }] };
   const followed = (items: readonly object[]) =>
-    ({ list: () => items, onChange: () => () => {}, synced: async () => {} }) as never;
+    ({ list: () => items, byIndex: () => items, addIndex() {}, onChange: () => () => {}, synced: async () => {} }) as never;
   const names = new LocalNames({
     nodeName: 'a',
     nodeIp: '192.0.2.1',

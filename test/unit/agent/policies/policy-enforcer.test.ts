@@ -80,7 +80,7 @@ test('policies stand when a pod may start, and follow what happens elsewhere', a
     random: systemRandom,
     logger: silentLogger,
     signal: stop.signal,
-    retry: () => assert.unreachable(),
+    retry: () => assert.ok(stop.signal.aborted),
   });
   const followed = enforcer.follow();
   await enforcer.start();
@@ -88,11 +88,7 @@ test('policies stand when a pod may start, and follow what happens elsewhere', a
 
   const from = [{ podSelector: { matchLabels: { app: 'friend' } } }];
   const spec = { podSelector: { matchLabels: { app: 'mine' } }, policyTypes: ['Ingress'], ingress: [{ from }] };
-  const seen = new Promise<void>((resolve) => {
-    onTold = resolve;
-  });
   await admin.create(networkPolicies, { metadata: { name: 'friends' }, spec } as never, inDefault);
-  await seen;
   const mine = await admin.create(pods, podOf('mine', 'n1'), inDefault);
   await enforcer.admit(mine, ['10.42.1.2']);
   assert.equal(
@@ -138,7 +134,7 @@ test('a pod that overtakes a policy made before it is isolated from the start', 
       },
     },
     ...{ nodeName: 'n1', clock: systemClock, random: systemRandom, logger: silentLogger, signal: stop.signal },
-    retry: () => assert.unreachable(),
+    retry: () => assert.ok(stop.signal.aborted),
   });
   void enforcer.follow();
   await enforcer.start();
@@ -185,7 +181,7 @@ async function observed(api: ListeningApi, signal: AbortSignal) {
     logger: silentLogger,
     signal,
   };
-  const enforcer = new PolicyEnforcer({ ...options, retry: () => assert.unreachable() });
+  const enforcer = new PolicyEnforcer({ ...options, retry: () => assert.ok(signal.aborted) });
   void enforcer.follow();
   await enforcer.start();
   return {

@@ -77,7 +77,8 @@ test('a machine gives addresses up that leave the pool, and all when it loses it
   };
   const service = { spec: { type: 'LoadBalancer' }, status: { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } } };
   const node = { metadata: { name: 'a' }, spec: { podCIDR: 'x' }, status: { conditions: [{ type: 'Ready', status: 'True' }] } };
-  const following = (...objects: object[]) => ({ onChange: () => {}, synced: async () => {}, list: () => objects }) as never;
+  const following = (...objects: object[]) =>
+    ({ onChange() {}, addIndex() {}, async synced() {}, list: () => objects, byIndex: () => objects }) as never;
   const announcements = new PoolAnnouncements({
     ...{ pool: new AddressPool(['10.0.0.1']), nodeName: 'a', announcer, leased: true, logger: silentLogger, retry: () => {} },
     ...{ services: following(service), slices: following(), nodes: following(node) },
