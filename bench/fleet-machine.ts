@@ -47,7 +47,7 @@ const summary: Summary = {
 };
 const allocatable = { cpu: '64', memory: '256Gi', 'ephemeral-storage': '1Ti', pods: '250' };
 const [routes, names] = [{ networkOnly: true }, { namesOnly: true }];
-/** What the agent, the service proxy and the name server of a machine follow in a cluster with network policies, besides what fleet-pods.ts does. */
+/** What the agent, the service proxy and the name server of a machine follow when a policy of its pods names all namespaces, besides what fleet-pods.ts does. */
 const followed = [
   ...[r.nodes, r.nodes, r.services, r.endpointSlices, r.pods].map((resource) => [resource, routes]),
   ...[r.services, r.endpointSlices].map((resource) => [resource, names]),
@@ -197,6 +197,7 @@ export class FleetMachine {
     );
     await this.#insist(() => this.#register(client));
     for (const [resource, options] of followed) this.#follow(reads.skimmer(resource, options));
+    this.#follow(reads.skimmer(r.pods, { ...routes, fieldSelector: `spec.nodeName=${this.name}` }));
     this.#follow(() => this.#keepNode(client, reads));
     const machine = { nodeName: this.name, address: this.#ownAddress, insist: this.#insist.bind(this) };
     new FleetPods({ ...machine, client: reads, writes: client, clock, random, logger, signal }).start();

@@ -2,6 +2,7 @@
  * A part of the simulated machines of fleet.ts, in a process of its own: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined. A line
  * with a name on its standard input stops that machine, and the end of that input ends the process.
  */
+import { existsSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { FleetMachine } from './fleet-machine.ts';
@@ -12,6 +13,10 @@ const machines = new Map<string, FleetMachine>();
 const atOnce = 2;
 /** Real machines have processors of their own. Here one that joins must not keep the others from sending their heartbeats. */
 const lateMsMax = 50;
+const sessionNice = '/proc/self/autogroup';
+
+// Real machines are not late because the voters are busy. Linux shares the processor between sessions, and this process has its own.
+if (existsSync(sessionNice)) writeFileSync(sessionNice, '-12');
 
 let next = Number(first);
 async function joinSome(): Promise<void> {

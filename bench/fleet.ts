@@ -1,6 +1,6 @@
 /**
- * A cluster of one real peer and many simulated machines that speak the real protocol (fleet-machine.ts), and what the peer takes for them:
- * MACHINES PODS DAYS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
+ * A cluster of real voters and many simulated machines that speak the real protocol (fleet-machine.ts), and what the leader takes for them:
+ * MACHINES PODS DAYS VOTERS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -13,6 +13,8 @@ import { type LabPeer, peerPort, pidOf } from '../src/cli/lab-state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { regroupMs } from '../src/machinery/client/watch-bundles.ts';
 import { configMaps, events, nodes, pods } from '../src/machinery/resources.ts';
+import { unless } from '../src/machinery/status.ts';
+import type { Event } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
 import { createDaemonSet, isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
 import { isReady } from './fleet-machine.ts';
@@ -23,6 +25,7 @@ const machineCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * machineCount);
 /** On each day all Deployments roll once. The days follow each other without a pause. */
 const days = Number(process.argv[4] ?? 0);
+const voters = Number(process.argv[5] ?? 1);
 /** With more, a process stands still for seconds when it collects garbage. */
 const perProcess = 125;
 const apps = Math.ceil(podCount / podsPerApp);
@@ -33,8 +36,10 @@ const quietMs = 20_000;
 const lab = new Lab();
 const row = (what: string, figure: string) => console.log(`| ${what} | ${figure} |`);
 const seconds = (sinceMs: number) => `${((performance.now() - sinceMs) / 1000).toFixed(1)} s`;
+const isOfFleet = ({ involvedObject }: Event) => involvedObject.name?.startsWith('sim-');
 const threads = ['control-loops', 'peer-thread'];
-const peer = () => lab.state.peers[0] as LabPeer;
+let leader = 1;
+const peer = () => lab.state.peers[leader - 1] as LabPeer;
 const pid = () => pidOf(peer()) as number;
 
 /** Starts the processes with the machines. Resolves when all have joined. */
@@ -121,17 +126,46 @@ async function runPods(client: Client, day: number): Promise<void> {
   await usage(what);
 }
 
+/** Kills the leader. A lone voter is started again at once, one of several when another has rolled out a further Deployment. */
+async function loseLeader(): Promise<void> {
+  const lost = leader;
+  const client = lab.client((lost % voters) + 1);
+  const deaths = async () => (await client.list(events, { fieldSelector: 'reason=NodeNotReady' })).items.filter(isOfFleet).length;
+  try {
+    await prepareApp(client, apps);
+    const before = { deaths: await deaths(), pods: (await client.list(pods, { namespace })).items };
+    await lab.kontiki('dev', 'kill', String(lost));
+    const lostMs = performance.now();
+    if (voters === 1) await lab.kontiki('dev', 'start', String(lost));
+    await lab.eventually('a write', () => unless('AlreadyExists', rollOut(client, apps, 0)).then(() => true));
+    row('the leader is killed, until a write succeeds', seconds(lostMs));
+    while (!(await isRolledOut(client, apps))) await wait(250);
+    row(`the same, until ${podsPerApp} new pods run`, seconds(lostMs));
+    leader = await lab.leader();
+    if (voters > 1) await lab.kontiki('dev', 'start', String(lost));
+    await usage('the next leader');
+    const left = new Set((await client.list(pods, { namespace })).items.map(({ metadata }) => metadata.uid));
+    const replaced = before.pods.filter(({ metadata }) => !left.has(metadata.uid)).length;
+    row('living machines called dead meanwhile, and pods replaced', `${(await deaths()) - before.deaths}, ${replaced}`);
+  } finally {
+    client.close();
+  }
+}
+
 async function main(): Promise<void> {
-  await lab.up(1);
-  const client = lab.client();
+  await lab.up(voters);
+  leader = await lab.leader();
+  const client = lab.client(leader);
   let parts: ChildProcess[] = [];
   try {
     await usage('alone');
-    const token = (await lab.on('1', resolve('kontiki'), 'token', 'create', '--worker', '--config', peer().configFile)).trim();
+    const token = (
+      await lab.on(String(leader), resolve('kontiki'), 'token', 'create', '--worker', '--config', peer().configFile)
+    ).trim();
     const startedMs = performance.now();
     parts = await startFleet(token);
     const ready = async () => (await client.list(nodes)).items.filter(isReady).length;
-    while ((await ready()) < machineCount + 1) await wait(500);
+    while ((await ready()) < machineCount + voters) await wait(500);
     row(`${machineCount} machines join, until all are Ready`, seconds(startedMs));
     await usage(`${machineCount} machines at rest`);
 
@@ -150,6 +184,7 @@ async function main(): Promise<void> {
     row('a machine is lost, until its Node is not ready', seconds(lostMs));
     await usage('after that');
     row('sent since the loss', `${(sentMb(pid()) - beforeMb).toFixed(0)} MB`);
+    await loseLeader();
   } finally {
     for (const part of parts) {
       part.kill('SIGKILL');
