@@ -2,12 +2,14 @@
  * Traefik's objects in a cluster to which nobody has brought them: defined, told of, and their Secrets open to agents. Then Kong's, which
  * somebody has brought.
  */
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { isEstablished } from '../../../src/machinery/custom/definition.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
+import { gatewayClasses, gateways } from '../../../src/routing/gateway/resources.ts';
 import { kongConsumers, kongPlugins } from '../../../src/routing/kong/types.ts';
 import { ingressRoutes, middlewares } from '../../../src/routing/traefik/types.ts';
 import { definingApi } from './crd-support.ts';
@@ -85,6 +87,24 @@ test('owners are told why nobody gets in, and agents read the Secrets that middl
     const events = async () => (await client.list(r.events)).items.map(({ reason }) => reason);
     await look(async () => (await events()).includes('UsersMissing'), 'owners are told that the Secret has no password');
 
+    await client.delete(r.ingresses, 'shop', into);
+    assert.is(await reads('other'), false);
+    const annotate = (plugins: string | null) =>
+      client.patch(r.services, 'kubernetes', 'merge', { metadata: { annotations: { 'konghq.com/plugins': plugins } } }, into);
+    await annotate('auth');
+    assert.is(await reads('other'), true, 'the service behind an Ingress asks for credentials');
+    await annotate(null);
+    assert.is(await reads('other'), false);
+
+    const gatewayClassName = (await client.list(gatewayClasses)).items[0]!.metadata.name;
+    const listeners = [{ name: 'tls', port: 443, protocol: 'HTTPS', tls: { certificateRefs: [{ name: 'other' }] } }];
+    await client.create(gateways, { metadata: { name: 'door' }, spec: { gatewayClassName, listeners } }, into);
+    assert.is(await reads('other'), true, 'a Gateway shows it');
+    await client.delete(gateways, 'door', into);
+    assert.is(await reads('other'), false);
+
+    await ingress('shop', { 'konghq.com/plugins': 'auth' });
+    assert.is(await reads('other'), true);
     await client.delete(kongConsumers, 'ann', into);
     assert.equal([await reads('other'), await reads('old')], [false, true], 'a yes lasts no longer than its reason');
     await client.delete(former!, 'old', into);

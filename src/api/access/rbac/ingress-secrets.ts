@@ -20,7 +20,7 @@ const group = 'networking.k8s.io';
 /** Everything that the answers depend on. */
 const sources = [`${group}/ingress`, 'core/services/', ...[gatewayGroup, kongGroup, ...traefikGroups].map((one) => `${one}/`)];
 
-/** Every machine asks for the same objects, and an answer takes a look at all Ingresses. So a yes is kept until one of its sources changes. */
+/** Every machine asks for the same objects, and an answer may take a look at all Ingresses. So a yes is kept until one of its sources changes. */
 export class RouteReferences {
   readonly #store: StoreReader;
   readonly #named = new Set<string>();
@@ -65,14 +65,13 @@ function isNamedByIngress(store: StoreReader, namespace: string, secret: string)
     ({ metadata, credentials = [] }) => metadata.namespace === namespace && credentials.includes(secret),
   );
   const findService = (of: string, name: string) => storedObject<Service>(store, 'core/services', `${of}/${name}`);
-  const isNaming = storedList<Ingress>(store, `${group}/ingresses`).some(
-    (one) =>
-      // Middlewares of another namespace name Secrets of that, and every Ingress may ask for credentials.
-      (mayName(one) || namesObjects(one) || isCredential) &&
-      isServed(one, classes) &&
-      secretsOf(one, { traefik, kong }, findService).includes(`${namespace}/${secret}`),
-  );
-  if (isNaming) return true;
+  const names = (one: Ingress) =>
+    // Middlewares of another namespace name Secrets of that, and every Ingress may ask for credentials.
+    (mayName(one) || namesObjects(one) || isCredential) &&
+    isServed(one, classes) &&
+    secretsOf(one, { traefik, kong }, findService).includes(`${namespace}/${secret}`);
+  // Nearly always it is one of the Secret's own namespace, and then the others need not be parsed.
+  if ([namespace, undefined].some((within) => storedList<Ingress>(store, `${group}/ingresses`, within).some(names))) return true;
   const routes = traefik.routes.filter((one) => ownClassOfRoute(one, classes));
   return secretsOfRoutes({ ...traefik, routes }).includes(`${namespace}/${secret}`);
 }
