@@ -130,6 +130,8 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     warn,
   });
 
+  for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
+
   /** Resolves when this machine leads clients of services by what slices said at this revision. */
   const led = async (revision: number, signal: AbortSignal) => {
     await proxy.led(revision, clock, signal);

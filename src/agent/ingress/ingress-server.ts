@@ -96,7 +96,6 @@ export class IngressServer {
   #changed: 'routes' | 'pods' | undefined = 'routes';
   /** As last computed. Without a state, haproxy has nothing to serve. */
   #routed: { routing: Routing; state?: HaproxyState } | undefined;
-  #labels: string | undefined;
   /** The keys of the services that the routes were computed from, also of missing ones. Changes of others do not matter. */
   readonly #needed = new Set<string>();
   #pauseEndsMs = 0;
@@ -150,6 +149,11 @@ export class IngressServer {
     this.#configMaps.release();
   }
 
+  /** Must be called when the machine has other labels: classes choose their machines by them, and one is the zone. */
+  labelsChanged(): void {
+    this.#touch('routes');
+  }
+
   /** Resolves when haproxy has what was known before this call, or refuses it. */
   async settled(clock: Clock, signal: AbortSignal): Promise<void> {
     const wanted = this.#touches;
@@ -171,10 +175,6 @@ export class IngressServer {
   /** Starts haproxy again if it has ended, and applies changes that had to wait. */
   #watch(): void {
     if (this.#signal?.aborted) return;
-    // Classes choose their machines by labels, and one of these is the zone.
-    const labels = JSON.stringify(this.#options.labels());
-    if (labels !== this.#labels) this.#changed = 'routes';
-    this.#labels = labels;
     this.#keepSoon();
     this.#secrets.look();
     this.#configMaps.look();

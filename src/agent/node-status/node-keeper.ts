@@ -3,6 +3,7 @@
  * node lifecycle controller, after a silence) has changed it. Also gives the pod network its range and peers. If the API is unavailable,
  * the latest state is written when it is back.
  */
+
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,6 +17,7 @@ import { findingAnnotation } from '../../machinery/findings.ts';
 import { byPlugins, policiesAnnotation } from '../../machinery/network/policy-enforcement.ts';
 import { wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
 import { nodes } from '../../machinery/resources.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Node } from '../../machinery/types.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
@@ -79,6 +81,7 @@ export class NodeKeeper {
   readonly #networkStarted = Promise.withResolvers<void>();
   readonly #known = Promise.withResolvers<void>();
   readonly #connectedTold = Promise.withResolvers<void>();
+  readonly #labelListeners: (() => void)[] = [];
   #networkUp = false;
   #podCidr = '';
   #networkError: unknown;
@@ -101,6 +104,11 @@ export class NodeKeeper {
   /** This machine's Node as last seen, or as it will be registered. */
   get node(): Node {
     return this.#node;
+  }
+
+  /** The listener is called when `node` has other labels. */
+  onLabels(listener: () => void): void {
+    this.#labelListeners.push(listener);
   }
 
   /** All machines, of each what `networkPart` leaves. */
@@ -244,7 +252,10 @@ export class NodeKeeper {
   #seen(node: Node): void {
     const another = node.metadata.uid !== this.#node.metadata.uid;
     this.#known.resolve();
-    if (another || versionOf(node) >= versionOf(this.#node)) this.#node = node;
+    if (!another && versionOf(node) < versionOf(this.#node)) return;
+    const before = this.#node.metadata.labels;
+    this.#node = node;
+    if (!sameJson(before, node.metadata.labels)) for (const listener of this.#labelListeners) listener();
   }
 
   async #register(signal: AbortSignal): Promise<Node> {

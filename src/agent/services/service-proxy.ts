@@ -117,6 +117,11 @@ export class ServiceProxy {
     if (this.#live) this.#writes.changed();
   }
 
+  /** Must be called when the machine has other labels, since services may prefer pods of its zone. */
+  labelsChanged(): void {
+    if (this.#live) this.#writes.changed();
+  }
+
   #touch(key: string): void {
     this.#changed.add(key);
     if (this.#live) this.#writes.changed();

@@ -203,7 +203,11 @@ async function edgeIn(folder: string) {
   const settled = () => settle().then(() => server.settled(systemClock, stopping.signal));
   await settled();
   return {
-    ...{ client, commands, labels, looked, nextPorts, settled },
+    ...{ client, commands, looked, nextPorts, settled },
+    becomeEdge() {
+      labels.edge = 'yes';
+      server.labelsChanged();
+    },
     async stop() {
       stopping.abort(new Error('end of test'));
       await ended;
@@ -213,20 +217,20 @@ async function edgeIn(folder: string) {
 }
 
 test('a machine begins to serve a class when it gets the label that the class asks for', () =>
-  withEdge(async ({ labels, nextPorts }) => {
-    labels.edge = 'yes';
+  withEdge(async ({ becomeEdge, nextPorts }) => {
+    becomeEdge();
     assert.equal(await nextPorts(), [80, 443]);
   }));
 
 test('pods do not make a machine compute its routes again, and other services cost it nothing', () =>
-  withEdge(async ({ client, commands, labels, looked, nextPorts, settled }) => {
+  withEdge(async ({ client, commands, becomeEdge, looked, nextPorts, settled }) => {
     const addService = (name: string) => client.create(r.services, { metadata: { name }, spec: { ports: [{ port: 80 }] } });
     const addPod = (name: string, ip: string) =>
       client.create(r.endpointSlices, {
         metadata: { name, labels: { 'kubernetes.io/service-name': name } },
         ...{ addressType: 'IPv4', ports: [{ name: '', port: 8080, protocol: 'TCP' }], endpoints: [{ addresses: [ip] }] },
       });
-    labels.edge = 'yes';
+    becomeEdge();
     await nextPorts();
     await addService('web');
     await settled();

@@ -162,4 +162,25 @@ test('a service in a range that came later gets this range a way, one with an ad
   assert.equal([written, asked], [['10.43.0.0/16', '10.43.0.0/16,10.44.0.0/24'], 2]);
 });
 
+test('a machine that gets a zone prefers the pods there at once', async () => {
+  const service = { metadata: { namespace: 'x', name: 'web' }, spec: { clusterIP: '10.43.0.5', ports: [{ port: 80 }] } };
+  const endpoints = ['a', 'b'].map((name, index) => ({ addresses: [`10.42.0.${index + 1}`], hints: { forZones: [{ name }] } }));
+  const slice = { addressType: 'IPv4', ports: [{ name: '', port: 80, protocol: 'TCP' }], endpoints };
+  const followed = { synced: async () => {}, addIndex: () => {}, onChange: () => {} };
+  const labels = { 'topology.kubernetes.io/zone': 'elsewhere' };
+  const written: string[] = [];
+  const proxy = new ServiceProxy({
+    services: { ...followed, get: () => service, list: () => [service] } as never,
+    slices: { ...followed, byIndex: () => [slice] } as never,
+    ...{ nodeName: 'm', logger: silentLogger, retry: () => {}, ranges: async () => [] },
+    node: () => ({ metadata: { name: 'm', labels } }) as never,
+    network: { setServices: async ([frontend]) => void written.push(`${frontend?.backends.map(({ ip }) => ip)}`) },
+  });
+  await proxy.start(new AbortController().signal);
+  labels['topology.kubernetes.io/zone'] = 'b';
+  proxy.labelsChanged();
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(written, ['10.42.0.1,10.42.0.2', '10.42.0.2']);
+});
+
 test.run();
