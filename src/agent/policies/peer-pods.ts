@@ -40,8 +40,10 @@ export class PeerPods {
   async follow(namespaces: PeerNamespaces): Promise<() => Pod[]> {
     const { clock, signal } = this.#options;
     signal.throwIfAborted();
+    // From all pods it does not go back to some: that would need lists when a pod ends, and the API may be away then.
+    const followsAll = this.#followed.has(undefined);
     const wanted: (string | undefined)[] =
-      namespaces === 'all' || namespaces.size > namespacesMax ? [undefined] : [...namespaces];
+      namespaces === 'all' || namespaces.size > (followsAll ? 0 : namespacesMax) ? [undefined] : [...namespaces];
     for (const [namespace, followed] of this.#followed) {
       if (!wanted.includes(namespace)) followed.lingers ??= clock.setTimer(lingerMs, () => this.#end(namespace));
     }

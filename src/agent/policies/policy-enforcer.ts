@@ -1,6 +1,6 @@
 /**
- * Applies the cluster's network policies to this machine's pods. It follows the policies, and once one is in the namespace of its pods, also namespaces, the
- * labels of its pods, and the pods that their policies name. A pod's first process starts only after its policies are in effect.
+ * Applies the cluster's network policies to this machine's pods. It follows the policies. Once one is in the namespace of its pods, it also
+ * follows namespaces, the labels of its pods, and the pods that their policies name. A pod's first process starts only after its policies are in effect.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';

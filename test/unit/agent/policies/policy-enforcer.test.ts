@@ -255,6 +255,10 @@ test('one watch takes the place of many, and a pod starts with the peers of all'
   await machine.enforcer.admit(await machine.admin.create(pods, podOf('mine', 'n1'), inDefault), ['10.42.1.2']);
   assert.equal(machine.now().peers, peers);
   await machine.until({ watched: ['*'], peers });
+  await machine.admin.patch(namespaces, 'team-0', 'merge', { metadata: { labels: { trusted: 'no' } } });
+  await machine.until({ watched: ['*'], peers: peers.slice(1) });
+  await machine.clock.advance(lingerMs);
+  assert.equal(machine.now().watched, ['*'], 'fewer namespaces need no lists');
 });
 
 test.run();
