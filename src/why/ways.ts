@@ -2,7 +2,7 @@
 
 import type { Ingress } from '../machinery/kind-types.ts';
 import { leadsTo, type ServicePort } from '../machinery/network/endpoint-ports.ts';
-import { serviceNameLabel } from '../machinery/network/slice-labels.ts';
+import { serviceKeyOf } from '../machinery/network/slice-labels.ts';
 import * as r from '../machinery/resources.ts';
 import type { EndpointSlice, KubeObject, Service } from '../machinery/types.ts';
 import { plain } from '../machinery/words.ts';
@@ -78,7 +78,7 @@ class Behind {
 
   constructor(services: readonly Service[], slices: readonly EndpointSlice[]) {
     this.#services = new Map(services.map((service) => [`${service.metadata.namespace}/${service.metadata.name}`, service]));
-    this.#slices = Map.groupBy(slices, ({ metadata }) => `${metadata.namespace}/${metadata.labels?.[serviceNameLabel]}`);
+    this.#slices = Map.groupBy(slices, serviceKeyOf);
   }
 
   port(

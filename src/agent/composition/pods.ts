@@ -92,8 +92,7 @@ export async function composePods(
       editSources: [devices.edits, claims.edits],
       claims,
       clusterDns: () => dns.servers,
-      serviceLinks: (namespace, all) =>
-        serviceLinks([...new Set([...services.list('default'), ...services.list(namespace)])], namespace, all),
+      serviceLinks: (namespace, all) => serviceLinks(services.list(), namespace, all),
     },
     random,
   );

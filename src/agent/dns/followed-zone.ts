@@ -2,8 +2,8 @@
 
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { ServiceCidr } from '../../machinery/kind-types.ts';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
-import type { EndpointSlice, KubeObject, Node, Service } from '../../machinery/types.ts';
+import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
+import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import type { Zone } from './zone.ts';
 
 const sliceIndex = 'service';
@@ -14,8 +14,7 @@ export function keepNames(
   services: Informer<Service>,
   slices: Informer<EndpointSlice>,
 ): void {
-  const serviceOf = ({ metadata }: KubeObject) => `${metadata.namespace}/${metadata.labels?.[serviceNameLabel] ?? ''}`;
-  slices.addIndex(sliceIndex, (slice) => [serviceOf(slice)]);
+  slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
   const update = (key: string) => {
     const { namespace = '', name } = splitKey(key);
     const service = services.get(namespace, name);
@@ -25,7 +24,7 @@ export function keepNames(
   services.onChange(({ object }) => update(keyOf(object)));
   slices.onChange(({ object, previous }) => {
     // A slice can be given to another service.
-    for (const key of new Set([object, previous ?? object].map(serviceOf))) update(key);
+    for (const key of new Set([object, previous ?? object].map(serviceKeyOf))) update(key);
   });
 }
 

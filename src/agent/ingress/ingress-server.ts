@@ -11,6 +11,7 @@ import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
+import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import { configMaps, ingressClasses, ingresses, secrets } from '../../machinery/resources.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { ConfigMap, EndpointSlice, KubeObject, Secret, Service } from '../../machinery/types.ts';
@@ -35,7 +36,7 @@ import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 import type { Objects } from '../pod-facts/objects.ts';
 import type { MachinePorts } from '../ports/machine-ports.ts';
 import { backendsOf, type Place } from '../services/frontends.ts';
-import { serviceOf, sliceIndex } from '../services/service-proxy.ts';
+import { sliceIndex } from '../services/service-proxy.ts';
 import { datagramFrontends } from './datagrams.ts';
 import { Haproxy, type TrafficSettings } from './haproxy.ts';
 import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
@@ -124,7 +125,7 @@ export class IngressServer {
     this.#ingresses = new Informer({ ...options, resource: ingresses, networkOnly: true });
     this.#classes = new Informer({ ...options, resource: ingressClasses });
     for (const informer of [this.#ingresses, this.#classes]) informer.onChange(this.#onChange);
-    const isNeeded = (slice: EndpointSlice) => this.#needed.has(serviceOf(slice));
+    const isNeeded = (slice: EndpointSlice) => this.#needed.has(serviceKeyOf(slice));
     options.services.onChange(({ object }) => this.#needed.has(keyOf(object)) && this.#touch('routes'));
     options.slices.onChange(({ object, previous = object }) => [object, previous].some(isNeeded) && this.#touch('pods'));
   }

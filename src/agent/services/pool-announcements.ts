@@ -2,14 +2,16 @@
  * Keeps this machine answering for its share of the load balancer pool: follows services, their endpoints and the machines. Without the lease
  * it answers for none, since another machine has taken them over.
  */
+
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
+import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import type { AddressAnnouncer } from '../network/address-announcer.ts';
 import { announcedHere } from './announced.ts';
-import { serviceOf, sliceIndex } from './service-proxy.ts';
+import { sliceIndex } from './service-proxy.ts';
 
 export interface PoolAnnouncementsOptions {
   pool: AddressPool;
@@ -47,7 +49,7 @@ export class PoolAnnouncements {
       retry,
     });
     services.addIndex(balancedIndex, (service) => (isBalanced(service) ? ['', keyOf(service)] : []));
-    const leadsToBalanced = (slice: EndpointSlice) => services.countIn(balancedIndex, serviceOf(slice)) > 0;
+    const leadsToBalanced = (slice: EndpointSlice) => services.countIn(balancedIndex, serviceKeyOf(slice)) > 0;
     services.onChange(({ object, previous = object }) => [object, previous].some(isBalanced) && this.#look());
     slices.onChange(({ object, previous = object }) => [object, previous].some(leadsToBalanced) && this.#look());
     nodes.onChange(() => this.#look());

@@ -9,10 +9,10 @@ import { GatheredWrites } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
+import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import { serviceCidrs } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
-import type { EndpointSlice, KubeObject, Node, Service } from '../../machinery/types.ts';
+import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import { addressesOf } from '../network/ranges.ts';
 import type { PodNetwork, ServiceFrontend } from '../network/types.ts';
 import { frontendsOf, type HealthCheck, healthCheckOf, type Place } from './frontends.ts';
@@ -71,12 +71,12 @@ export class ServiceProxy {
       onError: (error) => logger.warn({ error }, 'services could not be written; trying again'),
       retry,
     });
-    slices.addIndex(sliceIndex, (slice) => [serviceOf(slice)]);
+    slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
     services.onChange(({ object }) => this.#touch(keyOf(object)));
     slices.onChange(({ object, previous }) => {
       this.#heard = Math.max(this.#heard, Number(object.metadata.resourceVersion ?? 0));
-      this.#touch(serviceOf(object));
-      if (previous) this.#touch(serviceOf(previous));
+      this.#touch(serviceKeyOf(object));
+      if (previous) this.#touch(serviceKeyOf(previous));
     });
   }
 
@@ -157,9 +157,4 @@ export async function serviceRanges(client: Client, signal: AbortSignal): Promis
     if (isReason(error, 'Forbidden')) return [];
     throw error;
   }
-}
-
-/** The key of a slice's service. */
-export function serviceOf({ metadata }: KubeObject): string {
-  return `${metadata.namespace}/${metadata.labels?.[serviceNameLabel] ?? ''}`;
 }

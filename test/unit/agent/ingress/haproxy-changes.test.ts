@@ -15,11 +15,12 @@ import { serverChanges } from '../../../../src/agent/ingress/haproxy-changes.ts'
 import { haproxyState } from '../../../../src/agent/ingress/haproxy-config.ts';
 import { IngressServer } from '../../../../src/agent/ingress/ingress-server.ts';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
-import { serviceOf, sliceIndex } from '../../../../src/agent/services/service-proxy.ts';
+import { sliceIndex } from '../../../../src/agent/services/service-proxy.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer } from '../../../../src/machinery/client/informer.ts';
+import { serviceKeyOf } from '../../../../src/machinery/network/slice-labels.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { gatewayClasses, gateways, httpRoutes } from '../../../../src/routing/gateway/resources.ts';
 import { machinesAnnotation } from '../../../../src/routing/ingress/classes.ts';
@@ -177,7 +178,7 @@ async function edgeIn(folder: string) {
   await client.create(r.ingresses, { metadata: { name: 'web' }, spec: { defaultBackend: backend } });
   const services = new Informer({ ...common, client, resource: r.services });
   const slices = new Informer({ ...common, client, resource: r.endpointSlices });
-  slices.addIndex(sliceIndex, (slice) => [serviceOf(slice)]);
+  slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
   const labels: Record<string, string> = {};
   const looks = new EventEmitter();
   /** What it has looked at, in order. */
