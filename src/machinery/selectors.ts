@@ -226,6 +226,11 @@ export function demandedLabels(text: string): { key: string; value: string | und
   });
 }
 
+/** The labels of which every match has one certain value. */
+export function demandedValues(text: string): Record<string, string> {
+  return Object.fromEntries(demandedLabels(text).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value]])));
+}
+
 export interface FieldRequirement {
   field: string;
   operator: '=' | '!=';

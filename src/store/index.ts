@@ -14,6 +14,7 @@ export { KeyRing } from './encryption/key-ring.ts';
 export { keepRewriting, rotateEncryptionKey } from './encryption/rewriting.ts';
 export { StoreError, type StoreErrorCode } from './errors.ts';
 export { readImage, reviseImage, type StoreImage, type StoreRevision, surveySnapshot, writeImage } from './offline-image.ts';
+export { compareKeys } from './ordered-records.ts';
 export { originCondition } from './origin.ts';
 export { forgottenRequestKey, requestIdSince } from './request-window.ts';
 export { snapshotChunkBytesMax } from './snapshot.ts';

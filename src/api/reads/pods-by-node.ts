@@ -3,8 +3,9 @@
  * look at every pod a thousand times. It may name a pod that only mentions the node, so whoever asks still checks. The idea is that of the
  * triggers in Kubernetes' watch cache.
  */
-import { asBuffer } from '../../lib/bytes.ts';
+import { SetMap } from '../../lib/set-map.ts';
 import type { StoreEvent, StoreReader, StoreRecord, Watch, WatchListener } from '../../store/types.ts';
+import { membersNamed } from './stored-members.ts';
 
 export const podsPrefix = '/registry/core/pods/';
 
@@ -32,14 +33,16 @@ export interface PodsByNodeOptions {
 
 /** More nodes than a cluster has, since their names may come and go. */
 const changedNodesMax = 10_000;
+/** The pod's node, if it has one. Labels may have this name, too. */
+const nodesIn = membersNamed('nodeName');
 const nothing = { record: undefined, nodes: [] };
 
 export class PodsByNode {
   readonly #store: StoreReader;
   readonly #options: PodsByNodeOptions | undefined;
   /** Node → keys of pods. */
-  readonly #keys = new Map<string, Set<string>>();
-  readonly #followers = new Map<string, Set<Follower>>();
+  #keys = new SetMap<string>();
+  readonly #followers = new SetMap<Follower>();
   /** Node → the revision of the last change of one of its pods. For all others that was `#notedAfter` at the latest. */
   readonly #changedAt = new Map<string, number>();
   #notedAfter = 0;
@@ -58,7 +61,7 @@ export class PodsByNode {
 
   /** In the order of the store. */
   keysOf(node: string): string[] {
-    return [...(this.#keys.get(node) ?? [])].sort();
+    return [...this.#keys.get(node)].sort();
   }
 
   /** Like the store's `watch`, but what concerns other nodes only may be left out. */
@@ -68,17 +71,17 @@ export class PodsByNode {
     // Past events come synchronously, so nothing happens between them and the next ones.
     store.watch(prefix, isCurrent ? Math.max(afterRevision, store.revision) : afterRevision, listener).cancel();
     const follower: Follower = { listener, prefix, revision: store.revision, cancelled: false };
-    add(this.#followers, node, follower);
+    this.#followers.add(node, follower);
     return {
       cancel: () => {
         follower.cancelled = true;
-        remove(this.#followers, node, follower);
+        this.#followers.remove(node, follower);
       },
     };
   }
 
   #start(): void {
-    this.#keys.clear();
+    this.#keys = new SetMap();
     this.#options?.onReset();
     const { records, revision } = this.#store.list(podsPrefix);
     this.#noteAfter(revision);
@@ -86,8 +89,7 @@ export class PodsByNode {
     this.#watch = this.#store.watch(podsPrefix, revision, {
       onEvents: (events) => this.#take(events),
       onEnd: (reason) => {
-        const all = [...this.#followers.values()].flatMap((followers) => [...followers]);
-        this.#followers.clear();
+        const all = this.#followers.takeAll();
         if (reason === 'restored') this.#start();
         for (const { listener, cancelled } of all) if (!cancelled) listener.onEnd(reason);
       },
@@ -111,7 +113,7 @@ export class PodsByNode {
       this.#change(change);
       for (const node of new Set([...change.before.nodes, ...change.now.nodes])) {
         if (this.#changedAt.set(node, revision).size > changedNodesMax) this.#noteAfter(revision);
-        for (const follower of this.#followers.get(node) ?? []) {
+        for (const follower of this.#followers.get(node)) {
           if (follower.revision >= revision || !record.key.startsWith(follower.prefix)) continue;
           const own = told.get(follower);
           if (own) own.push(event);
@@ -125,33 +127,8 @@ export class PodsByNode {
 
   #change(change: PodChange): void {
     const { key, before, now } = change;
-    for (const node of before.nodes) if (!now.nodes.includes(node)) remove(this.#keys, node, key);
-    for (const node of now.nodes) add(this.#keys, node, key);
+    for (const node of before.nodes) if (!now.nodes.includes(node)) this.#keys.remove(node, key);
+    for (const node of now.nodes) this.#keys.add(node, key);
     this.#options?.onChange(change);
   }
-}
-
-function add<T>(sets: Map<string, Set<T>>, name: string, member: T): void {
-  const set = sets.get(name);
-  if (set) set.add(member);
-  else sets.set(name, new Set([member]));
-}
-
-function remove<T>(sets: Map<string, Set<T>>, name: string, member: T): void {
-  const set = sets.get(name);
-  set?.delete(member);
-  if (set?.size === 0) sets.delete(name);
-}
-
-const nodeNameStart = '"nodeName":"';
-
-/** All that stand in members `nodeName`: the pod's node, if it has one. Labels may have this name, too. */
-function nodesIn({ value }: StoreRecord): string[] {
-  const bytes = asBuffer(value);
-  const nodes: string[] = [];
-  for (let at = bytes.indexOf(nodeNameStart); at >= 0; at = bytes.indexOf(nodeNameStart, at)) {
-    at += nodeNameStart.length;
-    nodes.push(bytes.toString('utf8', at, bytes.indexOf('"', at)));
-  }
-  return nodes;
 }

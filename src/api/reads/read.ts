@@ -2,6 +2,7 @@
  * Reads single objects and collections. Reads are linearizable (a barrier, then this peer's state) unless the caller sets
  * `resourceVersion=0`. Long collections are paged at one revision.
  */
+
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Turns } from '../../lib/turns.ts';
@@ -15,6 +16,7 @@ import { needsPreparation, prepareRecords, servedRecord } from '../objects/serve
 import { keyOf, objectOf, prefixOf, withRevision } from '../objects/stored-objects.ts';
 import type { NamedTarget, Target } from '../requests/types.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from './continue-token.ts';
+import type { LabelIndexes } from './label-indexes.ts';
 import type { PodsByNode } from './pods-by-node.ts';
 import { type Selection, selectionOf } from './selection.ts';
 
@@ -85,6 +87,7 @@ export interface ReadContext extends LeaseSources {
   server: number;
   /** Left out where nobody asks for the pods of one node often. */
   podsByNode?: PodsByNode;
+  labelIndexes: LabelIndexes;
 }
 
 /** StatusError 404 when it does not exist. */
@@ -144,7 +147,7 @@ async function collect(context: ReadContext, target: Target, selection: Selectio
   const limit = single ? 1 : everything && page.limit ? page.limit : undefined;
   // Records are immutable, so this is one consistent state, however long it takes to process.
   const { records, revision, remaining } =
-    podsOfNode(context, selection, page) ??
+    indexedRecords(context, selection, page) ??
     context.store.list(prefix, { startAfter, revision: page.revision, ...(limit === undefined ? {} : { limit }) });
   if (everything) {
     const entries = withLeases(
@@ -175,12 +178,13 @@ async function collect(context: ReadContext, target: Target, selection: Selectio
 }
 
 /** Undefined when all records with the prefix must be looked at. */
-export function podsOfNode(
-  { store, podsByNode }: ReadContext,
-  { node }: Selection,
+export function indexedRecords(
+  { store, podsByNode, labelIndexes }: ReadContext,
+  { node, labels }: Selection,
   { prefix, single, revision, startAfter }: Pick<Page, 'prefix' | 'single'> & Partial<Page>,
 ): ListResult | undefined {
-  if (!podsByNode || node === undefined || single || revision !== undefined || startAfter !== undefined) return undefined;
+  if (single || revision !== undefined || startAfter !== undefined) return undefined;
+  if (!podsByNode || node === undefined) return labelIndexes.list(prefix, labels);
   // Also for a node without pods, the store must say whether its copy may be served: an agent ends pods that are not in its list.
   const { revision: present } = store.list(prefix, { limit: 1 });
   const keys = podsByNode.keysOf(node).filter((key) => key.startsWith(prefix));

@@ -1,6 +1,12 @@
 /** Combines the label and field selectors of a request into one test for objects. */
 import { asBuffer, lastingBytes } from '../../lib/bytes.ts';
-import { demandedLabels, type FieldRequirement, parseFieldSelector, parseLabelSelector } from '../../machinery/selectors.ts';
+import {
+  demandedLabels,
+  demandedValues,
+  type FieldRequirement,
+  parseFieldSelector,
+  parseLabelSelector,
+} from '../../machinery/selectors.ts';
 import { badRequest } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
@@ -15,6 +21,8 @@ export interface Selection {
   name: string | undefined;
   /** The only node whose pods can match. */
   node: string | undefined;
+  /** The labels that every match has. */
+  labels: Readonly<Record<string, string>>;
   /** False when the key or the bytes show that the object does not match, so that nobody needs to parse it. */
   mayMatch(record: StoreRecord): boolean;
   matches(object: KubeObject): boolean;
@@ -28,6 +36,7 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
       namespace: target.namespace,
       name: undefined,
       node: undefined,
+      labels: {},
       mayMatch: () => true,
       matches: () => true,
     };
@@ -50,6 +59,7 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
     namespace,
     name: !kind.namespaced || namespace !== undefined ? name : undefined,
     node: node || undefined,
+    labels: demandedValues(request.labelSelector ?? ''),
     mayMatch: ({ key, value }) =>
       (name === undefined || key.endsWith(`/${name}`)) && marks.every((mark) => asBuffer(value).includes(mark)),
     matches: (object) => (labels?.(object.metadata.labels) ?? true) && tests.every((test) => test(object)),

@@ -10,7 +10,7 @@ import type { KindTable } from '../objects/kind-table.ts';
 import { needsPreparation, prepareRecords, servedRecord } from '../objects/served-records.ts';
 import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
-import { approach, parseResourceVersion, podsOfNode, type ReadContext, reach, recordsBetweenLooks } from './read.ts';
+import { approach, indexedRecords, parseResourceVersion, type ReadContext, reach, recordsBetweenLooks } from './read.ts';
 import { type Selection, selectionOf } from './selection.ts';
 import { WatchTimers, type WatchTiming } from './watch-timers.ts';
 
@@ -194,7 +194,7 @@ class WatchSession {
     const context = this.#context;
     const single = this.#onlyKey !== undefined;
     const { records, revision } =
-      podsOfNode(context, this.#selection, { prefix: this.#prefix, single }) ??
+      indexedRecords(context, this.#selection, { prefix: this.#prefix, single }) ??
       context.store.list(this.#prefix, single ? { limit: 1 } : {});
     const done = () => {
       if (!this.#stopped) then(revision);

@@ -1,0 +1,93 @@
+/**
+ * Finds the objects with a label in a large collection without a look at all others. Autoscalers and operators ask for the pods of each
+ * workload again and again. A label is indexed only while they do, so other clusters pay nothing. An index may name an object that has such a
+ * member outside its labels, so whoever asks still checks.
+ */
+
+import type { Clock } from '../../lib/clock.ts';
+import { SetMap } from '../../lib/set-map.ts';
+import { compareKeys } from '../../store/index.ts';
+import type { ListResult, StoreReader, StoreRecord, Watch } from '../../store/types.ts';
+import { membersNamed } from './stored-members.ts';
+
+/** A look at fewer objects costs little more than the request itself. */
+export const indexedFrom = 200;
+const labelsMax = 64;
+/** Autoscalers ask every 15 s. */
+const unusedMsMax = 60_000;
+const valueLengthMax = 63;
+
+interface Asked {
+  atMs: number;
+  /** Made for the second request: people often ask only once. */
+  index?: { keys: SetMap<string>; watch: Watch };
+}
+
+export class LabelIndexes {
+  readonly #store: StoreReader;
+  readonly #clock: Clock;
+  /** By the prefix of the collection and the name of the label. */
+  readonly #asked = new Map<string, Asked>();
+
+  constructor(store: StoreReader, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** The present records that may have all these labels. Undefined when all records with the prefix must be looked at. */
+  list(prefix: string, labels: Readonly<Record<string, string>>): ListResult | undefined {
+    const demanded = Object.entries(labels);
+    if (demanded.length === 0) return undefined;
+    const { revision, remaining } = this.#store.list(prefix, { limit: 1 });
+    if (remaining < indexedFrom) return undefined;
+    for (const [id, asked] of this.#asked) if (this.#isUnused(asked)) this.#forget(id);
+    const found = demanded.flatMap(([name, value]) => this.#indexOf(prefix, name)?.get(value) ?? []);
+    const [rarest] = found.sort((a, b) => a.size - b.size);
+    // To sort many keys and look each up takes longer than to look at all.
+    if (!rarest || rarest.size > remaining / 4) return undefined;
+    return { records: [...rarest].sort(compareKeys).flatMap((key) => this.#store.get(key) ?? []), revision, remaining: 0 };
+  }
+
+  #indexOf(prefix: string, name: string): SetMap<string> | undefined {
+    const id = `${prefix} ${name}`;
+    const atMs = this.#clock.monotonicMs();
+    const asked = this.#asked.get(id);
+    if (!asked) {
+      if (this.#asked.size < labelsMax) this.#asked.set(id, { atMs });
+      return undefined;
+    }
+    asked.atMs = atMs;
+    asked.index ??= this.#follow(prefix, name, { isUnused: () => this.#isUnused(asked), end: () => this.#forget(id) });
+    return asked.index.keys;
+  }
+
+  #follow(prefix: string, name: string, { isUnused, end }: { isUnused(): boolean; end(): void }): NonNullable<Asked['index']> {
+    const keys = new SetMap<string>();
+    const membersIn = membersNamed(name);
+    const add = (record: StoreRecord) => {
+      for (const value of membersIn(record)) if (value.length <= valueLengthMax) keys.add(value, record.key);
+    };
+    const { records, revision } = this.#store.list(prefix);
+    records.forEach(add);
+    const watch = this.#store.watch(prefix, revision, {
+      onEvents(events) {
+        if (isUnused()) return end();
+        for (const { type, record, previous } of events) {
+          if (previous) for (const value of membersIn(previous)) keys.remove(value, record.key);
+          if (type === 'put') add(record);
+        }
+      },
+      onEnd: end,
+    });
+    return { keys, watch };
+  }
+
+  #isUnused({ atMs }: Asked): boolean {
+    return this.#clock.monotonicMs() - atMs > unusedMsMax;
+  }
+
+  #forget(id: string): void {
+    this.#asked.get(id)?.index?.watch.cancel();
+    this.#asked.delete(id);
+  }
+}
