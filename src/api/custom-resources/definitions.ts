@@ -3,6 +3,7 @@
  * and before a barrier does, so every peer serves the objects of an established definition.
  */
 
+import { hash } from 'node:crypto';
 import type { Logger } from '../../lib/logger.ts';
 import { type CustomResourceDefinition, definitionGroup, isEstablished } from '../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
@@ -16,7 +17,7 @@ const prefix = `/registry/${definitionGroup}/customresourcedefinitions/`;
 
 interface Known {
   kinds: KindDefinition[];
-  /** What the kinds were built from: a change of conditions alone does not rebuild them. */
+  /** A hash of what the kinds were built from: a change of conditions alone does not rebuild them. */
   made: string;
 }
 
@@ -71,7 +72,7 @@ export class DefinedKinds {
   #put(key: string, definition: CustomResourceDefinition): boolean {
     if (!isEstablished(definition)) return this.#known.delete(key);
     const { spec, status, metadata } = definition;
-    const made = JSON.stringify([metadata.uid, spec, status?.acceptedNames]);
+    const made = hash('sha256', JSON.stringify([metadata.uid, spec, status?.acceptedNames]));
     if (this.#known.get(key)?.made === made) return false;
     this.#known.set(key, { kinds: this.#kindsOf(definition), made });
     return true;

@@ -27,6 +27,7 @@ import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts
 const concurrency = 1;
 /** Concurrent deletions of one kind. */
 const deletionsMax = 50;
+const groupIndex = 'group';
 
 export function customResourceDefinitionController(context: ControllerContext): Controller {
   const { client, clock } = context;
@@ -37,35 +38,31 @@ export function customResourceDefinitionController(context: ControllerContext): 
     concurrency,
     reconcile,
   });
+  /** What this controller has written, until the copy shows it: those names are taken already. */
+  const written = new Map<string, CustomResourceDefinition>();
+  const isNewer = (one: CustomResourceDefinition, than: CustomResourceDefinition | undefined) =>
+    than !== undefined && Number(one.metadata.resourceVersion) > Number(than.metadata.resourceVersion);
+  definitions.addIndex(groupIndex, ({ spec }) => [spec.group]);
   definitions.onChange(({ type, object }) => {
-    if (type !== 'deleted') return controller.queue.add(object.metadata.name);
+    const { name } = object.metadata;
+    const own = written.get(name);
+    if (own && (type === 'deleted' || !isNewer(own, object))) written.delete(name);
+    if (type !== 'deleted') return controller.queue.add(name);
     // The names of the deleted definition are free again.
-    for (const other of definitions.list()) {
-      if (other.spec.group === object.spec.group) controller.queue.add(other.metadata.name);
-    }
+    for (const other of definitions.byIndex(groupIndex, object.spec.group)) controller.queue.add(other.metadata.name);
   });
 
   async function reconcile(name: string, signal: AbortSignal): Promise<void> {
-    // A new leader finds nearly all of them in order. To read all for each of them would take seconds where there are hundreds.
-    const known = definitions.get(undefined, name);
-    if (known && !known.metadata.deletionTimestamp && !newStatus(known, definitions.list())) return;
-    // Read from the server, since the copy may lack recently assigned names.
-    const { items } = await client.list(r.customResourceDefinitions, { signal });
-    const definition = items.find(({ metadata }) => metadata.name === name);
-    if (!definition) return;
-    if (definition.metadata.deletionTimestamp) return remove(definition, signal);
-    const status = newStatus(definition, items);
-    if (status) await writeStatus(definition, status, signal);
-  }
-
-  /** Undefined: it has the right one. */
-  function newStatus(
-    definition: CustomResourceDefinition,
-    all: readonly CustomResourceDefinition[],
-  ): DefinitionStatus | undefined {
-    const taken = takenNames(definition, all, builtIn(definition.spec.group));
-    const status = planStatus(definition, taken, clock.wallMs());
-    return sameJson(status, definition.status) ? undefined : status;
+    const known = written.get(name) ?? definitions.get(undefined, name);
+    if (!known) return;
+    if (known.metadata.deletionTimestamp) {
+      // It may have been created again, which the copy does not show yet.
+      const present = await ifFound(client.get(r.customResourceDefinitions, name, { signal }));
+      return present?.metadata.deletionTimestamp ? remove(present, signal) : undefined;
+    }
+    const inGroup = definitions.byIndex(groupIndex, known.spec.group).map((one) => written.get(one.metadata.name) ?? one);
+    const status = planStatus(known, takenNames(known, inGroup, builtIn(known.spec.group)), clock.wallMs());
+    if (!sameJson(status, known.status)) await writeStatus(known, status, signal);
   }
 
   function builtIn(group: string): TakenNames {
@@ -79,7 +76,10 @@ export function customResourceDefinitionController(context: ControllerContext): 
     status: DefinitionStatus,
     signal: AbortSignal,
   ): Promise<CustomResourceDefinition | undefined> {
-    return ifFound(client.update(r.customResourceDefinitions, { ...definition, status }, { subresource: 'status', signal }));
+    const options = { subresource: 'status', signal };
+    const now = await ifFound(client.update(r.customResourceDefinitions, { ...definition, status }, options));
+    if (now && isNewer(now, definitions.get(undefined, now.metadata.name))) written.set(now.metadata.name, now);
+    return now;
   }
 
   async function remove(definition: CustomResourceDefinition, signal: AbortSignal): Promise<void> {
