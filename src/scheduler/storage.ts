@@ -10,7 +10,8 @@ import { dataSourceOf, sourceVolume } from '../machinery/volumes/snapshots.ts';
 export interface Storage {
   claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
   volume(name: string): PersistentVolume | undefined;
-  volumes(): readonly PersistentVolume[];
+  /** At least the free volumes, and those that name the claim or what it is to be a copy of. */
+  volumes(claim: PersistentVolumeClaim): readonly PersistentVolume[];
   storageClass(name: string): StorageClass | undefined;
   /** How many volumes of a storage driver the node can have; undefined: any number. */
   volumesMax(driver: string, node: string): number | undefined;
@@ -56,7 +57,7 @@ export function provisionsOn(
   for (const claim of claims) {
     const chosen = claim.metadata.annotations?.[selectedNode];
     if (chosen && chosen !== node.metadata.name) return 'NoVolume';
-    const volumes = chosen ? [] : storage.volumes();
+    const volumes = chosen ? [] : storage.volumes(claim);
     if (isKeptElsewhere(claim, node, volumes)) return 'NoVolume';
     const free = volumes.filter((volume) => !taken.has(volume));
     const volume = bestVolume(claim, free, node);
@@ -91,7 +92,7 @@ export function isWaiting(claim: PersistentVolumeClaim, storage: Storage): boole
 
 /** A copy of a volume on a machine's disk is made there. */
 function hasSource(claim: PersistentVolumeClaim, node: Node, storage: Storage): boolean {
-  const original = dataSourceOf(claim) && sourceVolume(claim, storage.volumes());
+  const original = dataSourceOf(claim) && sourceVolume(claim, storage.volumes(claim));
   const local = original && localVolumeOf(original);
   return !local || local.node === node.metadata.name;
 }

@@ -2,12 +2,14 @@
  * Gets the volumes of a pod that was assigned to a node, before the pod is bound. It binds free volumes to the pod's claims, or has new
  * ones created by writing the node's name to the claim. It remembers for a while which nodes could not create one.
  */
+
 import { Informer } from '../machinery/client/informer.ts';
-import type { PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import { storageClassOf } from '../machinery/storage-classes.ts';
 import type { Node, Pod } from '../machinery/types.ts';
 import { boundByController, claimReference, isBound, isReachable, selectedNode } from '../machinery/volumes/binding.ts';
+import { volumesFor } from '../machinery/volumes/by-claim.ts';
 import { localProvisioner, madeWith } from '../machinery/volumes/local.ts';
 import { DriverStorage, type FollowOptions } from './driver-storage.ts';
 import { type Provision, provisionsOn, type Storage, waitingClaims } from './storage.ts';
@@ -26,9 +28,13 @@ export class VolumeBinder implements Storage {
   /** The end of each refusal, by claim uid and node. Removed with the claim, or when it is bound. */
   readonly #refusals = new Map<string, Map<string, number>>();
   readonly #waiting = new Set<() => void>();
+  /** Free volumes as they are being written for a claim, by name. Without them, pods that come together would all choose the same one. */
+  readonly #taken = new Map<string, PersistentVolume>();
+  readonly #onChange: () => void;
 
   constructor(options: FollowOptions, onChange: () => void) {
     this.#options = options;
+    this.#onChange = onChange;
     this.#claims = new Informer({ ...options, resource: r.persistentVolumeClaims });
     this.#volumes = new Informer({ ...options, resource: r.persistentVolumes });
     this.#classes = new Informer({ ...options, resource: r.storageClasses });
@@ -38,7 +44,10 @@ export class VolumeBinder implements Storage {
       onChange();
     });
     this.#drivers = new DriverStorage(options, onChange);
-    this.#volumes.onChange(onChange);
+    this.#volumes.onChange(({ object }) => {
+      this.#taken.delete(object.metadata.name);
+      onChange();
+    });
     this.#classes.onChange(onChange);
   }
 
@@ -52,8 +61,8 @@ export class VolumeBinder implements Storage {
   volume(name: string) {
     return this.#volumes.get(undefined, name);
   }
-  volumes() {
-    return this.#volumes.list();
+  volumes(claim: PersistentVolumeClaim) {
+    return volumesFor(this.#volumes, [claim]).map((volume) => this.#taken.get(volume.metadata.name) ?? volume);
   }
   storageClass(name: string) {
     return this.#classes.get(undefined, name);
@@ -85,7 +94,20 @@ export class VolumeBinder implements Storage {
     if (typeof provisions === 'string') throw new Error('binding volumes: another pod has taken the volume');
     const own = provisions.filter(({ claim, volume }) => !volume && this.#isLocal(claim)).map(({ claim }) => claim.metadata.name);
     const together = own.length > 1 ? own.join() : null;
-    for (const provision of provisions) await this.#ask(provision, node.metadata.name, together, signal);
+    const taken = provisions.map(({ claim, volume }) => volume && takenFor(claim, volume));
+    for (const volume of taken) if (volume) this.#taken.set(volume.metadata.name, volume);
+    try {
+      for (const [index, { claim }] of provisions.entries()) {
+        const volume = taken[index];
+        if (volume) await this.#options.client.update(r.persistentVolumes, volume, { signal });
+        else await this.#ask(claim, node.metadata.name, together, signal);
+      }
+    } catch (error) {
+      for (const volume of taken)
+        if (volume && this.#taken.get(volume.metadata.name) === volume) this.#taken.delete(volume.metadata.name);
+      this.#onChange();
+      throw error;
+    }
     await Promise.all(provisions.map((provision) => this.#bound(provision, node, signal)));
   }
 
@@ -93,18 +115,10 @@ export class VolumeBinder implements Storage {
     return this.storageClass(storageClassOf(claim))?.provisioner === localProvisioner;
   }
 
-  /** `together`: see `madeWith`. StatusError 409 when another writer was faster. */
-  async #ask({ claim, volume }: Provision, node: string, together: string | null, signal: AbortSignal): Promise<void> {
+  /** Has a volume created for the claim. `together`: see `madeWith`. StatusError 409 when another writer was faster. */
+  async #ask(claim: PersistentVolumeClaim, node: string, together: string | null, signal: AbortSignal): Promise<void> {
     const { client } = this.#options;
     const { name, namespace = '', uid, resourceVersion, annotations } = claim.metadata;
-    if (volume) {
-      const spec = { ...volume.spec, claimRef: claimReference(claim) };
-      // A volume that a user keeps for the claim stays so if they part.
-      const annotations = { ...volume.metadata.annotations, ...(!volume.spec?.claimRef && { [boundByController]: 'yes' }) };
-      const metadata = { ...volume.metadata, annotations };
-      await client.update(r.persistentVolumes, { ...volume, metadata, spec }, { signal });
-      return;
-    }
     const others = this.#isLocal(claim) ? together : null;
     if (annotations?.[selectedNode] !== node || (annotations[madeWith] ?? null) !== others) {
       const metadata = { uid, resourceVersion, annotations: { [selectedNode]: node, [madeWith]: others } };
@@ -148,4 +162,11 @@ export class VolumeBinder implements Storage {
       else look();
     }).finally(() => stop.abort());
   }
+}
+
+function takenFor(claim: PersistentVolumeClaim, volume: PersistentVolume): PersistentVolume {
+  const { metadata, spec } = volume;
+  // A volume that a user keeps for the claim stays so if they part.
+  const annotations = { ...metadata.annotations, ...(!spec?.claimRef && { [boundByController]: 'yes' }) };
+  return { ...volume, metadata: { ...metadata, annotations }, spec: { ...spec, claimRef: claimReference(claim) } };
 }

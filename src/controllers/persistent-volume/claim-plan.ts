@@ -3,14 +3,7 @@ import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../.
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { defaultClassOf, namesNoClass, storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
 import { bestVolume, isBound, isKeptFor, mismatch, selectedNode } from '../../machinery/volumes/binding.ts';
-import {
-  isAwaitingBackup,
-  isMade,
-  localProvisioner,
-  localVolumeOf,
-  madeWith,
-  wantedSize,
-} from '../../machinery/volumes/local.ts';
+import { isAwaitingBackup, isMade, localProvisioner, localVolumeOf, wantedSize } from '../../machinery/volumes/local.ts';
 import { sourceVolume } from '../../machinery/volumes/snapshots.ts';
 import { localVolumeFor, localVolumeName, whyNotLocal } from './local-volume.ts';
 
@@ -35,9 +28,9 @@ export type ClaimStep =
   | { step: 'grown'; volume: PersistentVolume };
 
 export interface Storage {
-  /** The claims in the claim's namespace. */
-  claims: readonly PersistentVolumeClaim[];
-  /** For a claim that names a volume, that one is enough. */
+  /** The claims without a volume that a pod needs on the same machine as this one. */
+  companions: readonly PersistentVolumeClaim[];
+  /** For a claim that names a volume, that one is enough; otherwise those that `volumesFor` finds for it and its companions. */
   volumes: readonly PersistentVolume[];
   classes: readonly StorageClass[];
   hasNode: (name: string) => boolean;
@@ -93,7 +86,7 @@ function planNamed(claim: PersistentVolumeClaim, name: string, { volumes }: Stor
   return localVolumeOf(volume) && !isMade(volume) ? { step: 'phase', phase: 'Pending' } : { step: 'bind', volume };
 }
 
-function planFree(claim: PersistentVolumeClaim, { claims, volumes, classes, hasNode }: Storage): ClaimStep {
+function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, hasNode }: Storage): ClaimStep {
   if (namesNoClass(claim)) {
     const found = defaultClassOf(classes);
     if (found) return { step: 'class', name: found.metadata.name };
@@ -107,7 +100,7 @@ function planFree(claim: PersistentVolumeClaim, { claims, volumes, classes, hasN
   const volume = bestVolume(claim, waits || kept.length > 0 ? kept : volumes);
   if (volume && localVolumeOf(volume) && !isMade(volume)) return planMaking(volume, className, hasNode);
   // Bound to a machine that has no room for the others, it would keep the pod from all machines.
-  if (volume && companionsOf(claim, claims).some((other) => !hasOwnVolume(other, volumes))) return { step: 'none' };
+  if (volume && companions.some((other) => !hasOwnVolume(other, volumes))) return { step: 'none' };
   if (volume) return { step: 'bind', volume };
   if (waits && !node) return pending('Normal', 'WaitForFirstConsumer', 'waiting for first consumer to be created before binding');
   if (className === '') {
@@ -118,18 +111,6 @@ function planFree(claim: PersistentVolumeClaim, { claims, volumes, classes, hasN
     return pending('Warning', 'ProvisioningFailed', `storageclass.storage.k8s.io "${className}" not found`);
   }
   return planProvisioning(claim, storageClass, node, volumes);
-}
-
-/** The claims without a volume that a pod needs on the same machine. */
-export function companionsOf(
-  { metadata }: PersistentVolumeClaim,
-  claims: readonly PersistentVolumeClaim[],
-): PersistentVolumeClaim[] {
-  const names = metadata.annotations?.[madeWith]?.split(',') ?? [];
-  const isWaiting = (other: PersistentVolumeClaim) => !other.spec?.volumeName && !other.metadata.deletionTimestamp;
-  return claims.filter(
-    (other) => other.metadata.name !== metadata.name && names.includes(other.metadata.name) && isWaiting(other),
-  );
 }
 
 function hasOwnVolume(claim: PersistentVolumeClaim, volumes: readonly PersistentVolume[]): boolean {

@@ -10,13 +10,14 @@ import { ifFound, unless } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { backupChange } from '../../machinery/volumes/backups.ts';
 import { selectedNode, storageProvisioners } from '../../machinery/volumes/binding.ts';
+import { volumesFor, volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import { localFinalizer, localSize, localVolumeOf, madeWith, wantedSize } from '../../machinery/volumes/local.ts';
 import { lossEvent, lossOf, volumeLost } from '../../machinery/volumes/lost.ts';
 import { dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { withoutFinalizer } from '../storage-protection/plan.ts';
-import { type ClaimStep, companionsOf, madeNews, type News, planClaim } from './claim-plan.ts';
+import { type ClaimStep, madeNews, type News, planClaim } from './claim-plan.ts';
 import { localVolumeName } from './local-volume.ts';
 import { claimWith, volumeWith, volumeWithout } from './partners.ts';
 import { planVolume } from './volume-plan.ts';
@@ -26,7 +27,7 @@ type Volume = PersistentVolume;
 
 const claimKey = (key: string) => `claim/${key}`;
 const volumeKey = (name: string) => `volume/${name}`;
-/** Claims by the volume that they name, '' for none, and volumes by their claim. */
+/** Claims by the volume that they name, '' for none. */
 const partnerIndex = 'partner';
 
 export function persistentVolumeController(context: ControllerContext): Controller {
@@ -40,12 +41,10 @@ export function persistentVolumeController(context: ControllerContext): Controll
   const { queue } = controller;
   const hasNode = (name: string) => nodes.get(undefined, name) !== undefined;
   claims.addIndex(partnerIndex, ({ spec }) => [spec?.volumeName ?? '']);
-  volumes.addIndex(partnerIndex, ({ spec }) => (spec?.claimRef ? [`${spec.claimRef.namespace}/${spec.claimRef.name}`] : []));
   const unbound = () => claims.byIndex(partnerIndex, '');
   claims.onChange(({ object }) => {
-    for (const claim of [object, ...companionsOf(object, claims.list(object.metadata.namespace))])
-      queue.add(claimKey(keyOf(claim)));
-    for (const { metadata } of volumes.byIndex(partnerIndex, keyOf(object))) queue.add(volumeKey(metadata.name));
+    for (const claim of [object, ...companionsOf(object)]) queue.add(claimKey(keyOf(claim)));
+    for (const { metadata } of volumesNaming(volumes, keyOf(object))) queue.add(volumeKey(metadata.name));
     if (object.spec?.volumeName) queue.add(volumeKey(object.spec.volumeName));
   });
   volumes.onChange(({ object: { metadata, spec, status } }) => {
@@ -81,12 +80,16 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const claim = claims.get(namespace, name);
     if (!claim) return;
     const named = claim.spec?.volumeName;
-    const candidates = named ? [volumes.get(undefined, named) ?? []].flat() : volumes.list();
-    await take(
-      claim,
-      planClaim(claim, { claims: claims.list(namespace), volumes: candidates, classes: classes.list(), hasNode }),
-      signal,
-    );
+    const companions = companionsOf(claim);
+    const candidates = named ? [volumes.get(undefined, named) ?? []].flat() : volumesFor(volumes, [claim, ...companions]);
+    await take(claim, planClaim(claim, { companions, volumes: candidates, classes: classes.list(), hasNode }), signal);
+  }
+
+  /** The claims without a volume that a pod needs on the same machine. */
+  function companionsOf({ metadata: { name, namespace, annotations } }: Claim): Claim[] {
+    const others = annotations?.[madeWith]?.split(',').filter((other) => other !== name) ?? [];
+    const named = others.flatMap((other) => claims.get(namespace, other) ?? []);
+    return named.filter(({ spec, metadata }) => !spec?.volumeName && !metadata.deletionTimestamp);
   }
 
   async function take(claim: Claim, next: ClaimStep, signal: AbortSignal): Promise<void> {
@@ -126,7 +129,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
       case 'reschedule': {
         tell(next.news);
         // This one is the last, so that an interruption is made up for.
-        for (const other of companionsOf(claim, claims.list(namespace))) {
+        for (const other of companionsOf(claim)) {
           const made = volumes.get(undefined, localVolumeName(other));
           if (made) await remove(made, signal);
           await release(other, signal);

@@ -414,6 +414,31 @@ test('pods that share a claim go where its volume is, also when several volumes 
     { scheduler: true },
   ));
 
+test('pods that come together each take another free volume, and none has to try again', () =>
+  withStorage(
+    async (storage) => {
+      const names = ['a', 'b', 'c', 'd', 'e', 'f'];
+      await storage.storageClass('disks', { provisioner: 'kubernetes.io/no-provisioner' });
+      for (const name of names) {
+        await storage.volume(`disk-${name}`, '1Gi', { storageClassName: 'disks', nodeAffinity: onNode('one') });
+        await storage.claim(name, '1Gi', { storageClassName: 'disks' });
+      }
+      await storage.settled();
+      storage.client.hold(r.pods);
+      for (const name of names) {
+        const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: name } }];
+        await storage.client.create<Pod>(r.pods, {
+          metadata: { name },
+          spec: { volumes, containers: [{ name, image: 'db:1' }] },
+        });
+      }
+      storage.client.release(r.pods);
+      await storage.clock.advance(900);
+      assert.equal([storage.readyPods().length, storage.events('FailedScheduling')], [names.length, []]);
+    },
+    { scheduler: true },
+  ));
+
 test('a volume goes to another machine: its pods stop when it is copied, and start where it is then', () =>
   withStorage(
     async (storage) => {
