@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '../lib/errors.ts';
+import { selectorsIn } from '../machinery/client/by-labels.ts';
 import type { NewObject } from '../machinery/client/client.ts';
 import type { EventRecorder } from '../machinery/client/events.ts';
 import { type Informer, keyOf } from '../machinery/client/informer.ts';
@@ -69,6 +70,7 @@ export class OwnedPods<Owner extends KubeObject> {
   /** Enqueues an owner from now on whenever it or one of its pods changes. */
   follow(queue: WorkQueue): void {
     const { owners, selectorOf } = this.#options;
+    const ownersFor = selectorsIn(owners, (owner) => selectorOf(owner)?.matchLabels ?? {});
     owners.onChange(({ type, object, previous }) => {
       const key = keyOf(object);
       if (type === 'deleted') this.#expectations.forget(key);
@@ -87,7 +89,7 @@ export class OwnedPods<Owner extends KubeObject> {
         if (leaves) this.#expectations.deletionSeen(owner, object.metadata.uid ?? '');
         queue.add(owner);
       } else if (!controllerOf(object)) {
-        for (const candidate of owners.list(object.metadata.namespace ?? '')) {
+        for (const candidate of ownersFor(object)) {
           if (labelSelectorMatches(selectorOf(candidate), object.metadata.labels)) queue.add(keyOf(candidate));
         }
       }
@@ -108,7 +110,7 @@ export class OwnedPods<Owner extends KubeObject> {
   claim(owner: Owner, signal: AbortSignal): Promise<Pod[]> {
     const { resource, selectorOf, mayAdopt, finalizer } = this.#options;
     const { client, pods } = this.#context;
-    const claims = planClaims(owner, selectorOf(owner), claimCandidates(pods, owner));
+    const claims = planClaims(owner, selectorOf(owner), claimCandidates(pods, owner, selectorOf(owner)));
     if (mayAdopt) claims.adopt = claims.adopt.filter((pod) => mayAdopt(owner, pod));
     return applyClaims(claims, { client, owner, ownerResource: resource, resource: r.pods, finalizer, signal });
   }

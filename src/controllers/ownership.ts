@@ -2,6 +2,8 @@
  * Determines which objects a controller owns. It owns those that name it by uid as their controller, adopts matching objects without one,
  * and releases its own that no longer match. Pure, except `applyClaims`.
  */
+
+import { thatMayHave } from '../machinery/client/by-labels.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { Informer } from '../machinery/client/informer.ts';
 import { apiVersionOf, type Resource } from '../machinery/resources.ts';
@@ -106,10 +108,19 @@ export function addControllerIndex<T extends KubeObject>(informer: Informer<T>):
   informer.addIndex(controllerIndex, (object) => [controllerOf(object)?.uid ?? `free/${object.metadata.namespace ?? ''}`]);
 }
 
+/** To look at so many objects without a controller is cheaper than an index of labels. */
+const fewFree = 20;
+
 /** The objects that this owner has or could adopt: a superset for `planClaims`. Requires the index. */
-export function claimCandidates<T extends KubeObject>(informer: Informer<T>, owner: KubeObject): T[] {
-  return [
-    ...informer.byIndex(controllerIndex, owner.metadata.uid ?? ''),
-    ...informer.byIndex(controllerIndex, `free/${owner.metadata.namespace ?? ''}`),
-  ];
+export function claimCandidates<T extends KubeObject>(
+  informer: Informer<T>,
+  owner: KubeObject,
+  selector: LabelSelector | undefined,
+): T[] {
+  const { uid = '', namespace = '' } = owner.metadata;
+  const free =
+    informer.countIn(controllerIndex, `free/${namespace}`) > fewFree && selector?.matchLabels
+      ? thatMayHave(informer, namespace, selector.matchLabels).filter((object) => !controllerOf(object))
+      : informer.byIndex(controllerIndex, `free/${namespace}`);
+  return [...informer.byIndex(controllerIndex, uid), ...free];
 }

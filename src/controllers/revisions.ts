@@ -52,7 +52,7 @@ export function templateOf({ data }: ControllerRevision): PodTemplateSpec | unde
 export async function keepHistory<Owner extends RevisedOwner>(owner: Owner, options: HistoryOptions<Owner>): Promise<History> {
   const { client, resource, revisions, signal } = options;
   const namespace = owner.metadata.namespace ?? '';
-  const claims = planClaims(owner, owner.spec?.selector, claimCandidates(revisions, owner));
+  const claims = planClaims(owner, owner.spec?.selector, claimCandidates(revisions, owner, owner.spec?.selector));
   const all = await applyClaims(claims, { client, owner, ownerResource: resource, resource: r.controllerRevisions, signal });
   all.sort((a, b) => Number(BigInt(a.revision) - BigInt(b.revision)) || (a.metadata.name < b.metadata.name ? -1 : 1));
   const collisionCount = owner.status?.collisionCount ?? 0;

@@ -30,6 +30,9 @@ export interface NoPreemption {
   waitsFor?: string;
 }
 
+/** At least the budgets that select the pod. */
+export type BudgetsOf = (pod: Pod) => readonly PodDisruptionBudget[];
+
 /** After this many candidates the rest of a large cluster is not tried. */
 const candidatesMin = 100;
 
@@ -37,7 +40,7 @@ export function preempt(
   needs: PodNeeds,
   cluster: Snapshot,
   { nodes }: Decision,
-  budgets: readonly PodDisruptionBudget[],
+  budgetsOf: BudgetsOf,
   random: Pick<Random, 'int'>,
 ): Preemption | NoPreemption {
   const failures = new Map(nodes.map(({ node, failure }) => [node, failure]));
@@ -50,7 +53,7 @@ export function preempt(
   const enough = Math.max(candidatesMin, nodes.length / 10);
   const offset = open.length > 0 ? random.int(open.length) : 0;
   for (let index = 0; index < open.length && !('reasons' in checks); index++) {
-    const tried = tryNode(needs.pod, open[(offset + index) % open.length] as NodeState, checks, budgets);
+    const tried = tryNode(needs.pod, open[(offset + index) % open.length] as NodeState, checks, budgetsOf);
     if ('reasons' in tried) reasons.push(tried);
     else candidates.push(tried);
     if (candidates.length >= enough && candidates.some(({ violations }) => violations === 0)) break;
@@ -82,7 +85,7 @@ function isPreempted({ metadata, status }: Pod): boolean {
 }
 
 /** Removes all possible victims, then adds back those that can stay: first those that a budget protects, then the most important ones. */
-function tryNode(pod: Pod, node: NodeState, checks: Checks, budgets: readonly PodDisruptionBudget[]): Candidate | Failure {
+function tryNode(pod: Pod, node: NodeState, checks: Checks, budgetsOf: BudgetsOf): Candidate | Failure {
   const lesser = [...node.pods()].filter((other) => priorityOf(other.pod) < priorityOf(pod));
   if (lesser.length === 0) return noVictims;
   lesser.sort(byImportance);
@@ -100,7 +103,7 @@ function tryNode(pod: Pod, node: NodeState, checks: Checks, budgets: readonly Po
     lesser.forEach(putBack);
     return failure;
   }
-  const protectedOnes = protectedBy(budgets, lesser);
+  const protectedOnes = protectedBy(budgetsOf, lesser);
   const victims: PodNeeds[] = [];
   for (const other of [...protectedOnes, ...lesser.filter((each) => !protectedOnes.has(each))]) {
     putBack(other);
@@ -124,16 +127,18 @@ function startMs({ status }: Pod): number {
 }
 
 /** The pods whose eviction, in this order, would exceed their disruption budgets. */
-function protectedBy(budgets: readonly PodDisruptionBudget[], pods: readonly PodNeeds[]): ReadonlySet<PodNeeds> {
+function protectedBy(budgetsOf: BudgetsOf, pods: readonly PodNeeds[]): ReadonlySet<PodNeeds> {
   const beyond = new Set<PodNeeds>();
-  for (const { metadata, spec, status } of budgets) {
-    let allowed = status?.disruptionsAllowed ?? 0;
-    for (const needs of pods) {
-      const { namespace, name, labels } = needs.pod.metadata;
+  const evicted = new Map<PodDisruptionBudget, number>();
+  for (const needs of pods) {
+    const { namespace, name, labels } = needs.pod.metadata;
+    for (const budget of budgetsOf(needs.pod)) {
+      const { metadata, spec, status } = budget;
       if (namespace !== metadata.namespace || !labels || !labelSelectorMatches(spec?.selector, labels)) continue;
       if (status?.disruptedPods?.[name]) continue;
-      allowed -= 1;
-      if (allowed < 0) beyond.add(needs);
+      const count = (evicted.get(budget) ?? 0) + 1;
+      evicted.set(budget, count);
+      if (count > (status?.disruptionsAllowed ?? 0)) beyond.add(needs);
     }
   }
   return beyond;

@@ -1,6 +1,8 @@
 /** Makes room for pods that fit nowhere: chooses victims, evicts them, and reserves the space for the waiting pod. */
+
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
+import { selectorsIn } from '../machinery/client/by-labels.ts';
 import type { EventRecorder } from '../machinery/client/events.ts';
 import type { Informer } from '../machinery/client/informer.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
@@ -8,7 +10,7 @@ import type { Pod } from '../machinery/types.ts';
 import type { Binder } from './binder.ts';
 import type { ClusterCache } from './cluster-cache.ts';
 import { type PodNeeds, priorityOf } from './pod-needs.ts';
-import { preempt } from './preemption.ts';
+import { type BudgetsOf, preempt } from './preemption.ts';
 import type { Decision } from './types.ts';
 
 export interface PreemptorOptions {
@@ -28,17 +30,19 @@ export interface PreemptorOptions {
 
 export class Preemptor {
   readonly #options: PreemptorOptions;
+  readonly #budgetsOf: BudgetsOf;
 
   constructor(options: PreemptorOptions) {
     this.#options = options;
+    this.#budgetsOf = selectorsIn(options.budgets, ({ spec }) => spec?.selector?.matchLabels ?? {});
   }
 
   /** Adds the victims to the decision, or the reason why there are none. Returns the node that the pod waits for from now on, or ''. */
   makeRoom(needs: PodNeeds, decision: Decision): string {
-    const { cache, budgets, random, onRoom } = this.#options;
+    const { cache, random, onRoom } = this.#options;
     const cluster = cache.snapshot();
     if (cluster.nodes.length === 0) return '';
-    const outcome = preempt(needs, cluster, decision, budgets.list(), random);
+    const outcome = preempt(needs, cluster, decision, this.#budgetsOf, random);
     const uid = needs.pod.metadata.uid ?? '';
     if ('why' in outcome) {
       decision.preemption = outcome.why;

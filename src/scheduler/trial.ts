@@ -119,7 +119,7 @@ export class Trial {
       await this.#pause();
       const needs = needsOf(successorOf(pod));
       const decision = schedule(needs, cache.snapshot(), () => 0);
-      const outcome = decision.node ? undefined : preempt(needs, cache.snapshot(), decision, budgets, random);
+      const outcome = decision.node ? undefined : preempt(needs, cache.snapshot(), decision, () => budgets, random);
       const room = outcome && 'victims' in outcome ? outcome : undefined;
       for (const found of room?.victims ?? []) {
         // The cache knows a pod that has moved here as its successor.

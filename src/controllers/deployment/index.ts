@@ -87,7 +87,7 @@ export function deploymentController(context: ControllerContext): Controller {
       queue.addAfter(key, staleMs);
       return;
     }
-    const owned = await applyClaims(planClaims(deployment, selector, claimCandidates(replicaSets, deployment)), {
+    const owned = await applyClaims(planClaims(deployment, selector, claimCandidates(replicaSets, deployment, selector)), {
       client,
       owner: deployment,
       ownerResource: r.deployments,

@@ -3,6 +3,7 @@
  * (src/api/subresources/pod-eviction.ts); the status is written on the version that was read, so neither loses what the other counted.
  */
 
+import { selectorsIn, thatMayHave } from '../../machinery/client/by-labels.ts';
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { goSelector } from '../../machinery/go-format.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
@@ -10,9 +11,8 @@ import * as r from '../../machinery/resources.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { KubeObject, LabelSelector, OwnerReference, Pod, Scale } from '../../machinery/types.ts';
-import { podsThatMayHave, selectorsIn } from '../by-labels.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { controllerOf } from '../ownership.ts';
+import { addControllerIndex, controllerIndex, controllerOf } from '../ownership.ts';
 import { queueController } from '../queue-controller.ts';
 import { writeStatus } from '../same.ts';
 import { failedStatus, needsScale, planDisruptions } from './plan.ts';
@@ -30,13 +30,14 @@ export function disruptionController(context: ControllerContext): Controller {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
   });
   const budgetsOf = selectorsIn(budgets, ({ spec }) => spec?.selector?.matchLabels ?? {});
-  pods.onChange(({ object, previous }) => {
-    for (const pod of previous ? [object, previous] : [object]) {
-      for (const budget of budgetsOf(pod)) {
-        if (labelSelectorMatches(budget.spec?.selector, pod.metadata.labels)) controller.queue.addAfter(keyOf(budget), settleMs);
-      }
+  const recount = (pod: Pod) => {
+    for (const budget of budgetsOf(pod)) {
+      if (labelSelectorMatches(budget.spec?.selector, pod.metadata.labels)) controller.queue.addAfter(keyOf(budget), settleMs);
     }
-  });
+  };
+  pods.onChange(({ object, previous }) => (previous ? [object, previous] : [object]).forEach(recount));
+  addControllerIndex(pods);
+  addControllerIndex(context.replicaSets);
   const sized = [
     context.replicaSets,
     context.deployments,
@@ -46,7 +47,8 @@ export function disruptionController(context: ControllerContext): Controller {
   for (const informer of sized as Informer<Sized>[]) {
     informer.onChange(({ object, previous }: { object: Sized; previous?: Sized }) => {
       if (previous && object.spec?.replicas === previous.spec?.replicas) return;
-      for (const budget of budgets.list(object.metadata.namespace)) controller.queue.addAfter(keyOf(budget), settleMs);
+      const owners = [object, ...context.replicaSets.byIndex(controllerIndex, object.metadata.uid ?? '')];
+      for (const { metadata } of owners) pods.byIndex(controllerIndex, metadata.uid ?? '').forEach(recount);
     });
   }
 
@@ -55,7 +57,7 @@ export function disruptionController(context: ControllerContext): Controller {
     const budget = budgets.get(namespace, name);
     if (!budget) return;
     const { selector } = budget.spec ?? {};
-    const candidates = podsThatMayHave(pods, namespace, selector?.matchLabels);
+    const candidates = thatMayHave(pods, namespace, selector?.matchLabels);
     const chosen = candidates.filter(({ metadata }) => labelSelectorMatches(selector, metadata.labels));
     if (chosen.length === 0) recorder.record(budget, 'Normal', 'NoPods', 'No matching pods found');
     const scale = needsScale(budget) ? await scaleOf(budget, chosen, signal) : 0;

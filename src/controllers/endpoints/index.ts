@@ -1,10 +1,10 @@
 /** Maintains the Endpoints object of every service with a selector. Writes name the version they are based on. */
 
+import { thatMayHave } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
-import { podsThatMayHave } from '../by-labels.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
@@ -33,7 +33,7 @@ export function endpointsController(context: ControllerContext): Controller {
       return;
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
-    const { subsets, labels, annotations } = planEndpoints(service, podsThatMayHave(pods, namespace, selectorOf(service)));
+    const { subsets, labels, annotations } = planEndpoints(service, thatMayHave(pods, namespace, selectorOf(service)));
     const metadata = { name, namespace, labels, annotations };
     if (!existing) {
       if (await exists(client.create(r.endpoints, { metadata, subsets }, { namespace, signal }))) controller.queue.retry(key);

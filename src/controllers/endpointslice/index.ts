@@ -3,13 +3,13 @@
  * duplicates.
  */
 
+import { thatMayHave } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
-import { podsThatMayHave } from '../by-labels.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { Expectations } from '../expectations.ts';
 import { controllerReference } from '../ownership.ts';
@@ -65,7 +65,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
       controller.queue.addAfter(key, expectations.patienceMs);
       return;
     }
-    const plan = planSlices(service, podsThatMayHave(pods, namespace, selectorOf(service)), existing, {
+    const plan = planSlices(service, thatMayHave(pods, namespace, selectorOf(service)), existing, {
       of: (nodeName) => zoneOf(nodes.get(undefined, nodeName)),
       shares: () => zoneShares(nodes.list()),
     });

@@ -1,4 +1,5 @@
 /** Writes the statuses of the Gateway API's objects that the cluster serves, and creates its GatewayClass. */
+import { keyOf } from '../../machinery/client/informer.ts';
 import { takenAt } from '../../machinery/network/machine-ports.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound, unless } from '../../machinery/status.ts';
@@ -7,6 +8,7 @@ import { GatewayObjects } from '../../routing/gateway/objects.ts';
 import { gatewayReferences } from '../../routing/gateway/references.ts';
 import { gatewayClasses } from '../../routing/gateway/resources.ts';
 import { gatewayController as controllerName, type GatewayView } from '../../routing/gateway/view.ts';
+import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { addressesFor, machinesFor } from '../ingress/plan.ts';
@@ -39,11 +41,10 @@ export function gatewayController(context: ControllerContext): Controller {
   const held = new HeldPorts(pods, clock, (afterMs) => {
     if (objects.hasGateways) queue.addAfter(onlyKey, gatherMs + afterMs);
   });
-  for (const informer of [nodes, services]) {
-    informer.onChange(() => {
-      if (objects.hasGateways) touch();
-    });
-  }
+  /** The keys of the services that the statuses were computed from, also of missing ones. Changes of others do not matter. */
+  const needed = new Set<string>();
+  services.onChange(({ object }) => needed.has(keyOf(object)) && touch());
+  nodes.onChange((change) => changesAddresses(change) && objects.hasGateways && touch());
 
   async function reconcile(_: string, signal: AbortSignal): Promise<void> {
     if (!objects.isSynced) return;
@@ -57,7 +58,10 @@ export function gatewayController(context: ControllerContext): Controller {
     };
     const complete: GatewayView = {
       ...view,
-      service: (namespace, name) => services.get(namespace, name),
+      service(namespace, name) {
+        needed.add(`${namespace}/${name}`);
+        return services.get(namespace, name);
+      },
       secret: (namespace, name) => found.secrets.get(`${namespace}/${name}`),
       configMap: (namespace, name) => found.configMaps.get(`${namespace}/${name}`),
       taken({ port, protocol }, { spec }) {
@@ -66,6 +70,7 @@ export function gatewayController(context: ControllerContext): Controller {
         return takenAt(wanted, machinesFor(own, nodes.list()) ?? [], held.at(wanted));
       },
     };
+    needed.clear();
     const updates = gatewayStatuses(complete, (gatewayClass) => addressesFor(gatewayClass, nodes.list()) ?? [], clock.wallMs());
     for (const { resource, object, status } of updates) {
       if (sameStatus(status, object.status)) continue;

@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
+import { SelectorIndex } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
@@ -29,13 +30,16 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
   const autoscalers = context.informer(r.horizontalPodAutoscalers);
   const recorder = context.recorder('horizontal-pod-autoscaler');
   const known = new Map<string, Known>();
-  const parts: LookContext = { client, pods: context.pods, options: context.options, autoscalers, recorder, known };
+  const selectors = new SelectorIndex();
+  const parts: LookContext = { client, pods: context.pods, options: context.options, selectors, recorder, known };
   const keysOf = r.horizontalPodAutoscalers;
   const controller = queueController(context, { name: 'horizontal-pod-autoscaler', keysOf, concurrency, reconcile });
   const { queue } = controller;
   autoscalers.onChange(({ type, object, previous }) => {
-    if (type === 'deleted') known.delete(keyOf(object));
-    else if (!previous || !sameJson(object.spec, previous.spec)) queue.add(keyOf(object));
+    if (type === 'deleted') {
+      known.delete(keyOf(object));
+      selectors.set(keyOf(object), undefined);
+    } else if (!previous || !sameJson(object.spec, previous.spec)) queue.add(keyOf(object));
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {

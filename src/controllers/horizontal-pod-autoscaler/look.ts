@@ -1,7 +1,7 @@
 /** One look at an autoscaler: what it is given, and what its status will say. */
 
+import type { SelectorIndex } from '../../machinery/client/by-labels.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
-import type { Informer } from '../../machinery/client/informer.ts';
 import { withCondition } from '../../machinery/conditions.ts';
 import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 import type { ControllerContext } from '../context.ts';
@@ -19,7 +19,8 @@ export interface Known {
 }
 
 export interface LookContext extends Pick<ControllerContext, 'client' | 'pods' | 'options'> {
-  autoscalers: Informer<HorizontalPodAutoscaler>;
+  /** The labels that each autoscaler demanded of its pods in its last run. */
+  selectors: SelectorIndex;
   recorder: EventRecorder;
   /** Keyed by autoscaler. */
   known: Map<string, Known>;

@@ -1,10 +1,9 @@
 /** Asks for an autoscaler's metrics, and finds the replicas that they recommend. */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { keyOf } from '../../machinery/client/informer.ts';
-import { demandedLabels, parseLabelSelector } from '../../machinery/selectors.ts';
+import { thatMayHave } from '../../machinery/client/by-labels.ts';
+import { demandedValues, parseLabelSelector } from '../../machinery/selectors.ts';
 import type { Pod, Scale } from '../../machinery/types.ts';
-import { podsThatMayHave } from '../by-labels.ts';
 import { type Look, type LookContext, tell } from './look.ts';
 import type { MetricsSource } from './metrics-source.ts';
 import { type HpaMeasured, type Load, MetricFailure, type Proposal, propose, toleranceOf } from './proposals.ts';
@@ -30,10 +29,12 @@ export async function recommend(
     return fail('SelectorRequired', 'InvalidSelector', 'selector is required', condition);
   }
   const matches = parseLabelSelector(selector);
-  const demanded = demandedLabels(selector).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value] as const]));
-  const candidates = podsThatMayHave(pods, autoscaler.metadata.namespace ?? '', Object.fromEntries(demanded));
+  const labels = demandedValues(selector);
+  const candidates = thatMayHave(pods, autoscaler.metadata.namespace ?? '', labels);
   const chosen = candidates.filter(({ metadata }) => matches(metadata.labels));
   known.selects = matches;
+  // It may have been deleted during this run.
+  if (context.known.has(key)) context.selectors.set(key, labels);
   const rivals = rivalsOf(context, look, chosen);
   if (rivals.length > 0) {
     const all = [key, ...rivals].sort().join(' ');
@@ -81,11 +82,11 @@ export async function recommend(
 }
 
 /** Other autoscalers that select one of these pods. */
-function rivalsOf({ autoscalers, known }: LookContext, { key, autoscaler }: Look, chosen: readonly Pod[]): string[] {
+function rivalsOf({ selectors, known }: LookContext, { key }: Look, chosen: readonly Pod[]): string[] {
   // The pods of a workload share their labels.
-  const labels = [...new Set(chosen.map(({ metadata }) => metadata.labels))];
-  return autoscalers
-    .list(autoscaler.metadata.namespace)
-    .map(keyOf)
-    .filter((other) => other !== key && labels.some((each) => known.get(other)?.selects?.(each)));
+  const different = new Map(chosen.map((pod) => [pod.metadata.labels, pod]));
+  const choosing = [...different].flatMap(([labels, pod]) =>
+    selectors.keysFor(pod).filter((other) => other !== key && known.get(other)?.selects?.(labels)),
+  );
+  return [...new Set(choosing)];
 }

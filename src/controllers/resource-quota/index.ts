@@ -19,6 +19,8 @@ import { counts, isUncounted, mayGiveBack, planQuota } from './plan.ts';
 const concurrency = 2;
 /** Changes within this time are counted together. */
 const settleMs = 100;
+/** What it takes to read an object. The queue does not see that time, and would count a large namespace without a pause. */
+const readMsEach = 0.05;
 /** Numerous and short-lived, so they are not watched; the periodic count includes them. */
 const unwatched = new Set(['events', 'leases']);
 
@@ -82,6 +84,10 @@ export function resourceQuotaController(context: ControllerContext): Controller 
           unread ??= error;
         }
       }
+      controller.queue.took(
+        key,
+        [...found.values()].reduce((sum, { length }) => sum + length * readMsEach, 0),
+      );
       const plan = planQuota(quota, (of) => found.get(textOf(of)), clock.wallMs());
       controller.queue.addAfter(key, plan.recountInMs);
       if (!sameStatus(plan.status, quota.status)) {

@@ -33,10 +33,12 @@ export function mayGiveBack(
 ): boolean {
   if (type === 'deleted') return true;
   if (!previous) return false;
+  // Every pod gets a machine and runs, and every claim gets a volume. That changes no usage.
   const state = ({ metadata, ...rest }: KubeObject) => {
-    const { spec, status } = rest as { spec?: unknown; status?: { phase?: string; allocatedResources?: object } };
+    const { spec, status } = rest as { spec?: object; status?: { phase?: string; allocatedResources?: object } };
     const { phase, allocatedResources } = status ?? {};
-    return { spec, phase, allocatedResources, deletionTimestamp: metadata.deletionTimestamp };
+    const hasEnded = phase === 'Succeeded' || phase === 'Failed';
+    return [{ ...spec, nodeName: '', volumeName: '' }, hasEnded, allocatedResources, metadata.deletionTimestamp];
   };
   return !sameJson(state(object), state(previous));
 }

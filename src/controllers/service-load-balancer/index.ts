@@ -3,11 +3,10 @@
  * service should have belong to others.
  */
 
-import { canonical } from '../../lib/addresses.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
-import { isServed, type Port } from '../../machinery/network/machine-ports.ts';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
+import { isServed, type Port, portKey } from '../../machinery/network/machine-ports.ts';
+import { serviceKeyOf, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
@@ -15,9 +14,19 @@ import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
-import { isBalancedHere, isServedByOthers, machineAddresses, obstacle, pooledAddresses, portsTaken } from './plan.ts';
+import {
+  addressesOf,
+  isBalancedHere,
+  isServedByOthers,
+  machineAddresses,
+  obstacle,
+  pooledAddresses,
+  portsTaken,
+} from './plan.ts';
 
 const manager = 'service-load-balancer';
+const claimIndex = 'balanced-at';
+const serviceIndex = 'of-service';
 
 export function serviceLoadBalancerController(context: ControllerContext): Controller {
   const { client, services, nodes, pods, clock, options } = context;
@@ -34,10 +43,20 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     for (const service of services.list())
       if (isBalancedHere(service) || nodePortsOf(service).length > 0) controller.queue.addAfter(keyOf(service), afterMs);
   };
+  /** What no two services can have: ports of the machines, or addresses of the pool. */
+  const claimsOf = (service: Service) =>
+    !isBalancedHere(service) ? [] : pool.isEmpty ? portsOf(service).map(portKey) : addressesOf(service);
+  const rivalsOf = (service: Service) => claimsOf(service).flatMap((claim) => services.byIndex(claimIndex, claim));
+  /** The keys of services that lack an address of the pool. */
+  const waiting = new Set<string>();
+  services.addIndex(claimIndex, claimsOf);
+  slices.addIndex(serviceIndex, (slice) => [serviceKeyOf(slice)]);
   services.onChange(({ type, object, previous }) => {
     if (type === 'deleted') told.delete(object.metadata.uid ?? '');
-    if (isBalancedHere(object) || (previous && isBalancedHere(previous))) lookAtAll();
-    else if (nodePortsOf(object).length > 0) controller.queue.add(keyOf(object));
+    const balanced = [object, previous ?? object].filter(isBalancedHere);
+    if (balanced.length > 0 || nodePortsOf(object).length > 0) controller.queue.add(keyOf(object));
+    for (const rival of balanced.flatMap(rivalsOf)) controller.queue.add(keyOf(rival));
+    if (previous && isBalancedHere(previous)) for (const key of waiting) controller.queue.add(key);
   });
   const held = new HeldPorts(pods, clock, lookAtAll);
   // The first list of services brings all of them.
@@ -50,6 +69,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const { namespace = '', name } = splitKey(key);
     const service = services.get(namespace, name);
+    waiting.delete(key);
     if (!service) return;
     const machines = nodes.list().filter(({ spec }) => spec?.podCIDR);
     const unserved = taken(service, nodePortsOf(service), machines).map(({ message }) => message);
@@ -88,11 +108,11 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   /** `unserved` gets what is to be told of single machines. */
   async function fromMachines(service: Service, unserved: string[]): Promise<string[] | { hindrance: string }> {
     const machinePorts = new Set((await options.apiAddresses()).map(({ port }) => port));
-    const hindrance = obstacle(service, services.list(), machinePorts);
+    const hindrance = obstacle(service, rivalsOf(service), machinePorts);
     if (hindrance) return { hindrance };
     const of = (machines: readonly Node[]) =>
       machineAddresses(machines, isLocal(service) ? machinesOf(service) : undefined, service.spec?.ipFamilies);
-    const own = (service.spec?.ports ?? []).map(({ port, protocol = 'TCP' }) => ({ port, protocol }));
+    const own = portsOf(service);
     const machines = nodes.list().filter((machine) => of([machine]).length > 0);
     const served = own.find((port) => machines.some((machine) => isServed(machine, port)));
     const free = machines.filter((machine) => !own.some((port) => isServed(machine, port)));
@@ -109,12 +129,10 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const others = services.list().filter((other) => other.metadata.uid !== service.metadata.uid && isBalancedHere(other));
     const uids = new Set(others.map(({ metadata }) => metadata.uid));
     for (const uid of given.keys()) if (!uids.has(uid)) given.delete(uid);
-    const taken = others.flatMap(
-      ({ metadata, status }) =>
-        given.get(metadata.uid ?? '') ?? (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [canonical(ip)] : [])),
-    );
+    const taken = others.flatMap((other) => given.get(other.metadata.uid ?? '') ?? addressesOf(other));
     const found = pooledAddresses(service, pool, new Set(taken));
     if (!('hindrance' in found)) given.set(service.metadata.uid ?? '', found);
+    if ('hindrance' in found || found.length < (service.spec?.ipFamilies?.length ?? 1)) waiting.add(keyOf(service));
     return found;
   }
 
@@ -125,12 +143,14 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     return new Set(ready.flatMap(({ nodeName }) => nodeName ?? []));
   }
 
-  function slicesOf({ metadata }: Service): EndpointSlice[] {
-    return slices.list(metadata.namespace).filter((slice) => slice.metadata.labels?.[serviceNameLabel] === metadata.name);
+  function slicesOf(service: Service): EndpointSlice[] {
+    return slices.byIndex(serviceIndex, keyOf(service));
   }
 
   return controller;
 }
+
+const portsOf = ({ spec }: Service): Port[] => (spec?.ports ?? []).map(({ port, protocol = 'TCP' }) => ({ port, protocol }));
 
 const nodePortsOf = ({ spec }: Service): Port[] =>
   (spec?.ports ?? []).flatMap(({ nodePort, protocol = 'TCP' }) => (nodePort ? [{ port: nodePort, protocol }] : []));

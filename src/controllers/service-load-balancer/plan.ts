@@ -13,6 +13,10 @@ export function isBalancedHere({ spec, metadata }: Service): boolean {
   return spec?.type === 'LoadBalancer' && !spec.loadBalancerClass && !metadata.deletionTimestamp;
 }
 
+export function addressesOf({ status }: Service): string[] {
+  return (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [canonical(ip)] : []));
+}
+
 interface ManagedFields {
   manager?: string;
   subresource?: string;
@@ -105,11 +109,11 @@ export function pooledAddresses(
   pool: AddressPool,
   taken: ReadonlySet<string>,
 ): string[] | { hindrance: string } {
-  const { spec, status } = service;
+  const { spec } = service;
   const wished = spec?.loadBalancerIP ? canonical(spec.loadBalancerIP) : undefined;
   if (wished && !pool.has(wished)) return { hindrance: `${wished} is not in loadBalancer.addresses` };
   if (wished && taken.has(wished)) return { hindrance: `${wished} belongs to another service` };
-  const present = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [canonical(ip)] : []));
+  const present = addressesOf(service);
   const addresses = (spec?.ipFamilies ?? ['IPv4']).flatMap((family) => {
     const fits = (ip: string | undefined) => ip !== undefined && familyOf(ip) === family && pool.has(ip) && !taken.has(ip);
     return [wished, ...present].find(fits) ?? pool.free(family as Family, taken) ?? [];

@@ -63,8 +63,13 @@ export function claimsOf(set: StatefulSet, ordinal: number): NewObject<Persisten
   }));
 }
 
-export function makesClaim(set: StatefulSet, name: string): boolean {
-  return claimTemplates(set).some((template) => name.startsWith(`${template}-${set.metadata.name}-`));
+/** The names of the set's claims, each without the ordinal at its end. */
+export function claimStemsOf(set: StatefulSet): string[] {
+  return claimTemplates(set).map((template) => stemOf(claimName(set, template, 0)));
+}
+
+export function stemOf(claim: string): string {
+  return claim.slice(0, claim.lastIndexOf('-') + 1);
 }
 
 function claimTemplates({ spec }: StatefulSet): string[] {

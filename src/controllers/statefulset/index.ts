@@ -14,9 +14,10 @@ import { queueController } from '../queue-controller.ts';
 import { keepHistory, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { Claims } from './claims.ts';
-import { identityLabels, makesClaim, ordinalOf, podOf } from './identity.ts';
+import { claimStemsOf, identityLabels, ordinalOf, podOf, stemOf } from './identity.ts';
 import { planPods, planStatus } from './plan.ts';
 
+const claimsIndex = 'claims';
 const concurrency = 4;
 
 const words: EventWords<StatefulSet> = {
@@ -42,6 +43,7 @@ export function statefulSetController(context: ControllerContext): Controller {
     mayAdopt: (set, pod) => ordinalOf(set, pod) !== undefined,
   });
   addControllerIndex(revisions);
+  sets.addIndex(claimsIndex, (set) => claimStemsOf(set).map((stem) => `${set.metadata.namespace}/${stem}`));
 
   const controller = queueController(context, { name: 'statefulset', keysOf: r.statefulSets, concurrency, reconcile });
   const { queue } = controller;
@@ -49,8 +51,7 @@ export function statefulSetController(context: ControllerContext): Controller {
   sets.onChange(({ type, object }) => type === 'deleted' && claims.writes.forget(keyOf(object)));
   allClaims.onChange(({ type, object }) => {
     const { name, namespace } = object.metadata;
-    for (const set of sets.list(namespace)) {
-      if (!makesClaim(set, name)) continue;
+    for (const set of sets.byIndex(claimsIndex, `${namespace}/${stemOf(name)}`)) {
       if (type === 'deleted') claims.writes.ended(keyOf(set), object);
       queue.add(keyOf(set));
     }

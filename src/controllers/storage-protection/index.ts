@@ -26,6 +26,8 @@ export function claimProtectionController(context: ControllerContext): Controlle
     concurrency,
     reconcile,
   });
+  /** The latest list of pods, with the keys of the claims that they use. */
+  let listed: { namespace: string; revision: number; used: ReadonlySet<string> } | undefined;
   pods.addIndex(claimsIndex, claimKeysOf);
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
@@ -41,12 +43,22 @@ export function claimProtectionController(context: ControllerContext): Controlle
     if (!isKeptBy(claimProtection, claim)) return tellUse(key, claim, signal);
     if (pods.byIndex(claimsIndex, key).some((pod) => uses(pod, key))) return;
     // A pod may just have been assigned to a machine, which the copy does not show yet.
-    const { items } = await client.list(r.pods, { namespace: namespace ?? '', signal });
-    if (items.some((pod) => uses(pod, key))) {
+    if (await isUsedSinceDeletion(claim, signal)) {
       controller.queue.addAfter(key, recheckMs);
       return;
     }
     await letGo(context, r.persistentVolumeClaims, withoutFinalizer(claim, claimProtection), signal);
+  }
+
+  /** The claims of a namespace are often deleted together. One list of its pods answers for all that were deleted before it. */
+  async function isUsedSinceDeletion(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<boolean> {
+    const { namespace = '', resourceVersion } = claim.metadata;
+    const isAnswered = listed?.namespace === namespace && listed.revision >= Number(resourceVersion);
+    if (isAnswered && !listed?.used.has(keyOf(claim))) return false;
+    const list = await client.list(r.pods, { namespace, signal });
+    const used = new Set(list.items.flatMap((pod) => claimKeysOf(pod).filter((key) => uses(pod, key))));
+    listed = { namespace, revision: Number(list.resourceVersion), used };
+    return used.has(keyOf(claim));
   }
 
   async function tellUse(key: string, claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {

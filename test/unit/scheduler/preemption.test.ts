@@ -30,7 +30,7 @@ function outcomeOf(pod: Pod, nodes: Node[], placed: [Pod, string][], budgets: Po
   const decision = schedule(needsOf(pod), cluster, () => 0);
   assert.is(decision.node, undefined);
   const before = cluster.nodes.map(({ podCount, requested }) => [podCount, requested.cpuMilli]);
-  const outcome = preempt(needsOf(pod), cluster, decision, budgets, first);
+  const outcome = preempt(needsOf(pod), cluster, decision, () => budgets, first);
   assert.equal(
     cluster.nodes.map(({ podCount, requested }) => [podCount, requested.cpuMilli]),
     before,

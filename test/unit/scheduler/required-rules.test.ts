@@ -109,7 +109,7 @@ for (let seed = 1; seed <= 60; seed++) {
       );
       let goesTo = decision.node;
       if (!goesTo) {
-        const outcome = preempt(needsOf(pod), cache.snapshot(), decision, [], random);
+        const outcome = preempt(needsOf(pod), cache.snapshot(), decision, () => [], random);
         if ('why' in outcome) continue;
         goesTo = outcome.node;
         preempted += outcome.victims.length;

@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { podsThatMayHave, selectorsIn } from '../../../src/controllers/by-labels.ts';
-import { silentLogger } from '../../../src/lib/logger.ts';
-import { seededRandom } from '../../../src/lib/random.ts';
-import { Informer } from '../../../src/machinery/client/informer.ts';
-import * as r from '../../../src/machinery/resources.ts';
-import { labelSelectorMatches } from '../../../src/machinery/selectors.ts';
-import type { KubeObject, Pod, Service } from '../../../src/machinery/types.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
-import { MemoryClient } from '../machinery/client/memory-client.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import { SelectorIndex, selectorsIn, thatMayHave } from '../../../../src/machinery/client/by-labels.ts';
+import { Informer } from '../../../../src/machinery/client/informer.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import { labelSelectorMatches } from '../../../../src/machinery/selectors.ts';
+import type { KubeObject, Pod, Service } from '../../../../src/machinery/types.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryClient } from './memory-client.ts';
 
 type Labels = Record<string, string>;
 
@@ -45,7 +45,7 @@ test('each pod of a selector is found once, and each selector of a pod', async (
     labelSelectorMatches({ matchLabels: selectorOf(one) ?? {} }, metadata.labels);
   for (const one of services.list()) {
     const chosen = (all: Pod[]) => names(all.filter((each) => selects(one, each)));
-    assert.equal(chosen(podsThatMayHave(pods, one.metadata.namespace!, selectorOf(one))), chosen(pods.list()));
+    assert.equal(chosen(thatMayHave(pods, one.metadata.namespace!, selectorOf(one))), chosen(pods.list()));
   }
   const servicesOf = selectorsIn(services, selectorOf);
   for (const one of pods.list()) {
@@ -59,8 +59,19 @@ test('other applications of the namespace are not looked at', async () => {
   const pods = await informerOf(r.pods, apps.map(pod));
   const withoutSelector = { metadata: { name: 'outside', namespace: 'a' }, spec: {} } as Service;
   const services = await informerOf(r.services, [...apps.map(service), withoutSelector]);
-  assert.equal(names(podsThatMayHave(pods, 'a', apps[3]![1])), ['p3']);
+  assert.equal(names(thatMayHave(pods, 'a', apps[3]![1])), ['p3']);
   assert.equal(names(selectorsIn(services, selectorOf)(pods.get('a', 'p3')!)), ['s3']);
+});
+
+test('a selector is found only while it demands what the pod has, also among releases of one chart', () => {
+  const index = new SelectorIndex();
+  for (const instance of ['blue', 'green']) index.set(`a/${instance}`, { instance, name: 'shop' });
+  index.set('a/empty', { instance: '', name: 'shop' });
+  const blue = pod(['a', { name: 'shop', instance: 'blue', hash: '1' }], 1);
+  assert.equal([index.keysFor(blue), index.keysFor(pod(['a', { name: 'shop' }], 2))], [['a/blue'], []]);
+  index.set('a/green', { name: 'shop' });
+  index.set('a/blue', undefined);
+  assert.equal(index.keysFor(blue), ['a/green']);
 });
 
 test.run();

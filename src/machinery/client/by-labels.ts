@@ -1,0 +1,85 @@
+/**
+ * Finds the pods of a selector, and the selectors of a pod, without a look at all others of their namespace: that may have 50,000 pods and 500
+ * services. The results may have more than those that match, so whoever asks still checks.
+ */
+import { SetMap } from '../../lib/set-map.ts';
+import { sameJson } from '../same-json.ts';
+import type { KubeObject, Pod } from '../types.ts';
+import { type Informer, keyOf, splitKey } from './informer.ts';
+
+type Labels = Readonly<Record<string, string>> | undefined;
+
+const labelIndex = 'label';
+
+/** Neither a namespace nor a label has a space. */
+function entriesOf(namespace: string | undefined, labels: Labels): string[] {
+  return Object.entries(labels ?? {}).map(([key, value]) => `${namespace} ${key} ${value}`);
+}
+
+/** The objects of the namespace that have the rarest of these labels; without labels, all of them. */
+export function thatMayHave<T extends KubeObject>(objects: Informer<T>, namespace: string, labels: Labels): T[] {
+  objects.addIndex(labelIndex, ({ metadata }) => entriesOf(metadata.namespace, metadata.labels));
+  const [rarest] = entriesOf(namespace, labels).sort((a, b) => objects.countIn(labelIndex, a) - objects.countIn(labelIndex, b));
+  return rarest === undefined ? objects.list(namespace) : objects.byIndex(labelIndex, rarest);
+}
+
+/** Selectors by all the labels that they demand. Many may share some of them, as the releases of one chart do. */
+export class SelectorIndex {
+  /** Namespace → the names of demanded labels → their values → keys of objects. */
+  readonly #keys = new Map<string, Map<string, SetMap<string>>>();
+  readonly #demanded = new Map<string, Labels>();
+
+  /** `key` is that of an object in a namespace. `demanded`: the labels that all its pods have, undefined if it selects none. */
+  set(key: string, demanded: Labels): void {
+    if (sameJson(demanded, this.#demanded.get(key))) return;
+    this.#remove(key);
+    if (!demanded) return;
+    this.#demanded.set(key, demanded);
+    const [namespace, names, values] = placeOf(key, demanded);
+    const byNames = this.#keys.get(namespace) ?? new Map<string, SetMap<string>>();
+    const byValues = byNames.get(names) ?? new SetMap<string>();
+    byValues.add(values, key);
+    this.#keys.set(namespace, byNames.set(names, byValues));
+  }
+
+  /** The keys of the objects that demand no label which the pod lacks. */
+  keysFor({ metadata: { namespace = '', labels } }: KubeObject): string[] {
+    return [...(this.#keys.get(namespace) ?? [])].flatMap(([names, byValues]) => [...byValues.get(valuesOf(names, labels))]);
+  }
+
+  #remove(key: string): void {
+    const demanded = this.#demanded.get(key);
+    if (!demanded) return;
+    this.#demanded.delete(key);
+    const [namespace, names, values] = placeOf(key, demanded);
+    const byNames = this.#keys.get(namespace)!;
+    const byValues = byNames.get(names)!;
+    byValues.remove(values, key);
+    if (byValues.size === 0) byNames.delete(names);
+    if (byNames.size === 0) this.#keys.delete(namespace);
+  }
+}
+
+function placeOf(key: string, demanded: NonNullable<Labels>): [namespace: string, names: string, values: string] {
+  const names = Object.keys(demanded).sort().join(' ');
+  return [splitKey(key).namespace ?? '', names, valuesOf(names, demanded)];
+}
+
+/** No value of a label is an exclamation mark. */
+function valuesOf(names: string, labels: Labels): string {
+  return names.replace(/\S+/g, (name) => (labels && Object.hasOwn(labels, name) ? labels[name]! : '!'));
+}
+
+/** Returns the function that finds the objects which may select a pod. `demanded`: see `SelectorIndex.set`. */
+export function selectorsIn<T extends KubeObject>(informer: Informer<T>, demanded: (object: T) => Labels): (pod: Pod) => T[] {
+  // The index is filled at the first question: where all pods have a controller, nobody asks who may adopt one.
+  let index: SelectorIndex | undefined;
+  informer.onChange(({ type, object }) => index?.set(keyOf(object), type === 'deleted' ? undefined : demanded(object)));
+  return (pod) => {
+    if (!index) {
+      index = new SelectorIndex();
+      for (const object of informer.list()) index.set(keyOf(object), demanded(object));
+    }
+    return index.keysFor(pod).flatMap((key) => informer.get(pod.metadata.namespace, splitKey(key).name) ?? []);
+  };
+}
