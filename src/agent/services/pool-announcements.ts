@@ -7,6 +7,7 @@ import { GatheredWrites } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
+import { takesBalancedConnections } from '../../machinery/network/balanced-nodes.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import type { AddressAnnouncer } from '../network/address-announcer.ts';
@@ -52,7 +53,9 @@ export class PoolAnnouncements {
     const leadsToBalanced = (slice: EndpointSlice) => services.countIn(balancedIndex, serviceKeyOf(slice)) > 0;
     services.onChange(({ object, previous = object }) => [object, previous].some(isBalanced) && this.#look());
     slices.onChange(({ object, previous = object }) => [object, previous].some(leadsToBalanced) && this.#look());
-    nodes.onChange(() => this.#look());
+    nodes.onChange(({ type, object, previous = object }) => {
+      if (type !== 'updated' || takesBalancedConnections(object) !== takesBalancedConnections(previous)) this.#look();
+    });
   }
 
   /** Called when the pod network is up and all services are routed. */
@@ -85,7 +88,7 @@ export class PoolAnnouncements {
 
   #wanted(): string[] {
     const { pool, nodeName, services, slices, nodes } = this.#options;
-    if (!this.#leased) return [];
+    if (!this.#leased || pool.isEmpty) return [];
     return announcedHere({
       pool,
       nodeName,

@@ -14,6 +14,7 @@ import { ControllerError } from '../errors.ts';
 import { queueController } from '../queue-controller.ts';
 import { claimFrom, isDone, isMadeFor, missingClaims, nextStep } from './plan.ts';
 
+const claimsIndex = 'device-claims';
 const concurrency = 4;
 
 /** Makes the claims of new pods. */
@@ -60,13 +61,15 @@ export function claimReleaseController(context: ControllerContext): Controller {
   const { client, pods } = context;
   const claims = context.informer(r.resourceClaims);
   const controller = queueController(context, { name: 'resource-claims', keysOf: r.resourceClaims, concurrency, reconcile });
+  const claimKeysOf = (pod: Pod) => deviceClaimNamesOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
+  pods.addIndex(claimsIndex, claimKeysOf);
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
   });
   pods.onChange(({ type, object, previous }) => {
     const assigned = object.spec?.nodeName && !previous?.spec?.nodeName;
     if (type !== 'deleted' && !isDone(object) && !assigned) return;
-    for (const name of deviceClaimNamesOf(object)) controller.queue.add(`${object.metadata.namespace}/${name}`);
+    for (const key of claimKeysOf(object)) controller.queue.add(key);
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
@@ -117,13 +120,11 @@ export function claimReleaseController(context: ControllerContext): Controller {
 
   /** Somebody has assigned pods of the claim to machines without the scheduler, which would have reserved it for them. */
   async function reserveForAssigned(claim: ResourceClaim, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = claim.metadata;
+    const { namespace = '' } = claim.metadata;
     if (!claim.status?.allocation || claim.metadata.deletionTimestamp) return;
     const lacking = pods
-      .list(namespace)
-      .filter(
-        (pod) => pod.spec?.nodeName && !isDone(pod) && deviceClaimNamesOf(pod).includes(name) && !isReservedFor(claim, pod),
-      );
+      .byIndex(claimsIndex, keyOf(claim))
+      .filter((pod) => pod.spec?.nodeName && !isDone(pod) && !isReservedFor(claim, pod));
     if (lacking.length === 0) return;
     const more = lacking.map(({ metadata }) => ({ resource: 'pods', name: metadata.name, uid: metadata.uid ?? '' }));
     const status = { ...claim.status, reservedFor: [...(claim.status.reservedFor ?? []), ...more] };

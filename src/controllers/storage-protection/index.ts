@@ -10,12 +10,12 @@ import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { attributesClassesOf } from '../../machinery/storage-classes.ts';
 import type { KubeObject } from '../../machinery/types.ts';
+import { podsNaming } from '../claim-users.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { claimKeysOf, isKeptBy, mayGo, references, useOf, uses, withoutFinalizer } from './plan.ts';
 
 const concurrency = 2;
-const claimsIndex = 'claims';
 
 export function claimProtectionController(context: ControllerContext): Controller {
   const { client, pods, clock } = context;
@@ -28,7 +28,6 @@ export function claimProtectionController(context: ControllerContext): Controlle
   });
   /** The latest list of pods, with the keys of the claims that they use. */
   let listed: { namespace: string; revision: number; used: ReadonlySet<string> } | undefined;
-  pods.addIndex(claimsIndex, claimKeysOf);
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
   });
@@ -41,7 +40,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
     const claim = claims.get(namespace, name);
     if (!claim) return;
     if (!isKeptBy(claimProtection, claim)) return tellUse(key, claim, signal);
-    if (pods.byIndex(claimsIndex, key).some((pod) => uses(pod, key))) return;
+    if (podsNaming(pods, key).some((pod) => uses(pod, key))) return;
     // A pod may just have been assigned to a machine, which the copy does not show yet.
     if (await isUsedSinceDeletion(claim, signal)) {
       controller.queue.addAfter(key, recheckMs);
@@ -62,7 +61,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
   }
 
   async function tellUse(key: string, claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {
-    const isReferenced = pods.byIndex(claimsIndex, key).some((pod) => references(pod, key));
+    const isReferenced = podsNaming(pods, key).some((pod) => references(pod, key));
     const conditions = useOf(claim, isReferenced, clock.wallMs());
     if (!conditions) return;
     const status = { ...claim.status, conditions };

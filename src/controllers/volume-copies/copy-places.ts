@@ -2,6 +2,7 @@
  * The machines as places for copies of volumes: which ones the volume's pods can run on, and how much of their disks volumes need. It counts
  * what this leader has just written, so that many new volumes do not all go to one machine.
  */
+
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume, StorageClass } from '../../machinery/kind-types.ts';
 import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
@@ -10,8 +11,10 @@ import { quantityValue } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { isAllowedOn } from '../../machinery/storage-classes.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
+import { volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
+import { podsNaming } from '../claim-users.ts';
 import type { ControllerContext } from '../context.ts';
 import { zoneLabel } from '../endpointslice/zone-hints.ts';
 import { readiness } from '../node-lifecycle/plan.ts';
@@ -19,7 +22,6 @@ import { isFinished } from '../pod-state.ts';
 import { claimKeysOf } from '../storage-protection/plan.ts';
 import type { Place } from './places.ts';
 
-const claimsIndex = 'claims';
 /** How long a machine that gave up a copy by itself, for example because its disk was full, gets no other one of the volume. */
 const refusalMs = 10 * 60_000;
 
@@ -36,7 +38,6 @@ export class CopyPlaces {
   constructor(context: ControllerContext) {
     this.#context = context;
     this.#volumes = context.informer(r.persistentVolumes);
-    context.pods.addIndex(claimsIndex, claimKeysOf);
   }
 
   /** Call this before the record is written. */
@@ -99,7 +100,7 @@ export class CopyPlaces {
 
   /** Also those that still wait for a machine. */
   usersOf(volume: PersistentVolume): Pod[] {
-    return this.#context.pods.byIndex(claimsIndex, claimKeyOf(volume)).filter((pod) => !isFinished(pod));
+    return podsNaming(this.#context.pods, claimKeyOf(volume)).filter((pod) => !isFinished(pod));
   }
 
   /** Names the volumes that the same pods use. */
@@ -115,8 +116,7 @@ export class CopyPlaces {
   #othersOf(volume: PersistentVolume): string[][] {
     const claims = new Set(this.#claimsBeside(volume));
     claims.delete(claimKeyOf(volume));
-    if (claims.size === 0) return [];
-    const others = this.#volumes.list().filter((other) => claims.has(claimKeyOf(other)));
+    const others = [...claims].flatMap((claim) => volumesNaming(this.#volumes, claim));
     return others.map((known) => holdersOfVolume(this.latest(known) ?? known));
   }
 

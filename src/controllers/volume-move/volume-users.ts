@@ -1,4 +1,5 @@
 /** The pods that use a volume, and how they leave it. */
+
 import { errorMessage } from '../../lib/errors.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -6,7 +7,7 @@ import { evictPod } from '../../machinery/pods/evictions.ts';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { podsNaming } from '../claim-users.ts';
 import type { ControllerContext } from '../context.ts';
 import { unreadyMs } from '../node-lifecycle/plan.ts';
 import { controllerOf } from '../ownership.ts';
@@ -27,9 +28,7 @@ export class VolumeUsers {
   /** The pods that have a machine and need the volume there. */
   of({ spec }: PersistentVolume): Pod[] {
     const { namespace, name = '' } = spec?.claimRef ?? {};
-    return this.#context.pods.list().filter((pod) => {
-      return pod.metadata.namespace === namespace && pod.spec?.nodeName && !isFinished(pod) && claimNamesOf(pod).includes(name);
-    });
+    return podsNaming(this.#context.pods, `${namespace}/${name}`).filter((pod) => pod.spec?.nodeName && !isFinished(pod));
   }
 
   /** Why the volume cannot go to this machine with the pods that use it; undefined: it can. */

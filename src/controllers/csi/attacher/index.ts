@@ -11,6 +11,7 @@ import { timestamp } from '../../../machinery/timestamps.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import { controllerAbilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, useOf } from '../../../protocols/csi/volumes.ts';
+import { podsNaming } from '../../claim-users.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { OwnWrites } from '../../own-writes.ts';
 import { queueController } from '../../queue-controller.ts';
@@ -27,8 +28,7 @@ import {
 } from './plan.ts';
 
 const concurrency = 8;
-/** Other loops use this index by the same name. */
-const claimsIndex = 'claims';
+const volumeIndex = 'volume';
 const againMs = 1_000;
 /** A machine that is fenced stops its pods at once, and then lets their volumes go. */
 const letGoMs = 10_000;
@@ -45,13 +45,13 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   /** The volumes that are being given to a node. Until the copy shows it, no other node may get them. */
   const beginning = new Set<string>();
   const begun = new OwnWrites(clock, attachments);
-  pods.addIndex(claimsIndex, claimKeysOf);
+  attachments.addIndex(volumeIndex, ({ spec }) => [spec?.source?.persistentVolumeName ?? []].flat());
+  const attachmentsOf = (volume: string) => attachments.byIndex(volumeIndex, volume);
   const keyOf = (node: string, volume: string) => `${node}/${volume}`;
   /** The nodes with pods that use the volume, or where it is attached. */
   function look(volume: string): void {
     for (const pod of usersOf(volumes.get(undefined, volume))) queue.add(keyOf(pod.spec!.nodeName!, volume));
-    for (const { spec } of attachments.list())
-      if (spec?.source?.persistentVolumeName === volume) queue.add(keyOf(spec.nodeName, volume));
+    for (const { spec } of attachmentsOf(volume)) queue.add(keyOf(spec!.nodeName, volume));
   }
   pods.onChange(({ type, object, previous }) => {
     const isNews =
@@ -87,7 +87,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   function usersOf(volume: PersistentVolume | undefined): Pod[] {
     const { namespace, name } = volume?.spec?.claimRef ?? {};
     const key = `${namespace}/${name}`;
-    return driverVolumeOf(volume) ? pods.byIndex(claimsIndex, key).filter((pod) => uses(pod, key)) : [];
+    return driverVolumeOf(volume) ? podsNaming(pods, key).filter((pod) => uses(pod, key)) : [];
   }
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
@@ -97,9 +97,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     // A pod on a machine that was cut off has ended there, even if its object waits for the machine.
     const isCutOff = nodeHealth.get(node)?.fenced === true;
     const here = users.filter(({ spec, metadata }) => spec?.nodeName === node && !(isCutOff && metadata.deletionTimestamp));
-    const attachment = attachments
-      .list()
-      .find(({ spec }) => spec?.nodeName === node && spec.source?.persistentVolumeName === name);
+    const attachment = attachmentsOf(name).find(({ spec }) => spec?.nodeName === node);
     if (!attachment) {
       if (volume && here.length > 0) await begin(volume, node, here, users, signal);
     } else if (attachment.metadata.deletionTimestamp) await detach(attachment, key, signal);
@@ -118,7 +116,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const isOurs = !(await services.sideCars.serves(driver, 'csi-attacher').catch(() => true));
     const waitMs = isShared(volume) ? 0 : beginning.has(name) ? againMs : begun.staleMs(name);
     if (waitMs > 0) return queue.addAfter(keyOf(node, name), waitMs);
-    const why = attachedElsewhere(volume, node, attachments.list(), users);
+    const why = attachedElsewhere(volume, node, attachmentsOf(name), users);
     if (why) {
       for (const pod of here) recorder.record(pod, 'Warning', 'FailedAttachVolume', why);
       return;

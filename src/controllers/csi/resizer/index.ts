@@ -9,6 +9,7 @@ import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import { controllerAbilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, publishedPath, stagedPath, useOf } from '../../../protocols/csi/volumes.ts';
+import { podsNaming } from '../../claim-users.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { queueController } from '../../queue-controller.ts';
 import { claimKeysOf, uses } from '../../storage-protection/plan.ts';
@@ -17,7 +18,6 @@ import { type ClaimNews, tellClaim } from '../claim-status.ts';
 import { can, type DriverServices, lookAgainMs } from '../driver-service.ts';
 
 const concurrency = 4;
-const claimsIndex = 'claims';
 const resizing = 'Resizing';
 /** The condition while only the node's part is missing. */
 const pendingOnNode = 'FileSystemResizePending';
@@ -28,7 +28,6 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
   const volumes = context.informer(r.persistentVolumes);
   const recorder = context.recorder('csi-resizer');
   const controller = queueController(context, { name: 'csi-resizer', concurrency, keysOf: r.persistentVolumeClaims, reconcile });
-  pods.addIndex(claimsIndex, claimKeysOf);
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted' && isGrowing(object)) controller.queue.add(keyOf(object));
   });
@@ -97,7 +96,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
   async function growOnNode(claim: PersistentVolumeClaim, volume: PersistentVolume, signal: AbortSignal): Promise<void> {
     const key = keyOf(claim);
     // A pod that starts comes here again.
-    const pod = pods.byIndex(claimsIndex, key).find((each) => uses(each, key) && hasVolumes(each));
+    const pod = podsNaming(pods, key).find((each) => uses(each, key) && hasVolumes(each));
     if (!pod) return;
     const { driver, volumeHandle, nodeExpandSecretRef } = volume.spec!.csi!;
     const storage = volume.spec?.capacity?.storage ?? '0';
