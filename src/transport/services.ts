@@ -4,7 +4,7 @@
  */
 import type { Duplex } from 'node:stream';
 import type { Connection, Stream } from '@libp2p/interface';
-import { errorMessage } from '../lib/errors.ts';
+import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { toDuplex } from './duplex.ts';
 import { readFrame } from './duplex-frame.ts';
@@ -73,7 +73,8 @@ export class Services {
       }
       duplex.resume();
     } catch (error) {
-      this.#logger.warn({ peer: from, error }, 'a stream could not be accepted');
+      // Whoever opens a stream may give up, and a lost connection cuts all its streams at once.
+      if (errorCode(error) !== 'StreamReset') this.#logger.warn({ peer: from, error }, 'a stream could not be accepted');
       duplex.destroy();
     }
   }

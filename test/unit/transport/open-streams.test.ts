@@ -1,9 +1,11 @@
 import type { Connection, PeerId, Stream } from '@libp2p/interface';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { silentLogger } from '../../../src/lib/logger.ts';
 import { EnvelopeWriter, readEnvelope } from '../../../src/transport/envelope.ts';
 import { generateIdentity, readIdentity } from '../../../src/transport/identity.ts';
 import { createNode, withOpenStreams } from '../../../src/transport/libp2p-node.ts';
+import { Services } from '../../../src/transport/services.ts';
 
 /** A connection whose streams come in this state. */
 class FakeConnection {
@@ -93,6 +95,14 @@ test('peers hear one another again when one has let go of the other though their
   } finally {
     await Promise.all(peers.map(({ node }) => node.stop()));
   }
+});
+
+test('a stream that is cut before it has named its service is no reason for a warning', async () => {
+  const warnings: string[] = [];
+  const services = new Services({ ...silentLogger, warn: (_, message) => void warnings.push(message) }, () => true);
+  const stream = Object.assign(new EventTarget(), { status: 'reset', abort() {}, getRTT: () => 1, sendWindowUpdate() {} });
+  await services.accept(stream as unknown as Stream, { remotePeer: 'other' } as unknown as Connection);
+  assert.equal(warnings, []);
 });
 
 test.run();
