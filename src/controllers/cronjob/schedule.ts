@@ -27,7 +27,8 @@ export function parseSchedule(text: string, timeZone: string | undefined, sinceM
   // Kubernetes allows `5/15`: every 15th, starting at 5.
   const cron = new Cron(plain, {
     paused: true,
-    timezone: timeZone ?? 'UTC',
+    // A zone's name takes twice as long.
+    ...(timeZone ? { timezone: timeZone } : { utcOffset: 0 }),
     sloppyRanges: true,
     ...(named ? {} : { mode: '5-part' }),
   });

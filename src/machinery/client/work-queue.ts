@@ -27,12 +27,30 @@ const restMsMax = 1_000;
 
 export type WorkHandler = (key: string, signal: AbortSignal) => Promise<void>;
 
+/** Keys in the order of their arrival. */
+class Line extends Set<string> {
+  /** Stays at the first of them. A new iterator would step over all keys that were taken since V8 last tidied the set. */
+  readonly #order = this.values();
+
+  take(): string | undefined {
+    // An iterator that has reached the end sees no later keys.
+    if (this.size === 0) return undefined;
+    const key = this.#order.next().value as string;
+    this.delete(key);
+    return key;
+  }
+}
+
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
-  /** Keys that wait for a worker, in order of arrival. */
-  readonly #waiting = new Set<string>();
-  /** Stays at the first of them. A new iterator would step over all keys that were taken since V8 last tidied the set. */
-  readonly #order = this.#waiting.values();
+  /** Keys that wait for a worker. */
+  #waiting = new Line();
+  /**
+   * Keys that were there before the start: all objects, of which a new leader finds nearly all in order. They take turns with the others, so
+   * that the pods of a machine that died with the old leader do not wait for them.
+   */
+  #backlog = new Line();
+  #isBacklogNext = false;
   readonly #running = new Set<string>();
   /** Keys added during their processing; they wait again when it ends. */
   readonly #again = new Set<string>();
@@ -49,12 +67,12 @@ export class WorkQueue {
 
   /** The number of waiting keys, without those in progress or delayed. */
   get size(): number {
-    return this.#waiting.size;
+    return this.#waiting.size + this.#backlog.size;
   }
 
   /** True when no key is waiting, in progress or delayed. */
   get idle(): boolean {
-    return this.#waiting.size === 0 && this.#running.size === 0 && this.#later.size === 0;
+    return this.size === 0 && this.#running.size === 0 && this.#later.size === 0;
   }
 
   add(key: string): void {
@@ -67,6 +85,7 @@ export class WorkQueue {
       this.addAfter(key, waitMs);
       return;
     }
+    this.#backlog.delete(key);
     this.#waiting.add(key);
     this.#wake?.();
   }
@@ -112,6 +131,7 @@ export class WorkQueue {
    * back-off, unless its namespace is being deleted. Resolves when all handlers have ended; never rejects.
    */
   async run(concurrency: number, handler: WorkHandler, signal: AbortSignal): Promise<void> {
+    [this.#backlog, this.#waiting] = [this.#waiting, this.#backlog];
     const jobs = new Set<Promise<void>>();
     const onAbort = () => this.#wake?.();
     signal.addEventListener('abort', onAbort, { once: true });
@@ -138,10 +158,10 @@ export class WorkQueue {
   }
 
   #take(): string | undefined {
-    // An iterator that has reached the end sees no later keys.
-    if (this.#waiting.size === 0) return undefined;
-    const key = this.#order.next().value as string;
-    this.#waiting.delete(key);
+    const [first, second] = this.#isBacklogNext ? [this.#backlog, this.#waiting] : [this.#waiting, this.#backlog];
+    this.#isBacklogNext = !this.#isBacklogNext;
+    const key = first.take() ?? second.take();
+    if (key === undefined) return undefined;
     this.#running.add(key);
     this.#pace.count(key, this.#options.clock.monotonicMs());
     return key;

@@ -217,4 +217,20 @@ test('new keys without end leave room for others', async () => {
   await ended;
 });
 
+test('keys that come after the start take turns with those from before, and one that comes again is handled once', async () => {
+  const { queue, abort } = setUp();
+  const handled: string[] = [];
+  for (const key of ['old-1', 'old-2', 'old-3', 'old-4', 'old-5']) queue.add(key);
+  const handler = async (key: string) => {
+    if (key === 'old-1') for (const again of ['new-1', 'old-5', 'new-2']) queue.add(again);
+    handled.push(key);
+  };
+  const ended = queue.run(1, handler, abort.signal);
+  await settle();
+  assert.equal(handled, ['old-1', 'old-2', 'new-1', 'old-3', 'old-5', 'old-4', 'new-2']);
+  assert.ok(queue.idle);
+  abort.abort();
+  await ended;
+});
+
 test.run();
