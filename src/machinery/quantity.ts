@@ -206,7 +206,8 @@ export function subtractQuantities(a: string, b: string): string {
 
 /** Negative when `a` is smaller, zero when they are equal. Throws StatusError 400. */
 export function compareQuantities(a: string, b: string): number {
-  const { digits } = combined(amountOf(a), amountOf(b), -1n);
+  const [first, second] = [amountOf(a), amountOf(b)];
+  const digits = first.exponent === second.exponent ? first.digits - second.digits : combined(first, second, -1n).digits;
   return digits === 0n ? 0 : digits < 0n ? -1 : 1;
 }
 

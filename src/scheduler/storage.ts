@@ -2,7 +2,7 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import { isAllowedOn, storageClassOf, waitsForPod } from '../machinery/storage-classes.ts';
 import type { Node, Pod } from '../machinery/types.ts';
-import { bestVolume, isKeptFor, isReachable, selectedNode } from '../machinery/volumes/binding.ts';
+import { fittingVolumes, isKeptFor, isReachable, selectedNode } from '../machinery/volumes/binding.ts';
 import { isMade, localVolumeOf } from '../machinery/volumes/local.ts';
 import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
 import { dataSourceOf, sourceVolume } from '../machinery/volumes/snapshots.ts';
@@ -46,21 +46,30 @@ export interface Provision {
 
 export type NodeRefusal = 'NoVolume' | 'NoRoom';
 
+/** What a claim could get, whichever node is chosen. */
+export interface Offer {
+  claim: PersistentVolumeClaim;
+  /** The best first. */
+  volumes: readonly PersistentVolume[];
+  /** The claim will be bound to one of these, if there are any: somebody keeps them for it, or another pod has taken one. */
+  kept: readonly PersistentVolume[];
+}
+
+export function offerFor(claim: PersistentVolumeClaim, storage: Storage): Offer {
+  const volumes = claim.metadata.annotations?.[selectedNode] ? [] : fittingVolumes(claim, storage.volumes(claim));
+  const kept = volumes.filter((volume) => isKeptFor(volume, claim) && (!localVolumeOf(volume) || isMade(volume)));
+  return { claim, volumes, kept };
+}
+
 /** A volume for each claim, or the reason why not all can be served. */
-export function provisionsOn(
-  node: Node,
-  claims: readonly PersistentVolumeClaim[],
-  storage: Storage,
-): readonly Provision[] | NodeRefusal {
+export function provisionsOn(node: Node, offers: readonly Offer[], storage: Storage): readonly Provision[] | NodeRefusal {
   const taken = new Set<PersistentVolume>();
   const provisions: Provision[] = [];
-  for (const claim of claims) {
+  for (const { claim, volumes, kept } of offers) {
     const chosen = claim.metadata.annotations?.[selectedNode];
     if (chosen && chosen !== node.metadata.name) return 'NoVolume';
-    const volumes = chosen ? [] : storage.volumes(claim);
-    if (isKeptElsewhere(claim, node, volumes)) return 'NoVolume';
-    const free = volumes.filter((volume) => !taken.has(volume));
-    const volume = bestVolume(claim, free, node);
+    if (kept.length > 0 && !kept.some((volume) => isReachable(volume, node))) return 'NoVolume';
+    const volume = volumes.find((one) => !taken.has(one) && isReachable(one, node));
     if (volume) taken.add(volume);
     else {
       const storageClass = storage.storageClass(storageClassOf(claim));
@@ -70,13 +79,6 @@ export function provisionsOn(
     provisions.push({ claim, ...(volume ? { volume } : {}) });
   }
   return provisions;
-}
-
-/** Whether the claim will be bound to a volume that the node cannot reach: somebody keeps it for the claim, or another pod has taken it. */
-function isKeptElsewhere(claim: PersistentVolumeClaim, node: Node, volumes: readonly PersistentVolume[]): boolean {
-  const isReady = (volume: PersistentVolume) => (!localVolumeOf(volume) || isMade(volume)) && bestVolume(claim, [volume]);
-  const kept = volumes.filter((volume) => isKeptFor(volume, claim) && isReady(volume));
-  return kept.length > 0 && !kept.some((volume) => isReachable(volume, node));
 }
 
 /** The pod's claims that get their volume only when it has a node. */

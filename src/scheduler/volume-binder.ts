@@ -12,7 +12,7 @@ import { boundByController, claimReference, isBound, isReachable, selectedNode }
 import { volumesFor } from '../machinery/volumes/by-claim.ts';
 import { localProvisioner, madeWith } from '../machinery/volumes/local.ts';
 import { DriverStorage, type FollowOptions } from './driver-storage.ts';
-import { type Provision, provisionsOn, type Storage, waitingClaims } from './storage.ts';
+import { offerFor, type Provision, provisionsOn, type Storage, waitingClaims } from './storage.ts';
 
 /** How long a pod waits for its volumes. Then another machine is chosen. */
 const bindMsMax = 600_000;
@@ -90,7 +90,11 @@ export class VolumeBinder implements Storage {
   }
 
   async #bind(claims: readonly PersistentVolumeClaim[], node: Node, signal: AbortSignal): Promise<void> {
-    const provisions = provisionsOn(node, claims, this);
+    const provisions = provisionsOn(
+      node,
+      claims.map((claim) => offerFor(claim, this)),
+      this,
+    );
     if (typeof provisions === 'string') throw new Error('binding volumes: another pod has taken the volume');
     const own = provisions.filter(({ claim, volume }) => !volume && this.#isLocal(claim)).map(({ claim }) => claim.metadata.name);
     const together = own.length > 1 ? own.join() : null;

@@ -2,7 +2,7 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { defaultClassOf, namesNoClass, storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
-import { bestVolume, isBound, isKeptFor, mismatch, selectedNode } from '../../machinery/volumes/binding.ts';
+import { fittingVolumes, isBound, isKeptFor, mismatch, selectedNode } from '../../machinery/volumes/binding.ts';
 import { isAwaitingBackup, isMade, localProvisioner, localVolumeOf, wantedSize } from '../../machinery/volumes/local.ts';
 import { sourceVolume } from '../../machinery/volumes/snapshots.ts';
 import { localVolumeFor, localVolumeName, whyNotLocal } from './local-volume.ts';
@@ -97,7 +97,7 @@ function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, 
   const waits = waitsForPod(storageClass);
   const kept = volumes.filter((volume) => isKeptFor(volume, claim) && !isAwaitingBackup(volume));
   // The scheduler takes a free volume for a claim that waits for its pod: here one could be chosen that the pod's machine cannot reach.
-  const volume = bestVolume(claim, waits || kept.length > 0 ? kept : volumes);
+  const [volume] = fittingVolumes(claim, waits || kept.length > 0 ? kept : volumes);
   if (volume && localVolumeOf(volume) && !isMade(volume)) return planMaking(volume, className, hasNode);
   // Bound to a machine that has no room for the others, it would keep the pod from all machines.
   if (volume && companions.some((other) => !hasOwnVolume(other, volumes))) return { step: 'none' };

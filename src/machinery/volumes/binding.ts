@@ -50,18 +50,15 @@ export function mismatch(volume: Volume, claim: Claim): string | undefined {
   return offersModes(volume, claim) ? undefined : 'incompatible accessMode';
 }
 
-/** The smallest volume that will do; first of all one that is kept for the claim. With a node only what can be had there. */
-export function bestVolume(claim: Claim, volumes: readonly Volume[], node?: Pick<Node, 'metadata'>): Volume | undefined {
+/** The volumes that will do, the best first: those that are kept for the claim, then the free ones from the smallest on. */
+export function fittingVolumes(claim: Claim, volumes: readonly Volume[]): Volume[] {
   const usable = volumes.filter(
     (volume) =>
       !volume.metadata.deletionTimestamp &&
       !isAwaitingBackup(volume) &&
       modeOf(volume) === modeOf(claim) &&
-      !isTooSmall(volume, claim) &&
-      (!node || isReachable(volume, node)),
+      !isTooSmall(volume, claim),
   );
-  const kept = usable.find((volume) => isKeptFor(volume, claim));
-  if (kept) return kept;
   const selector = claim.spec?.selector as LabelSelector | undefined;
   const free = usable.filter(
     (volume) =>
@@ -72,7 +69,8 @@ export function bestVolume(claim: Claim, volumes: readonly Volume[], node?: Pick
       offersModes(volume, claim) &&
       (!selector || labelSelectorMatches(selector, volume.metadata.labels)),
   );
-  return free.sort((a, b) => compareQuantities(sizeOf(a), sizeOf(b)) || (a.metadata.name < b.metadata.name ? -1 : 1))[0];
+  free.sort((a, b) => compareQuantities(sizeOf(a), sizeOf(b)) || (a.metadata.name < b.metadata.name ? -1 : 1));
+  return [...usable.filter((volume) => isKeptFor(volume, claim)), ...free];
 }
 
 /** Whether pods on this machine can have the volume. */

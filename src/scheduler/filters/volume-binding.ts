@@ -8,7 +8,7 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { claimNameOf, notMadeFor } from '../../machinery/volumes/pod-claims.ts';
 import type { NodeState } from '../node-state.ts';
-import { isWaiting, provisionsOn, type Storage } from '../storage.ts';
+import { isWaiting, offerFor, provisionsOn, type Storage } from '../storage.ts';
 import type { Failure, Filter } from '../types.ts';
 import { awaitedCopy } from './mirrored-volumes.ts';
 import { keepsAway } from './taint-toleration.ts';
@@ -61,10 +61,11 @@ export const volumeBinding: Filter = {
       const why = `volume "${named}" is on the disk of node "${node}", which is ${state}`;
       return failure(why, { type: 'volume-lost', volume: named, node, state });
     }
+    const offers = waiting.map((claim) => offerFor(claim, storage));
     return {
       test({ node }) {
         if (!volumes.every((volume) => isReachable(volume, node))) return unreachable;
-        const provisions = provisionsOn(node, waiting, storage);
+        const provisions = provisionsOn(node, offers, storage);
         return typeof provisions === 'string' ? refusals[provisions] : undefined;
       },
     };
