@@ -313,6 +313,7 @@ export class Listeners {
     events.headersTimeout = headersTimeoutMs;
     events.on('request', (request: IncomingMessage, response: ServerResponse) => {
       if (request.httpVersionMajor < 2) {
+        if (request.socket.isPaused()) keepParsing(request.socket);
         if (this.#closing) response.shouldKeepAlive = false;
         this.#responses.add(response);
         response.once('close', () => this.#responses.delete(response));
@@ -332,6 +333,14 @@ export class Listeners {
     });
     this.#servers.add(server as Server);
   }
+}
+
+/**
+ * When a request comes before a long answer counts as sent, Node.js pauses the connection and its parser. TLS still hands over what it has
+ * decrypted, and a paused parser calls that an error, which ends the connection. The pause of the connection is enough against floods.
+ */
+function keepParsing(socket: Socket & { parser?: { pause(): void } | null }): void {
+  if (socket.parser) socket.parser.pause = () => undefined;
 }
 
 /** HTTP/2 begins with `PRI`, and no method of HTTP/1.1 with the first two letters of that. */

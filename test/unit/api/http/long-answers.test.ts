@@ -1,0 +1,61 @@
+/** A request of HTTP/1.1 that comes while the server still counts the answer before it as unsent. */
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import tls from 'node:tls';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Listeners } from '../../../../src/api/http/server.ts';
+import { anonymous } from '../../../../src/api/requests/user.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { ManualClock, settle } from '../../../support/manual-clock.ts';
+import { testAuthority } from '../certificates.ts';
+
+/** More than the kernel holds for a client that does not read. */
+const long = Buffer.alloc(32 * 2 ** 20, '.');
+const askLong = 'GET /long HTTP/1.1\r\nhost: a\r\n\r\n';
+
+async function withConnection(run: (socket: tls.TLSSocket, requests: string[]) => Promise<void>): Promise<void> {
+  const { ca, issue } = await testAuthority();
+  const requests: string[] = [];
+  const listeners = new Listeners({
+    logger: silentLogger,
+    clock: new ManualClock(),
+    service: {
+      userOf: () => anonymous,
+      request(request, response) {
+        requests.push(request.url ?? '');
+        if (request.url === '/long') response.end(long);
+        else void text(request).then((body) => response.end(`got ${body.length}`), String);
+      },
+      upgrade: ({ socket }) => void socket.destroy(),
+    },
+  });
+  const port = await listeners.listenTls({ host: '127.0.0.1', port: 0, tls: { ca, ...(await issue('CN=server')) } });
+  const socket = tls.connect({ host: '127.0.0.1', port, ca });
+  try {
+    await once(socket, 'secureConnect');
+    await run(socket, requests);
+  } finally {
+    socket.destroy();
+    await listeners.close();
+  }
+}
+
+test('a long body that follows a long answer is read whole', () =>
+  withConnection(async (socket) => {
+    socket.write(
+      `${askLong}POST / HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 100000\r\n\r\n${'x'.repeat(100_000)}`,
+    );
+    assert.is((await text(socket)).slice(-10), 'got 100000');
+  }));
+
+test('a client that reads no answers gets no further requests read', () =>
+  withConnection(async (socket, requests) => {
+    const count = 100_000;
+    socket.pause().write(askLong + 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(count));
+    while (requests.length < 2) await settle();
+    for (let round = 0; round < 50; round++) await settle();
+    assert.ok(requests.length < count / 10, `${requests.length} were read`);
+  }));
+
+test.run();
