@@ -26,10 +26,16 @@ export function createLogger(room: string, level: LogLevel): Logger {
       base: { room },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
-      serializers: { error: pino.stdSerializers.err },
+      serializers: { error: loggedError },
     },
     destination(),
   );
+}
+
+/** An error of Node's HTTP parser carries the bytes that it has read, which may be a token or a Secret. */
+export function loggedError(error: Error): unknown {
+  const fields = pino.stdSerializers.err(error);
+  return error instanceof Error && 'rawPacket' in error ? { ...fields, rawPacket: undefined } : fields;
 }
 
 function destination(): DestinationStream {
