@@ -12,6 +12,14 @@ export function lastingBytes(text: string): Buffer {
   return asBuffer(encoder.encode(text));
 }
 
+const lastGroup = /^(?:[A-Za-z0-9+/]{4}|[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+
+/** With padding, and without white space. An expression for the whole text takes 25 ms for a Secret of a megabyte. */
+export function isBase64(text: string): boolean {
+  const groups = text.slice(0, -4);
+  return lastGroup.test(text.slice(-4)) && !groups.endsWith('=') && Buffer.from(groups, 'base64').toString('base64') === groups;
+}
+
 export function decodeJson<T>(bytes: Uint8Array): T {
   return JSON.parse(asBuffer(bytes).toString()) as T;
 }

@@ -2,6 +2,7 @@
  * The schemas of the built-in kinds, from generated files: their fields, the fields' types, and how patches merge them. Decoded JSON is
  * checked against them, with Kubernetes' error messages, which clients show to people.
  */
+import { isBase64 } from '../lib/bytes.ts';
 import { jsonDepthMax } from './bodies/depth.ts';
 import { quantityComplaint } from './quantity.ts';
 import { decoderWords, type Mismatch, type TypeWords } from './type-errors.ts';
@@ -114,7 +115,6 @@ function goContainer(field: FieldSchema): string {
 }
 
 const timeShape = /^\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)$/;
-const base64Shape = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 /** Integers that need more than 64 bits are never bigints (exact-json.ts). */
 function isInteger(value: unknown, type: 'int32' | 'int64'): boolean {
@@ -247,7 +247,7 @@ class Checker {
   }
 
   #text(value: string, type: ValueType): void {
-    if (type === 'bytes' && !base64Shape.test(value.replace(/[\r\n]/g, ''))) {
+    if (type === 'bytes' && !isBase64(value.replace(/[\r\n]/g, ''))) {
       const at = /[^A-Za-z0-9+/\r\n]/.exec(value)?.index ?? Math.max(0, value.length - (value.length % 4 || 4));
       this.#fail(this.#words.badBase64(at));
     }

@@ -2,8 +2,10 @@
  * The formats that are checked; others are only documentation. Source: the list on the Kubernetes page "Extend the Kubernetes API
  * with CustomResourceDefinitions", section "Validation".
  */
+
 import { isIP } from 'node:net';
 import { urlComplaint } from '../../cel/index.ts';
+import { isBase64 } from '../../lib/bytes.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 
 const shape =
@@ -44,8 +46,6 @@ const durationInWords = /^\s*(\d+\s*(ns|us|µs|ms|[smhdw]|hr|wk|(nano|micro|mill
 const mailbox =
   /^([^<>@,;:\\"()]*|\s*"[^"\\]*"\s*)<[^\s@<>(),;:\\"]+@[^\s@<>(),;:\\"]+>\s*$|^[^\s@<>(),;:\\"]+@[^\s@<>(),;:\\"]+$/;
 
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-
 const hostname = shape(
   /^(?=.{1,255}$)([a-zA-Z0-9_]([a-zA-Z0-9_-]{0,61}[a-zA-Z0-9_])?)(\.[a-zA-Z0-9_]([a-zA-Z0-9_-]{0,61}[a-zA-Z0-9_])?)*\.?$/,
 );
@@ -66,7 +66,7 @@ const checks: Record<string, (value: string) => boolean> = {
   hexcolor: shape(/^#?([0-9a-f]{3}|[0-9a-f]{6})$/i),
   rgbcolor: shape(/^rgb\(\s*(\d|[1-9]\d|1\d\d|2[0-4]\d|25[0-5])(\s*,\s*(\d|[1-9]\d|1\d\d|2[0-4]\d|25[0-5])){2}\s*\)$/),
   ssn: shape(/^\d{3}[- ]?\d{2}[- ]?\d{4}$/),
-  byte: shape(base64),
+  byte: isBase64,
   date: isDate,
   duration: (value) => goDuration.test(value) || durationInWords.test(value),
   datetime: isDateTime,

@@ -74,13 +74,13 @@ function marksOfLabels(selector: string): Buffer[] {
 }
 
 /** Fields of built-in kinds that are stored as they are selected, under the last part of their name, and that are asked for among many objects. */
-const storedField = /^(spec\.nodeName|status\.phase|(involvedObject|regarding)\.(name|uid))$/;
+const storedField = /^(type|spec\.nodeName|status\.phase|(involvedObject|regarding)\.(name|uid))$/;
 
 function marksOfFields(requirements: readonly FieldRequirement[]): Buffer[] {
   const demanded = requirements.filter(
     ({ field, operator, value }) => operator === '=' && value !== '' && storedField.test(field),
   );
-  return demanded.map(({ field, value }) => lastingBytes(`"${field.split('.')[1]}":${JSON.stringify(value)}`));
+  return demanded.map(({ field, value }) => lastingBytes(`"${field.split('.').at(-1)}":${JSON.stringify(value)}`));
 }
 
 function readerOf({ resolved: { kind } }: Target, field: string): (object: KubeObject) => string {

@@ -1,4 +1,5 @@
 /** Named formats: `format.dns1123Label().validate(name)` returns the errors, or nothing. */
+import { isBase64 } from '../../lib/bytes.ts';
 import { isDns1035Label, isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../machinery/names.ts';
 import { type Overload, overload } from '../functions.ts';
 import { CelList } from '../lists.ts';
@@ -26,7 +27,6 @@ const prefix = (check: (text: string) => string[]) => (text: string) =>
   check(text.length > 1 && text.endsWith('-') ? `${text.slice(0, -1)}a` : text);
 
 const uuid = /^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}$/i;
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 const unless = (holds: (text: string) => boolean, complaint: string) => (text: string) => (holds(text) ? [] : [complaint]);
 
@@ -48,11 +48,7 @@ const formats: Record<string, CelFormat> = {
     100,
     unless((text) => uuid.test(text), 'does not match the UUID format'),
   ),
-  byte: new CelFormat(
-    'byte',
-    80,
-    unless((text) => base64.test(text), 'invalid base64'),
-  ),
+  byte: new CelFormat('byte', 80, unless(isBase64, 'invalid base64')),
   date: new CelFormat(
     'date',
     100,

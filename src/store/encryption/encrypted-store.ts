@@ -26,12 +26,14 @@ import type { KeyRing } from './key-ring.ts';
  * at the end of a rotation.
  */
 const attemptsMax = 8;
+/** Longer values stay decrypted only while somebody uses them. Otherwise the releases of Helm would all be in memory twice. */
+const keptBytesMax = 16 * 1024;
 
 class DecryptingReader implements StoreReader {
   protected readonly ring: KeyRing;
   readonly #inner: StoreReader;
   /** Each record and event is decrypted once, and all readers share the result. */
-  readonly #records: WeakMap<StoreRecord, StoreRecord>;
+  readonly #records: WeakMap<StoreRecord, StoreRecord | WeakRef<StoreRecord>>;
   readonly #events: WeakMap<StoreEvent, StoreEvent>;
 
   constructor(inner: StoreReader, ring: KeyRing, shared?: DecryptingReader) {
@@ -114,12 +116,13 @@ class DecryptingReader implements StoreReader {
   }
 
   #open(record: StoreRecord): StoreRecord {
-    const known = this.#records.get(record);
+    const kept = this.#records.get(record);
+    const known = kept instanceof WeakRef ? kept.deref() : kept;
     if (known) return known;
     const value = this.ring.open(record);
     if (value === record.value) return record;
     const opened = { ...record, value };
-    this.#records.set(record, opened);
+    this.#records.set(record, value.length > keptBytesMax ? new WeakRef(opened) : opened);
     return opened;
   }
 

@@ -1,5 +1,6 @@
 /** Shared by ConfigMaps and Secrets: checks of keys, size and immutability. */
 
+import { isBase64 } from '../../../lib/bytes.ts';
 import { isConfigMapKey } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -25,13 +26,12 @@ export function base64Bytes(text: string): number {
 }
 
 const lineBreaks = /[\r\n]/g;
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 /** Removes line breaks from the values, in place. StatusError 400, with the decoder's message, when one is not base64. */
 export function normalizeBase64(data: Data | undefined, kind: string): void {
   for (const [key, value] of Object.entries(data ?? {})) {
     const text = value.replace(lineBreaks, '');
-    if (!base64.test(text)) {
+    if (!isBase64(text)) {
       const message = `illegal base64 data at input byte ${illegalByte(text)}`;
       throw badRequest(`${kind} in version "v1" cannot be handled as a ${kind}: ${message}`);
     }

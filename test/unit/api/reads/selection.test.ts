@@ -63,4 +63,9 @@ test('only pods in the demanded phase are parsed, and only events that mention t
   assert.equal(await select('events', events, { fieldSelector: 'regarding.name=role "ä"' }), ['two', 'two']);
 });
 
+test('only Secrets of the demanded type are parsed', async () => {
+  const secrets = ['Opaque', 'helm.sh/release.v1'].map((type, number) => ({ metadata: { name: `s${number}` }, type }));
+  assert.equal(await select('secrets', secrets, { fieldSelector: 'type=helm.sh/release.v1' }), ['s1', 's1']);
+});
+
 test.run();

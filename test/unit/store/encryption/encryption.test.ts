@@ -1,5 +1,8 @@
 /** Encrypted values: what is below the encryption is never in the clear, what is above it never encrypted, whatever the keys do meanwhile. */
+
 import { randomBytes } from 'node:crypto';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EncryptedStore } from '../../../../src/store/encryption/encrypted-store.ts';
@@ -14,6 +17,7 @@ import {
 import { KeyRing } from '../../../../src/store/encryption/key-ring.ts';
 import { keepRewriting, rewriteOnce, rotateEncryptionKey } from '../../../../src/store/encryption/rewriting.ts';
 import type { ClusterStore, StoreEvent } from '../../../../src/store/types.ts';
+import { settle } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 
 const test = suite('encryption');
@@ -218,6 +222,21 @@ test('another cluster key opens nothing, and rotations that outrun the rewriting
     codeOf(() => withNewKey(clusterSecret, record)),
     'TooManyKeys',
   );
+});
+
+test('a long value does not stay in memory a second time, in the clear', async () => {
+  const { encrypted } = await encryptedCluster();
+  const values = { short: 'x', long: 'y'.repeat(100_000) };
+  for (const [name, value] of Object.entries(values)) await putTo(encrypted, key(name), value);
+  const read = Object.keys(values).map((name) => new WeakRef(encrypted.get(key(name))!));
+  await settle();
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc')();
+  assert.equal(
+    read.map((record) => record.deref() !== undefined),
+    [true, false],
+  );
+  assert.is(text(encrypted.get(key('long'))?.value), values.long);
 });
 
 test.run();
