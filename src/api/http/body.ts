@@ -4,11 +4,13 @@ import type { Exchange } from '../requests/exchange.ts';
 
 /** A larger body gets 413. */
 export const bodyBytesMax = 3 * 1024 * 1024;
+/** A refused body up to this length is read and dropped. Otherwise its sender would see a reset connection instead of the reason. */
+const skippedBytesMax = 32 * 1024 * 1024;
 
 /** StatusError 413 above the limit. */
 export async function readBody(exchange: Exchange): Promise<Buffer> {
   const announced = Number(exchange.header('content-length') || Number.NaN);
-  if (announced > bodyBytesMax) throw refuse(exchange);
+  if (announced > bodyBytesMax) throw refuse(exchange, announced);
   const body = announced >= 0 ? await readAnnounced(exchange) : await readUnannounced(exchange);
   exchange.observer?.onRequestBody(body);
   return body;
@@ -32,15 +34,15 @@ async function readUnannounced(exchange: Exchange): Promise<Buffer> {
   let length = 0;
   for await (const chunk of exchange.request as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > bodyBytesMax) throw refuse(exchange);
+    if (length > bodyBytesMax) throw refuse(exchange, Number.POSITIVE_INFINITY);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks, length);
 }
 
-function refuse(exchange: Exchange): StatusError {
+function refuse(exchange: Exchange, length: number): StatusError {
   // The rest of the body stays unread, so HTTP/1.1 cannot reuse the connection.
-  if (exchange.request.httpVersionMajor === 1) exchange.setHeader('connection', 'close');
+  if (exchange.request.httpVersionMajor === 1 && length > skippedBytesMax) exchange.setHeader('connection', 'close');
   return failure(413, 'RequestEntityTooLarge', `Request entity too large: limit is ${bodyBytesMax}`);
 }
 

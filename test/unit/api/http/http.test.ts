@@ -590,4 +590,12 @@ test('closing ends open watches', async ({ it }) => {
   await ended;
 });
 
+test('a client that sends all of a body that is too long before it reads gets to see the refusal', async ({ it }) => {
+  const body = Buffer.alloc(12 * 2 ** 20, 0x20);
+  for (let times = 0; times < 3; times++) {
+    const { code, headers } = await it.request(path, { method: 'POST', headers: json, body });
+    assert.equal([code, headers.connection], [413, 'keep-alive']);
+  }
+});
+
 test.run();
