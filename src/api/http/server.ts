@@ -18,6 +18,7 @@ import { connectionOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { User } from '../requests/user.ts';
 import { authenticated } from '../requests/user.ts';
 import type { CertificateFor, ListenOptions, MemberCaller, PassedClient } from './connections.ts';
+import { mendEarlyRequests } from './early-requests.ts';
 import type { Authenticate } from './handler.ts';
 import { memberUser } from './member-user.ts';
 
@@ -311,9 +312,9 @@ export class Listeners {
     const events = server as http.Server;
     events.keepAliveTimeout = keepAliveTimeoutMs;
     events.headersTimeout = headersTimeoutMs;
+    mendEarlyRequests(events);
     events.on('request', (request: IncomingMessage, response: ServerResponse) => {
       if (request.httpVersionMajor < 2) {
-        if (request.socket.isPaused()) keepParsing(request.socket);
         if (this.#closing) response.shouldKeepAlive = false;
         this.#responses.add(response);
         response.once('close', () => this.#responses.delete(response));
@@ -333,14 +334,6 @@ export class Listeners {
     });
     this.#servers.add(server as Server);
   }
-}
-
-/**
- * When a request comes before a long answer counts as sent, Node.js pauses the connection and its parser. TLS still hands over what it has
- * decrypted, and a paused parser calls that an error, which ends the connection. The pause of the connection is enough against floods.
- */
-function keepParsing(socket: Socket & { parser?: { pause(): void } | null }): void {
-  if (socket.parser) socket.parser.pause = () => undefined;
 }
 
 /** HTTP/2 begins with `PRI`, and no method of HTTP/1.1 with the first two letters of that. */

@@ -25,6 +25,7 @@ async function withConnection(run: (socket: tls.TLSSocket, requests: string[]) =
       request(request, response) {
         requests.push(request.url ?? '');
         if (request.url === '/long') response.end(long);
+        else if (request.url === '/refused') response.writeHead(415, { 'content-length': 2 }).end(Buffer.from('no'));
         else void text(request).then((body) => response.end(`got ${body.length}`), String);
       },
       upgrade: ({ socket }) => void socket.destroy(),
@@ -47,6 +48,27 @@ test('a long body that follows a long answer is read whole', () =>
       `${askLong}POST / HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 100000\r\n\r\n${'x'.repeat(100_000)}`,
     );
     assert.is((await text(socket)).slice(-10), 'got 100000');
+  }));
+
+const waitingPost = (path: string) =>
+  `POST ${path} HTTP/1.1\r\nhost: a\r\nconnection: close\r\nexpect: 100-continue\r\ncontent-length: 1\r\n\r\n`;
+
+test('a client that waits for "100 Continue" gets it after the long answer', () =>
+  withConnection(async (socket) => {
+    let latest = '';
+    socket.on('data', (chunk: Buffer) => {
+      latest = (latest + chunk.subarray(-300)).slice(-300);
+      if (latest.endsWith('.HTTP/1.1 100 Continue\r\n\r\n')) socket.write('x');
+    });
+    socket.write(askLong + waitingPost('/'));
+    await once(socket, 'end');
+    assert.match(latest, /HTTP\/1.1 200 .*got 1$/s);
+  }));
+
+test('"100 Continue" never stands in the middle of a refusal', () =>
+  withConnection(async (socket) => {
+    socket.write(askLong + waitingPost('/refused'));
+    assert.match((await text(socket)).slice(-300), /HTTP\/1.1 415 [^\r]*(\r\n[^\r]+)+\r\n\r\nno$/);
   }));
 
 test('a client that reads no answers gets no further requests read', () =>
