@@ -20,7 +20,7 @@ import { NodeError } from './errors.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from './identity.ts';
 import { firstAddress } from './late-network.ts';
 import { releaseLock, takeLock } from './machine-lock.ts';
-import { clientsLeft } from './members/api-service.ts';
+import { clientsOfOthersLeft } from './members/api-service.ts';
 import { leaveOpenly } from './members/away.ts';
 import { demandDisk, foundOrReturn } from './members/entering/founding-check.ts';
 import { isOfCluster, type MembershipNote, readNote, returnBy } from './members/membership-note.ts';
@@ -225,7 +225,8 @@ class Machine implements Daemon {
     const announce = () => cluster.announceAway(nodeName, incarnation, AbortSignal.timeout(farewellMs));
     try {
       const left = await leaveOpenly(this.#paths.awayFile, systemClock, announce);
-      if (left !== undefined) await clientsLeft(this.#paths, left);
+      // Its own agent hears of no change any more.
+      if (left !== undefined) await clientsOfOthersLeft(this.#paths, left);
     } catch (error) {
       this.#logger.warn({ error }, 'the others could not be told of the restart');
     }

@@ -58,8 +58,12 @@ async function changeService(
   }
 }
 
-/** Resolves when all machines, and this one, lead new connections by what the service says at the revision. */
-export async function clientsLeft({ agentSocket, leaseSocket }: NodePaths, revision: number): Promise<void> {
-  const patience = AbortSignal.timeout(ledMsMax);
-  await Promise.all([askAgent(agentSocket, revision, patience), askLed(leaseSocket, revision, patience)]);
+/** Resolves when all other machines lead new connections by what the service says at the revision. */
+export function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number): Promise<void> {
+  return askLed(leaseSocket, revision, AbortSignal.timeout(ledMsMax));
+}
+
+/** Resolves when this machine does so, too. */
+export async function clientsLeft(paths: NodePaths, revision: number): Promise<void> {
+  await Promise.all([askAgent(paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)), clientsOfOthersLeft(paths, revision)]);
 }

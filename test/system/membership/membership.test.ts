@@ -318,6 +318,13 @@ test('a machine that shall vote again, and whose others are gone meanwhile, stop
   await lab.eventually('it has ended', async () => (isAlive(peer()) ? undefined : true));
 });
 
+test('machines that became workers did not wait in vain for their own agents', () => {
+  const logs = lab.state.peers.map(({ logFile }) => readFileSync(logFile, 'utf8')).join('');
+  const times = (text: string) => logs.split(text).length - 1;
+  // On a busy computer, a single one may be late for other reasons.
+  assert.ok(times('could not be told of the restart') < times('this machine becomes a worker'));
+});
+
 test('dev down leaves nothing behind', () => lab.vanish());
 
 test.run();
