@@ -1,4 +1,5 @@
 /** The first version's promise, on a real cluster of three peers with real containers and the stock kubectl. */
+
 import { spawnSync } from 'node:child_process';
 import { request } from 'node:https';
 import { resolve } from 'node:path';
@@ -15,6 +16,7 @@ import { addHistoryTests } from './history.ts';
 import { addKubectlTests } from './kubectl.ts';
 import { addLanes } from './lanes.ts';
 import { addLocalNameTests } from './local-names.ts';
+import { addMachineLabelTests } from './machine-labels.ts';
 import { addManifestTests } from './manifests.ts';
 import { addLaterPageTests, addPageTests } from './page.ts';
 import { addPodTests } from './pods.ts';
@@ -179,6 +181,7 @@ addManifestTests(test, lab);
 addBackupPlaceTests(test, lab);
 addSettingsTests(test, lab);
 addSharedAddressTests(test, lab);
+addMachineLabelTests(test, lab);
 addLocalNameTests(test, lab);
 
 test('dev down leaves nothing behind', () => lab.vanish());
