@@ -1,5 +1,7 @@
 /** What a process has used so far: processor time by thread, and memory. */
+
 import { readdirSync, readFileSync } from 'node:fs';
+import { errorCode } from '../src/lib/errors.ts';
 
 const ticksPerSecond = 100;
 
@@ -38,7 +40,17 @@ export function familyMs(pid: number): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const ticks = fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0);
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number);
-  return (ticks * 1000) / ticksPerSecond + children.reduce((sum, child) => sum + familyMs(child), 0);
+  return (ticks * 1000) / ticksPerSecond + children.reduce((sum, child) => sum + childMs(child), 0);
+}
+
+/** One that has just ended counts for its parent from now on. */
+function childMs(pid: number): number {
+  try {
+    return familyMs(pid);
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return 0;
+    throw error;
+  }
 }
 
 /** Milliseconds since its start, in steps of 10 ms. */

@@ -1,0 +1,76 @@
+/**
+ * One more Job, service or namespace must not have the control loops look at all that are there. The tests count the objects that the loops
+ * take from their copies or read from the API. `bash scripts/bench.sh growth` measures the time.
+ */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ThreadClient } from '../../../src/api/clients/thread-client.ts';
+import { ObjectCopy } from '../../../src/machinery/client/object-copy.ts';
+import * as r from '../../../src/machinery/resources.ts';
+import { cases, createAll, shared } from '../../support/growth-cases.ts';
+import { withWholeCluster } from './whole-cluster.ts';
+
+const test = suite('growth');
+
+/** Added between the two looks. */
+const more = 22;
+/** What is computed from all objects of a kind together: the slices of a service, the status of a Gateway, aggregated roles. */
+const together: Record<string, string> = { 'pods-of-a-service': 'Pod', routes: 'HTTPRoute', roles: 'ClusterRole' };
+
+/** The objects that `work` has the loops look at, by kind. */
+async function lookedAt(work: () => Promise<void>): Promise<Map<string, number>> {
+  const counts = new Map<string, number>();
+  const count = <T>(objects: Iterable<T>) => {
+    const all = [...objects];
+    for (const { kind } of all as { kind: string }[]) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+    return all;
+  };
+  const { all, in: inNamespace, byIndex } = ObjectCopy.prototype;
+  const { list } = ThreadClient.prototype;
+  const counting = (original: (...given: never[]) => Iterable<unknown>) =>
+    function (this: unknown, ...given: never[]) {
+      return count(original.apply(this, given));
+    };
+  Object.assign(ObjectCopy.prototype, { all: counting(all), in: counting(inNamespace), byIndex: counting(byIndex) });
+  ThreadClient.prototype.list = async function (this: ThreadClient, resource, options) {
+    const answer = await list.call(this, resource, options);
+    count(answer.items.map(() => resource));
+    return answer as never;
+  };
+  try {
+    await work();
+  } finally {
+    Object.assign(ObjectCopy.prototype, { all, in: inNamespace, byIndex });
+    ThreadClient.prototype.list = list;
+  }
+  return counts;
+}
+
+for (const [title, { before = [], each }] of Object.entries(cases)) {
+  test(`${title}: one more costs no look at the others`, () =>
+    withWholeCluster(async ({ client, clock }) => {
+      for (const { metadata } of (await client.list(r.nodes, {})).items)
+        await client.patch(r.nodes, metadata.name, 'merge', { metadata: { labels: { simulated: 'yes' } } });
+      await createAll(client, shared, [[r.namespaces, {}], ...before]);
+      await clock.advance(1_000);
+      let present = 0;
+      const add = async (count: number) => {
+        for (const end = present + count; present < end; present++)
+          await createAll(client, `n-${present}`, await each(`n-${present}`));
+        // A pod that came before its claim was bound waits for a second.
+        await clock.advance(2_000);
+      };
+      await add(2);
+      const amongFew = await lookedAt(() => add(1));
+      await add(more);
+      const amongMany = await lookedAt(() => add(1));
+      amongMany.delete(together[title] ?? '');
+      const grown = [...amongMany].filter(([kind, count]) => count >= (amongFew.get(kind) ?? 0) + more);
+      assert.equal(
+        grown.map(([kind, count]) => `${kind}: ${amongFew.get(kind)} to ${count}`),
+        [],
+      );
+    }));
+}
+
+test.run();
