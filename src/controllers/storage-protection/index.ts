@@ -10,10 +10,11 @@ import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { attributesClassesOf } from '../../machinery/storage-classes.ts';
 import type { KubeObject } from '../../machinery/types.ts';
-import { podsNaming } from '../claim-users.ts';
+import { podsNaming } from '../../machinery/volumes/by-claim.ts';
+import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
-import { claimKeysOf, isKeptBy, mayGo, references, useOf, uses, withoutFinalizer } from './plan.ts';
+import { isKeptBy, mayGo, references, useOf, uses, withoutFinalizer } from './plan.ts';
 
 const concurrency = 2;
 

@@ -6,7 +6,7 @@ import { withCondition } from '../../machinery/conditions.ts';
 import { volumeProtection } from '../../machinery/finalizers.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import { isFinished } from '../pod-state.ts';
 
 type PersistentVolumeClaimCondition = NonNullable<NonNullable<PersistentVolumeClaim['status']>['conditions']>[number];
@@ -19,11 +19,6 @@ export function isKeptBy(finalizer: string, { metadata }: KubeObject): boolean {
 export function withoutFinalizer<T extends KubeObject>(object: T, finalizer: string): T {
   const finalizers = (object.metadata.finalizers ?? []).filter((each) => each !== finalizer);
   return { ...object, metadata: { ...object.metadata, finalizers } };
-}
-
-/** `namespace/name` of the pod's claims. */
-export function claimKeysOf(pod: Pod): string[] {
-  return claimNamesOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
 }
 
 /** A pod without a machine does not use its claims yet, and no machine starts a pod whose claim is being deleted. */

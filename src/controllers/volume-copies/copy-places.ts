@@ -11,15 +11,14 @@ import { quantityValue } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { isAllowedOn } from '../../machinery/storage-classes.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
-import { volumesNaming } from '../../machinery/volumes/by-claim.ts';
+import { podsNaming, volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
-import { podsNaming } from '../claim-users.ts';
+import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import type { ControllerContext } from '../context.ts';
 import { zoneLabel } from '../endpointslice/zone-hints.ts';
 import { readiness } from '../node-lifecycle/plan.ts';
 import { isFinished } from '../pod-state.ts';
-import { claimKeysOf } from '../storage-protection/plan.ts';
 import type { Place } from './places.ts';
 
 /** How long a machine that gave up a copy by itself, for example because its disk was full, gets no other one of the volume. */

@@ -7,7 +7,7 @@ import { evictPod } from '../../machinery/pods/evictions.ts';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { podsNaming } from '../claim-users.ts';
+import { podsNaming } from '../../machinery/volumes/by-claim.ts';
 import type { ControllerContext } from '../context.ts';
 import { unreadyMs } from '../node-lifecycle/plan.ts';
 import { controllerOf } from '../ownership.ts';

@@ -1,6 +1,9 @@
-/** Finds the volumes that matter to a claim without a look at those of all other claims: a cluster may have thousands. */
+/** Finds the volumes and pods that matter to a claim without a look at those of all other claims: a cluster may have thousands. */
+
 import type { Informer } from '../client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../kind-types.ts';
+import type { Pod } from '../types.ts';
+import { claimKeysOf } from './pod-claims.ts';
 import { dataSourceOf } from './snapshots.ts';
 
 const claimIndex = 'claim';
@@ -19,4 +22,10 @@ export function volumesFor(volumes: Informer<PersistentVolume>, claims: readonly
     return [name, dataSourceOf(claim)?.name ?? name].map((each) => `${namespace}/${each}`);
   });
   return [...new Set([...keys, free])].flatMap((key) => volumesNaming(volumes, key));
+}
+
+/** The pods that name the claim with this key, also those that wait for a machine or have ended. */
+export function podsNaming(pods: Informer<Pod>, key: string): Pod[] {
+  pods.addIndex(claimIndex, claimKeysOf);
+  return pods.byIndex(claimIndex, key);
 }

@@ -12,6 +12,11 @@ export function claimNamesOf(pod: Pod): string[] {
   return (pod.spec?.volumes ?? []).flatMap((volume) => claimNameOf(pod, volume) ?? []);
 }
 
+/** `namespace/name` of the pod's claims. */
+export function claimKeysOf(pod: Pod): string[] {
+  return claimNamesOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
+}
+
 /** Why the pod must not use a claim that has the name of its ephemeral volume's; undefined: it is the pod's. */
 export function notMadeFor(pod: Pick<Pod, 'metadata'>, { metadata }: PersistentVolumeClaim): string | undefined {
   const isOwner = metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === pod.metadata.uid);

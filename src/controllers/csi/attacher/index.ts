@@ -9,13 +9,14 @@ import * as r from '../../../machinery/resources.ts';
 import { ifFound, isReason } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import type { Pod } from '../../../machinery/types.ts';
+import { podsNaming } from '../../../machinery/volumes/by-claim.ts';
+import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
 import { controllerAbilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, useOf } from '../../../protocols/csi/volumes.ts';
-import { podsNaming } from '../../claim-users.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { OwnWrites } from '../../own-writes.ts';
 import { queueController } from '../../queue-controller.ts';
-import { claimKeysOf, uses, withoutFinalizer } from '../../storage-protection/plan.ts';
+import { uses, withoutFinalizer } from '../../storage-protection/plan.ts';
 import { can, type DriverServices, lookAgainMs } from '../driver-service.ts';
 import {
   attachedElsewhere,

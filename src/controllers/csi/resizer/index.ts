@@ -7,12 +7,13 @@ import { compareQuantities, formatBytes, quantityValue } from '../../../machiner
 import * as r from '../../../machinery/resources.ts';
 import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
+import { podsNaming } from '../../../machinery/volumes/by-claim.ts';
+import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
 import { controllerAbilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, publishedPath, stagedPath, useOf } from '../../../protocols/csi/volumes.ts';
-import { podsNaming } from '../../claim-users.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { queueController } from '../../queue-controller.ts';
-import { claimKeysOf, uses } from '../../storage-protection/plan.ts';
+import { uses } from '../../storage-protection/plan.ts';
 import { driverVolumeOf } from '../attacher/plan.ts';
 import { type ClaimNews, tellClaim } from '../claim-status.ts';
 import { can, type DriverServices, lookAgainMs } from '../driver-service.ts';
