@@ -150,10 +150,20 @@ export class Objects {
     const bundles = this.#bundles.get(resource);
     if (!bundles || namespace === undefined) return client;
     const name = fieldSelector.slice(byName('').length);
+    // The spare watch ends with its request. A machine may read only what its pods name, so another would be refused again and again.
+    const demandUse = (signal: AbortSignal | undefined) => {
+      this.#endUnused(keyOf(resource, namespace, fieldSelector));
+      signal?.throwIfAborted();
+    };
     return {
-      list: (kind, options) => client.list(kind, options),
-      watch: <T extends KubeObject>(_: Resource<T>, options: WatchOptions) =>
-        bundles.watch(namespace, name, options) as AsyncIterable<WatchEvent<T>>,
+      async list(kind, options) {
+        demandUse(options?.signal);
+        return client.list(kind, options);
+      },
+      watch<T extends KubeObject>(_: Resource<T>, options: WatchOptions) {
+        demandUse(options.signal);
+        return bundles.watch(namespace, name, options) as AsyncIterable<WatchEvent<T>>;
+      },
     };
   }
 
@@ -162,7 +172,7 @@ export class Objects {
     if (!entry) return;
     entry.listeners.delete(onChange);
     let unused: string | undefined = key;
-    // One that was refused, as after the last pod has moved away, pauses between its attempts, and the next pod would wait for that.
+    // One that was never answered pauses between its attempts, and the next pod would wait for that.
     const isUseful = key.endsWith(byName(clusterCertificate)) && entry.informer.isSynced;
     if (this.#options.signal && isUseful) [unused, this.#spare] = [this.#spare, key];
     if (unused !== undefined && unused !== this.#spare) this.#endUnused(unused);

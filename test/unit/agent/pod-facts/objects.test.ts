@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
+import { Objects, type ObjectsOptions } from '../../../../src/agent/pod-facts/objects.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
@@ -70,6 +70,33 @@ test('a pod does not wait for the pause of a watch that was refused while the ma
   } finally {
     stopping.abort();
   }
+});
+
+test('that watch is not begun again while no pod needs it: the machine may not read the object any more', async () => {
+  const api = new FakeApi();
+  await api.create(configMaps, { metadata: { name: 'kube-root-ca.crt', namespace: 'a' } });
+  const [clock, stopping, broken] = [new ManualClock(), new AbortController(), Promise.withResolvers<void>()];
+  const requests: string[] = [];
+  const client: ObjectsOptions['client'] = {
+    list: (resource, options) => {
+      requests.push('list');
+      return api.list(resource, options);
+    },
+    async *watch() {
+      requests.push('watch');
+      await broken.promise;
+      yield* [];
+    },
+  };
+  const objects = new Objects({ client, clock, random: systemRandom, logger: silentLogger, signal: stopping.signal });
+  const held = objects.holdOne(configMaps, 'a', 'kube-root-ca.crt', () => {});
+  await held.synced(stopping.signal);
+  await settle();
+  held.release();
+  broken.resolve();
+  await clock.advance(20_000);
+  stopping.abort();
+  assert.equal(requests, ['list', 'watch']);
 });
 
 test.run();
