@@ -2,8 +2,10 @@
  * Pods find the API by the service `kubernetes`. A daemon that stops takes its machine out of it first, and serves on until all machines lead new
  * connections elsewhere: otherwise some would find a closed port. The next one takes it in again when it serves.
  */
+
 import { askLed } from '../../agent/lease-watch.ts';
 import { canonical } from '../../lib/addresses.ts';
+import { ignoring } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { endpointSlices } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -63,7 +65,10 @@ export function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number
   return askLed(leaseSocket, revision, AbortSignal.timeout(ledMsMax));
 }
 
-/** Resolves when this machine does so, too. */
+/** Resolves when this machine does so, too. Its agent may have ended first, and the others must be waited for all the same. */
 export async function clientsLeft(paths: NodePaths, revision: number): Promise<void> {
-  await Promise.all([askAgent(paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)), clientsOfOthersLeft(paths, revision)]);
+  await Promise.all([
+    askAgent(paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)).catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET')),
+    clientsOfOthersLeft(paths, revision),
+  ]);
 }

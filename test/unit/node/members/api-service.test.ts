@@ -75,11 +75,16 @@ test('clients have left when this machine and all others lead them elsewhere', a
   await Promise.all(servers.map((server) => once(server, 'listening')));
   await clientsLeft(paths, 17);
   assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
-  for (const server of servers) {
-    server.closeAllConnections();
-    server.close();
+  try {
+    await clientsLeft({ ...paths, agentSocket: join(folder, 'ended') }, 18);
+    assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
+  } finally {
+    for (const server of servers) {
+      server.closeAllConnections();
+      server.close();
+    }
+    rmSync(folder, { recursive: true });
   }
-  rmSync(folder, { recursive: true });
 });
 
 test.run();
