@@ -60,6 +60,13 @@ async function calm(daemon: number, secondsMax = 30): Promise<void> {
   for (let look = 0; look < secondsMax; look++) if (Math.max(...(await usedBy(daemon, () => wait(lookMs)))) < lookMs / 5) return;
 }
 
+/** Resolves when all pods run that can. */
+async function started(client: Client): Promise<void> {
+  const pending = async () => (await client.list(pods, { fieldSelector: 'status.phase=Pending' })).items.length;
+  for (let before = -1, now = await pending(); now !== before && now > 0; [before, now] = [now, await pending()])
+    await wait(3_000);
+}
+
 async function measure(client: Client, daemon: number, { before = [], each }: Case): Promise<string[]> {
   let count = 0;
   const addOne = async () => {
@@ -71,13 +78,14 @@ async function measure(client: Client, daemon: number, { before = [], each }: Ca
       while (count < present) await addOne();
     };
     await Promise.all(Array.from({ length: atOnce }, fill));
+    await started(client);
     await calm(daemon);
     console.error(`${new Date().toISOString()} there are ${count}`);
     const used = await usedBy(daemon, async () => {
       while (count < present + sample) await Promise.all([addOne(), wait(pauseMs)]);
       await calm(daemon, 5);
     });
-    return used.map((ms) => (ms / sample).toFixed(0)).join(' / ');
+    return used.map((ms) => Math.round(ms / sample)).join(' / ');
   };
   await createAll(client, shared, [[namespaces, {}], ...before]);
   await calm(daemon);

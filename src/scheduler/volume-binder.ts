@@ -3,7 +3,8 @@
  * ones created by writing the node's name to the claim. It remembers for a while which nodes could not create one.
  */
 
-import { Informer } from '../machinery/client/informer.ts';
+import { SetMap } from '../lib/set-map.ts';
+import { Informer, keyOf } from '../machinery/client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import { storageClassOf } from '../machinery/storage-classes.ts';
@@ -27,7 +28,8 @@ export class VolumeBinder implements Storage {
   readonly #drivers: DriverStorage;
   /** The end of each refusal, by claim uid and node. Removed with the claim, or when it is bound. */
   readonly #refusals = new Map<string, Map<string, number>>();
-  readonly #waiting = new Set<() => void>();
+  /** By the key of the claim. */
+  readonly #waiting = new SetMap<() => void>();
   /** Free volumes as they are being written for a claim, by name. Without them, pods that come together would all choose the same one. */
   readonly #taken = new Map<string, PersistentVolume>();
   readonly #onChange: () => void;
@@ -40,7 +42,7 @@ export class VolumeBinder implements Storage {
     this.#classes = new Informer({ ...options, resource: r.storageClasses });
     this.#claims.onChange(({ type, object }) => {
       if (type === 'deleted' || isBound(object)) this.#refusals.delete(object.metadata.uid ?? '');
-      for (const look of this.#waiting) look();
+      for (const look of this.#waiting.get(keyOf(object))) look();
       onChange();
     });
     this.#drivers = new DriverStorage(options, onChange);
@@ -159,9 +161,9 @@ export class VolumeBinder implements Storage {
       signal.addEventListener('abort', () => reject(signal.reason), { once: true, signal: stop.signal });
       stop.signal.addEventListener('abort', () => {
         timer.cancel();
-        this.#waiting.delete(look);
+        this.#waiting.remove(`${namespace}/${name}`, look);
       });
-      this.#waiting.add(look);
+      this.#waiting.add(`${namespace}/${name}`, look);
       if (signal.aborted) reject(signal.reason);
       else look();
     }).finally(() => stop.abort());
