@@ -27,7 +27,7 @@ function commandsPage(program: Command): string {
 
 \`kontiki COMMAND --help\` shows the same. A command that fails prints the reason in one line and exits with 1.
 
-All commands except \`kontiki dev\` have the option \`--config FILE\` for the daemon's configuration. Without it they use /etc/kontiki/config.yaml, or the defaults if there is no such file, as the daemon does. All \`kontiki dev\` commands have \`--dir FOLDER\` for the folder of the local cluster. \`-o json\` prints JSON for programs.
+All commands except \`kontiki dev\` have the option \`--config FILE\` for the daemon's configuration. Without it they use the file that \`KONTIKI_CONFIG\` names, else /etc/kontiki/config.yaml, or the defaults if there is no such file, as the daemon does. All \`kontiki dev\` commands have \`--dir FOLDER\` for the folder of the local cluster. \`-o json\` prints JSON for programs.
 
 **Which cluster.** \`backup key\`, \`compose\`, \`diff\`, \`history\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\` and \`why\` follow your kubeconfig as kubectl does: \`KUBECONFIG\`, which may name several files, else ~/.kube/config. They take kubectl's options \`--kubeconfig\`, \`--context\`, \`--cluster\`, \`--user\`, \`--server\` and \`--token\`. On a machine of the control plane they act as its administrator, unless you set \`KUBECONFIG\` or one of these options.
 

@@ -1,8 +1,25 @@
 /** Why an autoscaler has its target at the size that it has. */
 import { readMetric } from '../controllers/decision-records/workloads.ts';
 import type { HorizontalPodAutoscaler } from '../machinery/kind-types.ts';
-import { counted, listed, plain } from '../machinery/words.ts';
+import { counted, listed, plain, solved } from '../machinery/words.ts';
 import type { Explanation } from './explanation.ts';
+
+const measurable = 'give every container of its pods a request for that resource, and wait until they are ready';
+const served =
+  'install an adapter that serves this metric, such as prometheus-adapter or KEDA, or correct the name of the metric';
+
+/** By the reason of the condition that is false. */
+const curesByReason: Readonly<Record<string, string>> = {
+  ScalingDisabled: 'give its target a pod',
+  FailedGetScale: 'create its target, or correct spec.scaleTargetRef',
+  InvalidSelector: 'give its target a selector for its pods',
+  AmbiguousSelector: 'keep only one autoscaler for these pods',
+  FailedGetResourceMetric: measurable,
+  FailedGetContainerResourceMetric: measurable,
+  FailedGetPodsMetric: served,
+  FailedGetObjectMetric: served,
+  FailedGetExternalMetric: served,
+};
 
 export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscaler): Promise<Explanation> {
   const { scaleTargetRef: target, minReplicas = 1, maxReplicas = 0 } = spec ?? {};
@@ -18,7 +35,7 @@ export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscale
   const broken = [of('AbleToScale'), of('ScalingActive')].find((condition) => condition?.status === 'False');
   if (broken) {
     why.push(plain(broken.message ?? broken.reason ?? ''));
-    cures.push(broken.reason === 'ScalingDisabled' ? 'give its target a pod' : 'solve this (it checks again every 15 s)');
+    cures.push(curesByReason[broken.reason ?? ''] ?? solved);
   }
   if (measured.length > 0) why.push(listed(measured));
   const limited = of('ScalingLimited');

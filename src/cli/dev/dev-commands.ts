@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { daemonTree } from '../../node/agent/process-tree.ts';
-import { pathsOf } from '../../node/config/config.ts';
+import { configVariable, pathsOf } from '../../node/config/config.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';
@@ -267,8 +267,9 @@ function shell(name: string, { dir, command }: ReturnType<typeof innerCommand>):
   const state = readLab(dir);
   const peer = peerOf(state, name);
   const words = command.length > 0 ? command : [process.env.SHELL ?? '/bin/sh'];
-  // That of the person leads to a port of 127.0.0.1, which is another one there.
-  const env = { ...process.env, KUBECONFIG: pathsOf(peer.dataDir).kubeconfig, PS1: `${peer.name}# ` };
+  // The person's kubeconfig leads to a port of 127.0.0.1, which is another one there.
+  const ofPeer = { KUBECONFIG: pathsOf(peer.dataDir).kubeconfig, [configVariable]: peer.configFile };
+  const env = { ...process.env, ...ofPeer, PS1: `${peer.name}# ` };
   return new Promise((done, reject) => {
     const child = spawn('nsenter', onPeer(state, peer, words), { stdio: 'inherit', env });
     child.on('error', reject);

@@ -117,8 +117,10 @@ const underlayMtuMin = 1_280;
 
 /** The configuration that Debian's package brings. Every command uses it unless told otherwise. */
 const installedConfig = '/etc/kontiki/config.yaml';
-export const configHelp = `the daemon's configuration file; default: ${installedConfig}, or the built-in defaults if there is no such file`;
-const usualConfig = () => (existsSync(installedConfig) ? installedConfig : undefined);
+/** Names another one. `kontiki dev shell` sets it, so that commands there are about that peer. */
+export const configVariable = 'KONTIKI_CONFIG';
+export const configHelp = `the daemon's configuration file; default: $${configVariable}, else ${installedConfig}, or the built-in defaults if there is no such file`;
+const usualConfig = () => process.env[configVariable] || (existsSync(installedConfig) ? installedConfig : undefined);
 
 /** Throws NodeError 'InvalidConfig' with every problem and its path. Without any file it returns the defaults. */
 export function loadConfig(file = usualConfig()): NodeConfig {

@@ -119,6 +119,7 @@ test('commands say how to reach what they name, and the doctor asks nobody outsi
   assert.match(await lab.kontiki('dev', 'shell', '1', '--', 'kubectl', 'get', 'nodes'), 'peer-3');
   const volumes = ['./kontiki', 'volume', 'list', '--config', lab.state.peers[0]!.configFile];
   assert.match(await lab.kontiki('dev', 'shell', '1', '--', ...volumes), 'CLAIM');
+  assert.match(await lab.kontiki('dev', 'shell', '2', '--', './kontiki', 'members'), 'peer-3');
 });
 
 test('a deleted service closes its ports, a new one opens them', async () => {

@@ -934,6 +934,13 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
   } as never);
   const slow = await ask({ of: 'hpa/slow' });
   assert.equal([slow.why, slow.cures], [[fast.message], ['allow larger steps in its policies (spec.behavior)']]);
+  const cures = { FailedGetResourceMetric: 'a request for that resource', FailedGetExternalMetric: 'install an adapter' };
+  for (const [reason, cure] of Object.entries(cures)) {
+    const name = reason.toLowerCase();
+    const status = { conditions: [{ type: 'ScalingActive', status: 'False', reason }] };
+    await add(r.horizontalPodAutoscalers, { metadata: { ...metadata, name }, spec, status } as never);
+    assert.match((await ask({ of: `hpa/${name}` })).cures.join(), cure);
+  }
   const closed: Node = { ...nodeNamed('a'), spec: { unschedulable: true } };
   await add(r.nodes, closed);
   await add(r.pods, pod('web', { phase: 'Running' }));
