@@ -48,7 +48,7 @@ export class Registry {
       summaries,
       labelIndexes: new LabelIndexes(store, clock),
       shared: new SharedWrites(store),
-      turns: new Turns(clock),
+      turns: new Turns(clock, { keepsUp: true }),
       server: random.int(2 ** 32),
     };
   }

@@ -51,11 +51,17 @@ export async function sendObject(
   return exchange.send(code, form.contentType, encode(shown, form));
 }
 
-export async function sendList(
-  exchange: Exchange,
-  options: { form: Form; resolved: ResolvedKind; answer: ListAnswer; nowMs: number; turns: Turns },
-): Promise<void> {
-  const { form, turns } = options;
+interface ListSending {
+  form: Form;
+  resolved: ResolvedKind;
+  answer: ListAnswer;
+  nowMs: number;
+  turns: Turns;
+  lane?: string | undefined;
+}
+
+export async function sendList(exchange: Exchange, options: ListSending): Promise<void> {
+  const { form } = options;
   const chunks = listChunks(options);
   if (form.encoding === 'yaml' || form.pretty) {
     const whole = readJson(Buffer.concat([...chunks]).toString('utf8'));
@@ -66,16 +72,16 @@ export async function sendList(
   for (let next = chunks.next(); !next.done; next = chunks.next()) {
     first.push(next.value);
     length += next.value.length;
-    if (length > wholeBytesMax) return exchange.stream(200, form.contentType, politely(first, chunks, turns));
+    if (length > wholeBytesMax) return exchange.stream(200, form.contentType, politely(first, chunks, options));
   }
   return exchange.send(200, form.contentType, first.length === 1 ? (first[0] as Buffer) : Buffer.concat(first, length));
 }
 
 /** Sends the first buffers, then the rest, and yields to other work in between. */
-async function* politely(first: Buffer[], rest: Iterator<Buffer>, turns: Turns): AsyncGenerator<Buffer> {
+async function* politely(first: Buffer[], rest: Iterator<Buffer>, { turns, lane }: ListSending): AsyncGenerator<Buffer> {
   yield* first;
   for (;;) {
-    if (turns.over()) await turns.next();
+    if (turns.over()) await turns.next(lane);
     const next = rest.next();
     if (next.done) return;
     yield next.value;

@@ -16,8 +16,7 @@ import { type Asked, impersonated, impersonates } from '../access/impersonation.
 import { isFromPage } from '../access/page-request.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Audit, RequestAudit } from '../audit/audit.ts';
-import type { FlowControl, Leave } from '../flow-control/flow-control.ts';
-import type { FlowRequest } from '../flow-control/schemas.ts';
+import type { Entrance, FlowControl, Leave } from '../flow-control/flow-control.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { forward } from '../proxy/forward.ts';
 import { methodNotAllowed, unknownResource } from '../registry.ts';
@@ -84,7 +83,7 @@ export class RequestHandler {
   constructor(options: HandlerOptions) {
     const { closing, audit, table, clock } = options;
     this.#options = options;
-    this.#turns = new Turns(clock);
+    this.#turns = new Turns(clock, { keepsUp: true });
     this.#deadlines = new Deadlines(clock, requestTimeoutMs);
     this.#auditing = audit && { audit, table, clock };
     closing.addEventListener('abort', () => {
@@ -232,7 +231,7 @@ export class RequestHandler {
     lasts: () => void,
     audit: RequestAudit | undefined,
   ): Promise<void> {
-    const { resources, aggregator, upstreams, clock, store } = this.#options;
+    const { resources, aggregator, upstreams, clock, store, flowControl } = this.#options;
     const startMs = clock.monotonicMs();
     const asked = await this.authorize(exchange, user, signal, audit);
     if (!asked) return this.#servePath(exchange, user, signal, lasts, audit);
@@ -246,11 +245,13 @@ export class RequestHandler {
     let code: number | undefined;
     let waited = 0;
     let leave: Leave | undefined;
+    const request = { user, verb, path: exchange.path, resource: route };
+    const rule = flowControl.ruleOf(request);
     try {
       // Watches need seats only for their first objects, logs and proxied requests none.
       if (!long || verb === 'watch') {
         const width = requestWidth(store.local, route, verb, () => exchange.query);
-        leave = await this.#enter(exchange, { user, verb, path: exchange.path, resource: route }, width, until);
+        leave = await this.#enter(exchange, { rule, request, width }, until);
       }
       waited = sinceStart();
       const elsewhere = route.resolved ? undefined : aggregator.forwarding(exchange.path, searchOf(exchange.request), user);
@@ -261,7 +262,10 @@ export class RequestHandler {
         // Nobody here knows when another server's watch has sent its first objects.
         if (long) leave?.();
         await forward(upstreams, exchange, elsewhere, until);
-      } else await resources.handle({ exchange, route, verb, user, signal: until, notes: audit?.notes, onWatching: leave });
+      } else {
+        const lane = rule.level.name;
+        await resources.handle({ exchange, route, verb, user, signal: until, lane, notes: audit?.notes, onWatching: leave });
+      }
     } catch (error) {
       code = error instanceof StatusError ? error.code : 500;
       throw error;
@@ -281,7 +285,7 @@ export class RequestHandler {
     lasts: () => void,
     audit: RequestAudit | undefined,
   ): Promise<void> {
-    const { authorizer, fixed, aggregator, upstreams, own } = this.#options;
+    const { authorizer, fixed, aggregator, upstreams, own, flowControl } = this.#options;
     const { method, path } = exchange;
     const attributes = { ...pathAttributes(exchange), user };
     const refusal = pathRefusal(authorizer, attributes, (decision) => audit?.decided(decision));
@@ -289,7 +293,8 @@ export class RequestHandler {
     const { get, follow, post } = own?.get(path) ?? {};
     const order = method === 'POST' ? post : undefined;
     if (!order && method !== 'GET' && method !== 'HEAD') throw methodNotAllowed();
-    const leave = await this.#enter(exchange, { ...attributes, resource: undefined }, 1, signal);
+    const request = { ...attributes, resource: undefined };
+    const leave = await this.#enter(exchange, { rule: flowControl.ruleOf(request), request, width: 1 }, signal);
     try {
       if (order) {
         const answer = await order(jsonIn(await readBody(exchange)), signal, { exchange, user });
@@ -311,13 +316,12 @@ export class RequestHandler {
   }
 
   /** Waits for seats at the request's priority level, which the answer names. */
-  #enter(exchange: Exchange, request: FlowRequest, width: number, signal: AbortSignal): Leave | Promise<Leave> {
-    const { flowControl } = this.#options;
-    const rule = flowControl.ruleOf(request);
+  #enter(exchange: Exchange, entrance: Entrance, signal: AbortSignal): Leave | Promise<Leave> {
+    const { rule } = entrance;
     // In the first moments of a cluster they are not stored yet.
     if (rule.schema.uid) exchange.setHeader('x-kubernetes-pf-flowschema-uid', rule.schema.uid);
     if (rule.levelUid) exchange.setHeader('x-kubernetes-pf-prioritylevel-uid', rule.levelUid);
-    return flowControl.enter({ rule, request, width }, signal);
+    return this.#options.flowControl.enter(entrance, signal);
   }
 
   async #fail(exchange: Exchange, error: unknown, audit: RequestAudit | undefined): Promise<void> {

@@ -14,7 +14,7 @@ import { toStorage } from '../objects/stored-objects.ts';
 import { forward } from '../proxy/forward.ts';
 import { proxiedPath, proxyTarget } from '../proxy/targets.ts';
 import { BundledWatches } from '../reads/bundled-watch.ts';
-import { Entry } from '../reads/read.ts';
+import { Entry, type ListAnswer } from '../reads/read.ts';
 import { methodNotAllowed, type Registry, unknownResource } from '../registry.ts';
 import { type Exchange, searchOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { RequestNotes } from '../requests/notes.ts';
@@ -52,6 +52,8 @@ export interface ResourceRequest {
   user: User;
   /** Aborted when the client disconnects, the time is up, or the server stops. */
   signal: AbortSignal;
+  /** See Target. */
+  lane?: string | undefined;
   /** The audit's notes, if auditing is on. */
   notes?: RequestNotes | undefined;
   /** Called when a watch has sent its first objects. */
@@ -84,13 +86,13 @@ export class ResourceHandler {
   }
 
   async handle(request: ResourceRequest): Promise<void> {
-    const { route, user, verb, signal, notes } = request;
+    const { route, user, verb, signal, lane, notes } = request;
     const { resolved, name, subresource } = route;
     if (!resolved) return this.#bindings(request);
     if (route.namespace !== undefined && !resolved.kind.namespaced && !isNamespaceKind(resolved.kind)) throw unknownResource();
     const namespace = resolved.kind.namespaced ? route.namespace : undefined;
     const program = programOf(request.exchange);
-    const target: Target = { resolved, namespace, user, program, signal, notes, ids: idsOf(request) };
+    const target: Target = { resolved, namespace, user, program, signal, lane, notes, ids: idsOf(request) };
     const main = subresource === undefined;
     if (main && !verbsOf(resolved.kind).includes(verb as Verb)) throw methodNotAllowed();
     if (resolved.version.deprecation) request.exchange.addHeader('warning', warningHeaders([resolved.version.deprecation]));
@@ -124,7 +126,7 @@ export class ResourceHandler {
         if (target.resolved.kind.namespaced && target.namespace === undefined) throw methodNotAllowed();
         formOf(request);
         const options = writeOptions(exchange, 'CreateOptions');
-        const body = await this.#body(exchange, target.resolved.kind.kind, options);
+        const body = await this.#body(request, target.resolved.kind.kind, options);
         return this.#sendOutcome(request, target, options, await this.#registry.create(target, body, options));
       }
       case 'deletecollection': {
@@ -163,7 +165,7 @@ export class ResourceHandler {
       return this.#sendOutcome(request, target, options, await this.#registry.patch(target, patch, options));
     }
     const { body: own } = (subresource && subresourceOf(resolved.kind, subresource)) || {};
-    const body = await this.#body(exchange, own?.gvk.kind ?? resolved.kind.kind, options);
+    const body = await this.#body(request, own?.gvk.kind ?? resolved.kind.kind, options);
     if (verb === 'update') {
       return this.#sendOutcome(request, target, options, await this.#registry.update(target, body, options));
     }
@@ -177,7 +179,7 @@ export class ResourceHandler {
     const pods = this.#registry.context.table.find('', route.version, 'pods');
     if (!pods || route.group !== '' || route.resource !== 'bindings' || verb !== 'create') throw unknownResource();
     formOf(request);
-    const body = await this.#body(exchange, 'Binding');
+    const body = await this.#body(request, 'Binding');
     const name = isRecord(body) && isRecord(body.metadata) ? body.metadata.name : undefined;
     if (typeof name !== 'string' || !name || !route.namespace) throw badRequest('a Binding needs metadata.name and a namespace');
     const target: NamedTarget = {
@@ -200,7 +202,7 @@ export class ResourceHandler {
     integer(exchange.query.get('timeoutSeconds'));
     checkInitialEvents(exchange, false);
     const answer = await this.#registry.list(target, listRequest(exchange));
-    await sendList(exchange, { form, resolved: target.resolved, answer, nowMs: this.#now(), turns: this.#turns });
+    await this.#sendList(exchange, target, form, answer);
   }
 
   async #watch({ exchange, route, signal, onWatching }: ResourceRequest, target: Target): Promise<void> {
@@ -245,8 +247,8 @@ export class ResourceHandler {
           ...(initial === null ? {} : { sendInitialEvents: isTrue(initial) }),
           ...timing,
         });
-    const { resolved } = target;
-    const shared = { encoded: this.#encoded, turns: this.#turns, clock: this.#registry.context.clock };
+    const { resolved, lane } = target;
+    const shared = { encoded: this.#encoded, turns: this.#turns, lane, clock: this.#registry.context.clock };
     const isSelection = fieldSelector !== '' || list.labelSelector !== '' || route.objects !== undefined;
     const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}/${nameOfView(form.view)}`;
     const ofMachines = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';
@@ -266,7 +268,7 @@ export class ResourceHandler {
     const { items, resourceVersion } = await this.#registry.deleteCollection(target, listRequest(exchange), options);
     const entries = items.map((object) => Entry.made(toStorage(target.resolved, object)));
     const answer = { entries, revision: Number(resourceVersion) };
-    await sendList(exchange, { form, resolved: target.resolved, answer, nowMs: this.#now(), turns: this.#turns });
+    await this.#sendList(exchange, target, form, answer);
   }
 
   async #log({ exchange, signal }: ResourceRequest, target: NamedTarget): Promise<void> {
@@ -291,14 +293,18 @@ export class ResourceHandler {
     }
   }
 
-  async #body(exchange: Exchange, kind: string, options?: WriteOptions): Promise<unknown> {
+  async #body({ exchange, lane }: ResourceRequest, kind: string, options?: WriteOptions): Promise<unknown> {
     const bytes = await readBody(exchange);
     // Dozens of requests may have arrived at the same moment.
-    await this.#registry.context.turns.next();
+    await this.#registry.context.turns.next(lane);
     return decodeObject(bytes, exchange.header('content-type'), kind, options);
   }
 
-  async #patch(exchange: Exchange, { resolved }: Target, options: WriteOptions): Promise<{ type: PatchType; body: unknown }> {
+  async #patch(
+    exchange: Exchange,
+    { resolved, lane }: Target,
+    options: WriteOptions,
+  ): Promise<{ type: PatchType; body: unknown }> {
     const contentType = mediaType(exchange.header('content-type'));
     // Custom resources do not support strategic merge patches, since only apply knows how their lists merge.
     const offered = Object.entries(patchTypes).filter(
@@ -309,7 +315,7 @@ export class ResourceHandler {
       throw unsupportedMediaType(offered.map(([name]) => name));
     }
     const bytes = await readBody(exchange);
-    await this.#registry.context.turns.next();
+    await this.#registry.context.turns.next(lane);
     return { type, body: decodePatch(bytes, type, options) };
   }
 
@@ -320,13 +326,17 @@ export class ResourceHandler {
     outcome: Outcome,
   ): Promise<void> {
     // Dozens of writes may have completed at the same moment.
-    await this.#registry.context.turns.next();
+    await this.#registry.context.turns.next(request.lane);
     if (options.warnings.length > 0) request.exchange.addHeader('warning', warningHeaders(options.warnings));
     await this.#sendObject(request, target, outcome.code, outcome);
   }
 
   #sendObject(request: ResourceRequest, { resolved }: Target, code: number, answer: ObjectAnswer): Promise<void> {
     return sendObject(request.exchange, { form: formOf(request), resolved, code, answer, nowMs: this.#now() });
+  }
+
+  #sendList(exchange: Exchange, { resolved, lane }: Target, form: Form, answer: ListAnswer): Promise<void> {
+    return sendList(exchange, { form, resolved, answer, nowMs: this.#now(), turns: this.#turns, lane });
   }
 
   #now(): number {

@@ -80,6 +80,7 @@ export interface WatchStreamOptions {
   clock: Clock;
   /** Shared by all watches, so that an event with many watchers is written in several rounds of the event loop. */
   turns: Turns;
+  lane?: string | undefined;
   /** Left out for a selection, of which there are no others. */
   crowd?: Crowd | undefined;
   /** Left out where the watch has a connection of its own. */
@@ -95,7 +96,7 @@ export interface WatchStreamOptions {
 
 /** Resolves when the watch is over, for whatever reason. */
 export async function streamWatch(options: WatchStreamOptions): Promise<void> {
-  const { exchange, prepared, form, clock, turns, crowd, gathering = new Gathering(), signal } = options;
+  const { exchange, prepared, form, clock, turns, lane, crowd, gathering = new Gathering(), signal } = options;
   exchange.open(200, contentTypeOf(form));
   const over = Promise.withResolvers<void>();
   const finish = () => over.resolve();
@@ -129,7 +130,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   const flushInTurn = () => {
     const due = waiting;
     // If these have gone with another watch's meanwhile, the next ones have their own time.
-    if (turns.over()) void turns.next().then(() => waiting === due && flush());
+    if (turns.over()) void turns.next(lane).then(() => waiting === due && flush());
     else flush();
   };
   const flushInTime = () => {

@@ -39,7 +39,7 @@ export class BundledWatches {
     const { store, turns } = this.#context;
     const latest = Math.max(...objects.map(({ revision }) => revision));
     await approach(this.#context, target, String(latest));
-    await turns.next();
+    await turns.next(target.lane);
     target.signal?.throwIfAborted();
     if (store.revision < latest) throw expired(`too large resource version: ${latest} (${store.revision})`);
     return {

@@ -163,7 +163,7 @@ async function collect(context: ReadContext, target: Target, selection: Selectio
   const entries: Entry[] = [];
   for (const [index, record] of records.entries()) {
     if (index % recordsBetweenLooks === 0 && context.turns.over()) {
-      await context.turns.next();
+      await context.turns.next(target.lane);
       target.signal?.throwIfAborted();
     }
     if (!selection.mayMatch(record)) continue;

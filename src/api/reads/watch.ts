@@ -81,7 +81,7 @@ export async function prepareWatch(context: WatchContext, target: Target, reques
   const initial = request.sendInitialEvents ?? after === undefined;
   await (initial ? reach : approach)(context, target, version);
   // A thousand watches that wait for one barrier must not all start in the same round of the event loop.
-  await context.turns.next();
+  await context.turns.next(target.lane);
   target.signal?.throwIfAborted();
   return {
     start(sink) {
@@ -100,6 +100,7 @@ class WatchSession {
   readonly #onlyKey: string | undefined;
   readonly #selection: Selection;
   readonly #sink: WatchSink;
+  readonly #lane: Target['lane'];
   #timers: WatchTimers | undefined;
   readonly #kind: KindDefinition;
   /** Aborted when the watch ends, to cancel pending work. Created on demand, since most watches have none. */
@@ -118,6 +119,7 @@ class WatchSession {
     this.#prefix = this.#onlyKey ?? prefixOf(kind, selection.namespace);
     this.#selection = selection;
     this.#sink = sink;
+    this.#lane = target.lane;
   }
 
   start(request: WatchRequest, from: { initial: boolean; after: number | undefined }): void {
@@ -221,7 +223,7 @@ class WatchSession {
   async #sendRest(records: readonly StoreRecord[], from: number, done: () => void): Promise<void> {
     for (let sent = from; sent < records.length; ) {
       await this.#sink.room?.();
-      await this.#context.turns.next();
+      await this.#context.turns.next(this.#lane);
       sent = this.#sendSome(records, sent);
     }
     done();

@@ -17,6 +17,8 @@ export interface Target {
   /** The caller's program, for example `kubectl`, for the history. Left out: our own. */
   program?: string;
   signal?: AbortSignal;
+  /** Where it waits for the thread (Turns): its priority level. Left out: with the daemon's own requests. */
+  lane?: string | undefined;
   /** Collects audit annotations from admission. Left out: they are dropped. */
   notes?: RequestNotes | undefined;
   /** Set when another member relays the write. Such a request consists of a single write. */

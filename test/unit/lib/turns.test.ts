@@ -88,4 +88,37 @@ test('a slice ends with the round of the event loop', async () => {
   assert.not(turns.over());
 });
 
+test('lanes take turns, so that one caller does not wait for all of another lane', async () => {
+  const turns = turnsWith(10);
+  const log: string[] = [];
+  const ask = (name: string) => turns.next(name[0]).then(() => log.push(name));
+  await Promise.all(['a0', 'a1', 'a2', 'a3', 'a4', 'b1', 'c1', 'b2'].map(ask));
+  assert.equal(log, ['a0', 'a1', 'b1', 'c1', 'a2', 'b2', 'a3', 'a4']);
+});
+
+/** The most tasks of 1 ms that were done in one round, when other work takes `othersMs` of each. */
+async function mostInRound(othersMs: number, options?: { keepsUp: boolean }): Promise<number> {
+  let nowMs = 0;
+  const turns = new Turns({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) }, options);
+  const rounds = [0];
+  const work = Array.from({ length: 40 }, async () => {
+    await turns.next();
+    nowMs += 1;
+    rounds[0]! += 1;
+  });
+  const ended = Promise.all(work).then(() => true);
+  while (!(await Promise.race([ended, new Promise((resolve) => setImmediate(resolve, false))]))) {
+    nowMs += othersMs;
+    rounds.unshift(0);
+  }
+  return Math.max(...rounds);
+}
+
+test('slices that keep up grow with the rest of the round, up to a limit', async () => {
+  const most: number[] = [];
+  for (const othersMs of [0, 6, 100]) most.push(await mostInRound(othersMs, { keepsUp: true }));
+  assert.equal(most, [1, 3, 6]);
+  assert.is(await mostInRound(100), 1);
+});
+
 test.run();
