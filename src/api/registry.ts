@@ -15,6 +15,7 @@ import { computedObjects } from './computed/computed-objects.ts';
 import type { ComputationContext } from './computed/types.ts';
 import { isStorageVersion } from './objects/kind-table.ts';
 import { fromStorage } from './objects/stored-objects.ts';
+import { AlikeWatches } from './reads/alike-watches.ts';
 import { LabelIndexes } from './reads/label-indexes.ts';
 import { Entry, getEntry, type ListAnswer, type ListRequest, listEntries } from './reads/read.ts';
 import { type PreparedWatch, prepareWatch, type WatchContext, type WatchRequest } from './reads/watch.ts';
@@ -40,13 +41,14 @@ export interface RegistryContext extends WriteContext, WatchContext, ReviewConte
 export class Registry {
   readonly context: RegistryContext;
 
-  constructor(context: Omit<RegistryContext, 'shared' | 'turns' | 'server' | 'summaries' | 'labelIndexes'>) {
+  constructor(context: Omit<RegistryContext, 'shared' | 'turns' | 'server' | 'summaries' | 'labelIndexes' | 'alikeWatches'>) {
     const { store, clock, random, upstreams } = context;
     const summaries = new AgentSummaries(upstreams, clock);
     this.context = {
       ...context,
       summaries,
       labelIndexes: new LabelIndexes(store, clock),
+      alikeWatches: new AlikeWatches(store),
       shared: new SharedWrites(store),
       turns: new Turns(clock, { keepsUp: true }),
       server: random.int(2 ** 32),

@@ -156,7 +156,16 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
       return errorLine(internalError(errorMessage(error)));
     }
   };
+  const shows = (notice: ObjectNotice) => {
+    try {
+      return form.view.type !== 'network' || encodeNotice(notice).length > 0;
+    } catch {
+      // Each watch meets the error again, and ends with it.
+      return true;
+    }
+  };
   const stop = prepared.start({
+    view: { name: shapeOf(options), shows },
     onNotice(notice) {
       if (behind || hasFailed) return;
       const bytes = encodeOrEnd(notice);
@@ -196,8 +205,8 @@ function contentTypeOf({ view }: Form): string {
 
 /** Its result is empty when nothing has changed that the client wants to know. */
 function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | BookmarkNotice) => Buffer {
-  const { resolved, form, encoded } = options;
-  const shape = `${nameOfView(form.view)} ${apiVersionOf(resolved)}`;
+  const { form, encoded } = options;
+  const shape = shapeOf(options);
   const encode = (notice: ObjectNotice) => {
     const object = objectBytes(options, notice);
     return object ? line(notice.type, object) : nothing;
@@ -208,6 +217,8 @@ function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | Boo
     return form.view.type === 'table' ? encode(notice) : encoded.get(notice, shape, encode);
   };
 }
+
+const shapeOf = ({ form, resolved }: WatchStreamOptions) => `${nameOfView(form.view)} ${apiVersionOf(resolved)}`;
 
 const nothing = Buffer.alloc(0);
 

@@ -2,6 +2,7 @@
  * Turns the store's events into those of a selection. An object that starts to match is ADDED, one that stops is DELETED. Events arrive in
  * the store's order, each exactly once. The sink is called synchronously and must not block.
  */
+
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { expired, internalError, invalid, StatusError } from '../../machinery/status.ts';
@@ -10,6 +11,7 @@ import type { KindTable } from '../objects/kind-table.ts';
 import { needsPreparation, prepareRecords, servedRecord } from '../objects/served-records.ts';
 import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
+import type { AlikeWatches } from './alike-watches.ts';
 import { approach, indexedRecords, parseResourceVersion, type ReadContext, reach, recordsBetweenLooks } from './read.ts';
 import { type Selection, selectionOf } from './selection.ts';
 import { WatchTimers, type WatchTiming } from './watch-timers.ts';
@@ -23,6 +25,7 @@ const stopped = new Error('the watch is over');
 
 export interface WatchContext extends ReadContext {
   table: KindTable;
+  alikeWatches: AlikeWatches;
 }
 
 export interface WatchRequest extends WatchTiming {
@@ -57,6 +60,8 @@ export interface WatchSink {
   room?(): Promise<void> | undefined;
   /** The initial objects, if any, are told. Left out: the sink need not know. */
   onWatching?: (() => void) | undefined;
+  /** Sinks with the same name of a view say the same of each notice. Left out: no other is like this one. */
+  view?: { name: string; shows(notice: ObjectNotice): boolean };
 }
 
 export interface PreparedWatch {
@@ -162,8 +167,16 @@ class WatchSession {
   }
 
   #open(after: number, listener: WatchListener): Watch {
-    const { store, podsByNode } = this.#context;
-    const { node } = this.#selection;
+    const { store, podsByNode, alikeWatches } = this.#context;
+    const { node, everything } = this.#selection;
+    const { view } = this.#sink;
+    if (view && everything && !needsPreparation(this.#kind)) {
+      const tells = (event: StoreEvent) => {
+        const notice = this.#noticeOf(event);
+        return notice !== undefined && view.shows(notice);
+      };
+      return alikeWatches.watch(view.name, this.#prefix, after, { ...listener, tells });
+    }
     if (!podsByNode || node === undefined || this.#onlyKey !== undefined) return store.watch(this.#prefix, after, listener);
     return podsByNode.watch(store, node, this.#prefix, after, listener);
   }
@@ -273,18 +286,20 @@ class WatchSession {
   #tell(events: readonly StoreEvent[]): void {
     for (const event of events) {
       if (this.#stopped) return;
-      const { revision } = event;
-      if (this.#onlyKey !== undefined && event.record.key !== this.#onlyKey) continue;
-      const record = servedRecord(this.#kind, event.record);
-      const previous = event.previous && servedRecord(this.#kind, event.previous);
-      if (event.type === 'delete') {
-        if (this.#matches(record)) this.#send({ type: 'DELETED', record, revision, event });
-        continue;
-      }
-      const before = previous !== undefined && this.#matches(previous);
-      if (this.#matches(record)) this.#send({ type: before ? 'MODIFIED' : 'ADDED', record, revision, event });
-      else if (before) this.#send({ type: 'DELETED', record: previous, revision, event });
+      const notice = this.#noticeOf(event);
+      if (notice) this.#send(notice);
     }
+  }
+
+  #noticeOf(event: StoreEvent): ObjectNotice | undefined {
+    const { revision } = event;
+    if (this.#onlyKey !== undefined && event.record.key !== this.#onlyKey) return undefined;
+    const record = servedRecord(this.#kind, event.record);
+    const previous = event.previous && servedRecord(this.#kind, event.previous);
+    if (event.type === 'delete') return this.#matches(record) ? { type: 'DELETED', record, revision, event } : undefined;
+    const before = previous !== undefined && this.#matches(previous);
+    if (this.#matches(record)) return { type: before ? 'MODIFIED' : 'ADDED', record, revision, event };
+    return before ? { type: 'DELETED', record: previous, revision, event } : undefined;
   }
 
   #matches(record: StoreRecord): boolean {
