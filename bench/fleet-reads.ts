@@ -36,8 +36,10 @@ export class FleetReads {
       pathOf(resource, options.namespace) + queryText(watchQuery(resource, options)),
       options.signal,
     );
+    // It also passes on errors that come when nobody reads any more, which would end the process.
+    const lines = createInterface({ input: answer }).on('error', () => undefined);
     try {
-      for await (const line of createInterface({ input: answer })) {
+      for await (const line of lines) {
         const event = JSON.parse(line);
         if (event.type === 'ERROR') throw new StatusError(event.object);
         yield event;
