@@ -217,7 +217,7 @@ export function createApi(options: ApiOptions): Api {
     service: {
       userOf: (request, socket, signal) => authenticator.userOf(request, socket, signal),
       admit: (user, connection, lasting, signal) => guard.admit(user, connection, lasting, signal),
-      inTurn: (begin) => handler.inTurn(begin),
+      inTurn: (begin, fromMember) => handler.inTurn(begin, fromMember),
       request(request, response, authenticate, fromMember) {
         if (fromMember && request.url === revisionPath) response.writeHead(204, { [revisionHeader]: store.revision }).end();
         else if (past && request.url?.startsWith(pastRoot)) void past.handle(request, response, authenticate);

@@ -93,15 +93,15 @@ export class RequestHandler {
   }
 
   /** Starts at once if there is time, otherwise after earlier requests: a thousand may arrive in one packet. */
-  inTurn(begin: () => void): void {
-    if (this.#turns.over()) void this.#turns.next().then(begin);
+  inTurn(begin: () => void, fromMember: boolean): void {
+    if (this.#turns.over()) void this.#turns.next(laneOf(fromMember)).then(begin);
     else begin();
   }
 
   /** Always answers; never rejects. */
   async handle(exchange: Exchange, authenticate: Authenticate, fromMember = false): Promise<void> {
     // HTTP/2 requests have already waited for their turn.
-    if (exchange.request.httpVersionMajor < 2 && this.#turns.over()) await this.#turns.next();
+    if (exchange.request.httpVersionMajor < 2 && this.#turns.over()) await this.#turns.next(laneOf(fromMember));
     const { clock } = this.#options;
     const request = new AbortController();
     const { signal } = request;
@@ -114,7 +114,7 @@ export class RequestHandler {
     exchange.whenOver((reason) => {
       this.#lasting.delete(request);
       // Aborting a finished request would only take time, and a thousand watches may end with one connection.
-      if (!done) this.inTurn(() => request.abort(reason));
+      if (!done) this.inTurn(() => request.abort(reason), fromMember);
     });
     const lasts = () => {
       timer.cancel();
@@ -347,6 +347,9 @@ export class RequestHandler {
     return internalError(errorMessage(error));
   }
 }
+
+/** Nobody knows the user yet. When hundreds of workers come back, their agents ask for thousands of lists, and clients must not wait for these. */
+const laneOf = (fromMember: boolean) => (fromMember ? 'members' : 'clients');
 
 function jsonIn(body: Buffer): unknown {
   if (body.length === 0) return undefined;

@@ -52,8 +52,8 @@ export interface Service {
    * before. Left out: everybody is admitted.
    */
   admit?(user: User, connection: Connection, lasting: Connection | ServerResponse, signal: AbortSignal): Promise<User>;
-  /** Starts at once if there is time, otherwise after earlier requests. Left out: always at once. */
-  inTurn?(begin: () => void): void;
+  /** Starts at once if there is time, otherwise after earlier requests of the same origin. Left out: always at once. */
+  inTurn?(begin: () => void, fromMember: boolean): void;
   /** `fromMember`: it came through the members' socket, where headers may name the user. */
   request(request: IncomingMessage, response: ServerResponse, authenticate: Authenticate, fromMember: boolean): void;
   upgrade(upgrade: { request: IncomingMessage; socket: Duplex; head: Buffer }, authenticate: Authenticate): void;
@@ -155,7 +155,8 @@ export class Listeners {
       if (this.#closing) session.close();
       else endWhenIdle(session, this.#clock);
     });
-    if (this.#service.inTurn) this.#takeStreamsInTurn(server, this.#service.inTurn);
+    const { inTurn } = this.#service;
+    if (inTurn) this.#takeStreamsInTurn(server, (begin) => inTurn(begin, server === this.#forReadsOfMembers));
   }
 
   /** New connections get this certificate; open ones go on. */

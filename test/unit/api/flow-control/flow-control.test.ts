@@ -1,9 +1,7 @@
 /** Priority and fairness as callers of the API meet them. */
-
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FlowControl, type Leave } from '../../../../src/api/flow-control/flow-control.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { listeningApi } from '../listening.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
@@ -16,7 +14,6 @@ const json = { 'content-type': 'application/json' };
 const flowControl = '/apis/flowcontrol.apiserver.k8s.io/v1';
 const maps = '/api/v1/namespaces/default/configmaps';
 const ann = { 'impersonate-user': 'ann', 'impersonate-group': 'team' };
-const operator = { 'impersonate-user': 'system:serviceaccount:default:wild', 'impersonate-group': 'system:serviceaccounts' };
 
 /** An API where the group `team` and service accounts may do everything. */
 async function withTeam(options: Parameters<typeof listeningApi>[0] = {}) {
@@ -87,6 +84,7 @@ test('an operator whose requests hang holds up nobody but operators', async () =
   await it.api.client().create(validatingConfigurations, configuration('slow', hook(server, 'slow.example.com')));
   const create = (name: string, headers: Record<string, string>) =>
     it.request(maps, { method: 'POST', headers: { ...json, ...headers }, body: JSON.stringify({ metadata: { name } }) });
+  const operator = { 'impersonate-user': 'system:serviceaccount:default:wild', 'impersonate-group': 'system:serviceaccounts' };
   const hanging = Array.from({ length: 30 }, (_, n) => create(`map-${n}`, operator));
   // Until one waits: then the operator has all the seats that it can get.
   const waits = /current_inqueue_requests\{[^}]*"service-accounts"\} [1-9]/;
@@ -95,34 +93,6 @@ test('an operator whose requests hang holds up nobody but operators', async () =
   hang.resolve();
   await Promise.all(hanging);
   server.close();
-  await it.close();
-});
-
-test("on a busy thread, a person's write does not wait for all those of an operator", async () => {
-  const count = 20;
-  const held: (() => void)[] = [];
-  let nowMs = 0;
-  // Whoever has a turn uses up the slice.
-  const clock = { ...systemClock, monotonicMs: () => (nowMs += 10) };
-  const it = await withTeam({ clock });
-  const write = it.store.write.bind(it.store);
-  it.store.write = async (...given) => {
-    const result = await write(...given);
-    await new Promise<void>((resolve) => held.push(resolve));
-    return result;
-  };
-  const answered: string[] = [];
-  const create = async (name: string, headers: Record<string, string>) => {
-    await it.request(maps, { method: 'POST', headers: { ...json, ...headers }, body: JSON.stringify({ metadata: { name } }) });
-    answered.push(name);
-  };
-  const creates = Array.from({ length: count }, (_, n) => create(`map-${n}`, operator));
-  while (held.length < count) await settle();
-  creates.push(create('of-ann', ann));
-  while (held.length <= count) await settle();
-  for (const release of held) release();
-  await Promise.all(creates);
-  assert.ok(answered.indexOf('of-ann') < count / 2, answered.join());
   await it.close();
 });
 

@@ -1,0 +1,83 @@
+/** On a busy thread, nobody waits for all requests of another group. */
+import { once } from 'node:events';
+import http2 from 'node:http2';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { settle } from '../../../support/manual-clock.ts';
+import { listeningApi } from '../listening.ts';
+
+/** Whoever has a turn there uses up the slice. */
+function busyApi() {
+  let nowMs = 0;
+  return listeningApi({ clock: { ...systemClock, monotonicMs: () => (nowMs += 10) } });
+}
+
+test("a client's request does not wait for a flood of another machine", async () => {
+  const count = 200;
+  const it = await busyApi();
+  const door = createServer().listen(0, '127.0.0.1');
+  await once(door, 'listening');
+  const far = connect((door.address() as AddressInfo).port, '127.0.0.1');
+  const [near] = (await once(door, 'connection')) as [Socket];
+  try {
+    const user = { name: 'system:node:far', groups: ['system:nodes', 'system:authenticated'] };
+    it.api.takeMember(near, { user, namesUsers: false });
+    const session = http2.connect('http://far', { createConnection: () => far }).on('error', () => undefined);
+    await Promise.all([once(session, 'remoteSettings'), it.request('/version')]);
+    let answered = 0;
+    const flood = Array.from({ length: count }, async () => {
+      await once(session.request({ ':path': '/version' }).resume(), 'close');
+      answered++;
+    });
+    await Promise.race(flood);
+    await it.request('/version');
+    assert.ok(answered < count / 2, `${answered} came first`);
+    await Promise.all(flood);
+  } finally {
+    for (const socket of [far, near]) socket.destroy();
+    door.close();
+    await it.close();
+  }
+});
+
+test('a write does not wait for all those of another priority level', async () => {
+  const count = 20;
+  const it = await busyApi();
+  const post = (path: string, object: object, headers = {}) =>
+    it.request(path, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(object),
+    });
+  const apiGroup = 'rbac.authorization.k8s.io';
+  await post(`/apis/${apiGroup}/v1/clusterrolebindings`, {
+    metadata: { name: 'operators' },
+    subjects: [{ kind: 'Group', name: 'system:serviceaccounts', apiGroup }],
+    roleRef: { kind: 'ClusterRole', name: 'cluster-admin', apiGroup },
+  });
+  const held: (() => void)[] = [];
+  const write = it.store.write.bind(it.store);
+  it.store.write = async (...given) => {
+    const result = await write(...given);
+    await new Promise<void>((resolve) => held.push(resolve));
+    return result;
+  };
+  const answered: string[] = [];
+  const create = async (name: string, headers = {}) => {
+    await post('/api/v1/namespaces/default/configmaps', { metadata: { name } }, headers);
+    answered.push(name);
+  };
+  const operator = { 'impersonate-user': 'system:serviceaccount:default:wild', 'impersonate-group': 'system:serviceaccounts' };
+  const creates = Array.from({ length: count }, (_, n) => create(`map-${n}`, operator));
+  while (held.length < count) await settle();
+  creates.push(create('last'));
+  while (held.length <= count) await settle();
+  for (const release of held) release();
+  await Promise.all(creates);
+  await it.close();
+  assert.ok(answered.indexOf('last') < count / 2, answered.join());
+});
+
+test.run();
