@@ -179,6 +179,32 @@ test('a volume outlives its claim when it is to be retained, and a claim whose v
     assert.equal(storage.events('ClaimLost'), ['Bound claim has lost its PersistentVolume. Data on the volume is lost!']);
   }));
 
+test('claims that are deleted together share a list of pods, and none goes whose pod the loops do not know yet', () =>
+  withStorage(async (storage) => {
+    const { client } = storage;
+    const names = Array.from({ length: 40 }, (_, number) => `db-${number}`);
+    for (const name of [...names, 'later']) await storage.claim(name);
+    await storage.settled();
+    const use = (claimName: string) => {
+      const volumes = [{ name: 'data', persistentVolumeClaim: { claimName } }];
+      const spec = { nodeName: 'one', containers: [{ name: 'c', image: 'db:1' }], volumes };
+      return client.create<Pod>(r.pods, { metadata: { name: claimName }, spec }, { namespace });
+    };
+    const lists = () => client.calls.filter(({ verb, resource }) => verb === 'list' && resource === 'pods').length;
+    const before = lists();
+    client.hold(r.pods);
+    client.hold(r.persistentVolumeClaims);
+    await use('db-30');
+    for (const name of names) await client.delete(r.persistentVolumeClaims, name, { namespace });
+    client.release(r.persistentVolumeClaims);
+    await storage.shows(() => storage.claims() === 'db-30= Pending, later= Pending', 'the others are gone');
+    assert.ok(lists() - before < names.length / 2, `${lists() - before} lists`);
+    await use('later');
+    await client.delete(r.persistentVolumeClaims, 'later', { namespace });
+    await storage.settled();
+    assert.is(storage.claims(), 'db-30= Pending, later= Pending');
+  }));
+
 test('files of a machine that are no business of ours are never deleted', () =>
   withStorage(async (storage) => {
     await storage.volume('disk', '1Gi', { persistentVolumeReclaimPolicy: 'Delete' });
