@@ -1,6 +1,8 @@
 /** `kontiki install` and `kontiki uninstall`: this machine's service, whatever starts services here. */
+
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
+import { configVariable } from '../../node/config/config.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { reset } from '../machines/reset-command.ts';
@@ -35,6 +37,12 @@ export function addInstallCommands(program: Command): void {
     .description('undo install: stop the daemon and all containers, and remove the program; the volumes of claims stay')
     .option('--yes', 'do not ask')
     .action(async ({ yes }: { yes?: boolean }) => {
+      // It would remove the service of this computer, and the data of another daemon.
+      if (process.env[configVariable])
+        throw new CliError(
+          'Usage',
+          `uninstall is about the installed service, which has its own configuration: unset ${configVariable}`,
+        );
       const question = 'All containers of this machine end, and it leaves its place in the cluster. Continue?';
       if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
       removeService();

@@ -1,0 +1,20 @@
+/** `kontiki uninstall` is about the installed service, whatever configuration other commands use. */
+import { Command } from 'commander';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { addInstallCommands } from '../../../../src/cli/install/install-commands.ts';
+
+test('uninstall does not reset the daemon that KONTIKI_CONFIG names', async () => {
+  const program = new Command();
+  addInstallCommands(program);
+  process.env.KONTIKI_CONFIG = 'other.yaml';
+  try {
+    // Without --yes, nothing could be removed if this failed.
+    const refusal = await program.parseAsync(['uninstall'], { from: 'user' }).catch((error: Error) => error.message);
+    assert.match(String(refusal), 'unset KONTIKI_CONFIG');
+  } finally {
+    delete process.env.KONTIKI_CONFIG;
+  }
+});
+
+test.run();
