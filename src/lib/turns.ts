@@ -12,7 +12,7 @@ import type { Clock } from './clock.ts';
 const sliceMs = 1;
 /**
  * With `keepsUp`, waiting callers get this share of the time that the rest of the last round took. On an overloaded thread, one millisecond in
- * each round would be next to nothing, and each write would be alone in its entry of the log.
+ * each round would be next to nothing.
  */
 const roundShare = 0.5;
 const sliceMsMax = 6;
