@@ -8,6 +8,7 @@ const codes: readonly [string, string][] = [
   ['No space left on device', 'ENOSPC'],
   ['Operation not supported', 'EOPNOTSUPP'],
   ['Device or resource busy', 'EBUSY'],
+  ['target is busy', 'EBUSY'],
 ];
 
 /** The file comes last. AgentError 'CommandFailed', or an error with the kernel's code. */

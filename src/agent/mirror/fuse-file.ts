@@ -47,7 +47,7 @@ export class FuseFile {
     return served;
   }
 
-  /** Rejects with the code EBUSY while somebody has it open. */
+  /** Rejects with the code EBUSY while somebody has it open, or only asks for its size. */
   remove(): Promise<void> {
     return runOn(this.#device, 'umount', ['-i'], this.#path);
   }

@@ -151,13 +151,19 @@ export class MirroredVolume {
     await change({ type: 'drop', machine }).catch((error) => logger.warn({ file, error }, 'a copy could not be given up'));
   }
 
+  /** Tries again and again: whoever only looks at the file keeps it in place, too, and nothing tells when that is over. */
   async #restSoon(place: FuseFile): Promise<void> {
     const { clock, logger } = this.#options;
-    do {
-      await delay(clock, Math.max(restMs, this.#keptUntilMs - clock.monotonicMs()));
-      if (place.users > 0 || this.#served?.place !== place) return;
-    } while (this.#served.writer.isFilling);
-    await this.rest().catch((error) => logger.warn({ error }, 'a volume could not be taken from its place'));
+    try {
+      for (;;) {
+        await delay(clock, Math.max(restMs, this.#keptUntilMs - clock.monotonicMs()));
+        if (place.users > 0 || this.#served?.place !== place) return;
+        const isKept = this.#served.writer.isFilling || clock.monotonicMs() < this.#keptUntilMs;
+        if (!isKept && (await this.rest())) return;
+      }
+    } catch (error) {
+      logger.warn({ error }, 'a volume could not be taken from its place');
+    }
   }
 }
 
