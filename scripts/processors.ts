@@ -1,4 +1,4 @@
-/** What the processors of this machine have left, as the kernel counts it. */
+/** What the processors of this machine have left, as the kernel counts it, and whether that is enough for one more suite of tests. */
 import { readFileSync } from 'node:fs';
 
 export interface FreeProcessors {
@@ -49,4 +49,27 @@ export class ProcessorWatch {
     const [, , yielded = 0, , idle = 0, waiting = 0] = (this.#read().split('\n')[0] ?? '').split(/\s+/).map(Number);
     return { idle: idle + waiting, yielded, atMs: this.#nowMs() };
   }
+}
+
+interface Work {
+  yields?: true;
+}
+
+/** So much of a processor must have been idle for one more suite to start. */
+const idleMin = 0.4;
+/** Each suite may be a whole cluster, which takes memory. */
+const suitesPerProcessor = 3;
+
+/**
+ * Machines cost processor time as long as they live, so more suites at once than the processors can serve would only make all of them dearer.
+ * How many that is depends on the computer, so it is measured. `free` is undefined while the watch goes on.
+ */
+export function hasRoom(next: Work, running: readonly Work[], free: FreeProcessors | undefined, processors: number): boolean {
+  const rivals = running.filter(({ yields }) => yields === next.yields).length;
+  if (rivals === 0) return true;
+  // One more than there are processors, since each waits now and then.
+  if (next.yields && rivals === running.length) return rivals <= processors;
+  if (!free || running.length >= suitesPerProcessor * processors) return false;
+  // Those that yield get a share even of busy processors.
+  return free.idle + (next.yields ? 0 : free.yielded / 2) >= idleMin;
 }

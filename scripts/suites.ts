@@ -7,9 +7,7 @@ export interface Suite {
   command: string[];
   /** One that says nothing for longer has failed. Each test says something at its end. */
   silentMinutesMax: number;
-  /** Its share of the processors. Suites run side by side while the sum is at most `loadMax` (scripts/test.ts). */
-  load: number;
-  /** It mostly computes: one such suite at a time takes what the others leave of the processors, whatever its load. */
+  /** It only computes, and takes what the others leave of the processors (scripts/processors.ts). */
   yields?: true;
 }
 
@@ -18,10 +16,10 @@ const node = process.execPath;
 const silentMinutesMax = 10;
 
 /** The suite `agent` is in both rooms, so these are given. */
-function uvu(path: string, load: number): Suite {
+function uvu(path: string): Suite {
   const folder = ['', 'unit/', 'system/'].map((room) => `test/${room}${path}`).find((path) => existsSync(path));
   if (!folder) throw new Error(`${path} is listed in scripts/suites.ts but is not in test/unit or test/system`);
-  return { name: basename(path), command: uvuOn(folder, '\\.test\\.ts$'), silentMinutesMax, load };
+  return { name: basename(path), command: uvuOn(folder, '\\.test\\.ts$'), silentMinutesMax };
 }
 
 function uvuOn(folder: string, pattern: string): string[] {
@@ -33,11 +31,11 @@ function uvuOn(folder: string, pattern: string): string[] {
 export function singleFile(path: string): Suite | undefined {
   if (!path.endsWith('.test.ts') || !existsSync(path)) return undefined;
   const command = uvuOn(dirname(path), `^${basename(path).replaceAll('.', '\\.')}$`);
-  return { name: path, command, silentMinutesMax, load: 1 };
+  return { name: path, command, silentMinutesMax };
 }
 
 /** Tests read what it makes: schemas, and programs to start. */
-export const build: Suite = { name: 'build', command: [node, 'scripts/build.ts'], silentMinutesMax: 3, load: 1 };
+export const build: Suite = { name: 'build', command: [node, 'scripts/build.ts'], silentMinutesMax: 3 };
 
 /**
  * Several checkers would each work out the types that they share: a third more processor time. It ends before it is worth to collect garbage, or
@@ -49,10 +47,10 @@ const tsc = [
 ];
 
 export const checks: Suite[] = [
-  { name: 'types', command: [...tsc, '.'], silentMinutesMax: 3, load: 1 },
-  { name: 'page-types', command: [...tsc, 'src/ui'], silentMinutesMax: 1, load: 1 },
-  { name: 'lint', command: ['node_modules/@biomejs/cli-linux-x64/biome', 'check', '.'], silentMinutesMax: 2, load: 1 },
-  { name: 'tidy', command: [node, 'scripts/tidy.ts'], silentMinutesMax: 1, load: 0.7 },
+  { name: 'types', command: [...tsc, '.'], silentMinutesMax: 3, yields: true },
+  { name: 'page-types', command: [...tsc, 'src/ui'], silentMinutesMax: 3, yields: true },
+  { name: 'lint', command: ['node_modules/@biomejs/cli-linux-x64/biome', 'check', '.'], silentMinutesMax: 3, yields: true },
+  { name: 'tidy', command: [node, 'scripts/tidy.ts'], silentMinutesMax: 3, yields: true },
 ];
 
 /**
@@ -63,7 +61,7 @@ const youngMemory = '--min-semi-space-size=16';
 const thrifty = ['--single-threaded', youngMemory];
 
 function ofComputing(name: string): Suite {
-  return { ...withOptions(uvu(name, 0.7), thrifty), yields: true };
+  return { ...withOptions(uvu(name), thrifty), yields: true };
 }
 
 /** Options of Node.js. */
@@ -73,45 +71,28 @@ function withOptions(suite: Suite, options: string[]): Suite {
 
 /** These need neither root nor other programs. The longest come first. */
 export const computing: Suite[] = [
-  ...['controllers', 'api', 'simulation', 'node', 'transport', 'consensus', 'store', 'machinery', 'unit/agent'],
-  ...['routing', 'cli', 'scheduler', 'lib', 'protocols', 'gossip', 'why', 'cel', 'ui', 'unit/scripts', 'years'],
+  ...['api', 'controllers', 'node', 'simulation', 'transport', 'unit/agent', 'consensus', 'why', 'store', 'machinery'],
+  ...['scheduler', 'cli', 'lib', 'gossip', 'unit/scripts', 'cel', 'protocols', 'routing', 'ui', 'years'],
 ].map(ofComputing);
 
-/**
- * These run programs or whole machines, which cost time as long as they live: more of them at once than the processors can serve would only
- * live longer. So each has the load that it was measured to have when it runs alone. The longest come first.
- */
-const loads = {
-  lab: 0.55,
-  protection: 0.55,
-  network: 0.25,
-  released: 0.6,
-  cluster: 0.95,
-  membership: 0.65,
-  'system/agent': 0.15,
-  volumes: 0.15,
-  images: 0.4,
-  kubectl: 0.7,
-  tutorials: 1,
-  chaos: 1,
-  conformance: 1.3,
-  clients: 0.8,
-  host: 0.3,
-  recovery: 0.7,
-};
+/** These run programs or whole machines. Those that mostly wait come first, then the longest. */
+const ofMachines = [
+  ...['network', 'system/agent', 'volumes', 'lab', 'protection', 'membership', 'released', 'cluster'],
+  ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'host', 'recovery'],
+];
 
 /** These serve no kubectl: the main thread can collect garbage alone, and seldom, which spares a tenth of their processor time. */
 const partsOfMachines = new Set(['system/agent', 'volumes', 'network', 'host', 'images']);
 
-export const machines: Suite[] = Object.entries(loads).flatMap(([path, load]) => {
-  const suites = path === 'system/agent' ? halvesOf(path, load) : [uvu(path, load)];
+export const machines: Suite[] = ofMachines.flatMap((path) => {
+  const suites = path === 'system/agent' ? halvesOf(path) : [uvu(path)];
   return partsOfMachines.has(path) ? suites.map((suite) => withOptions(suite, ['--single-threaded-gc', youngMemory])) : suites;
 });
 
 /** For a suite that mostly waits and would be the last to end: two processes share its files by the first letter. */
-function halvesOf(path: string, load: number): Suite[] {
+function halvesOf(path: string): Suite[] {
   return ['[^m-z]', '[m-z]'].map((first) => ({
-    ...uvu(path, load),
+    ...uvu(path),
     command: uvuOn(`test/${path}`, `^${first}.*\\.test\\.ts$`),
   }));
 }

@@ -8,7 +8,7 @@ import { availableParallelism } from 'node:os';
 import { resolve as pathOf } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type FreeProcessors, ProcessorWatch } from './processors.ts';
+import { hasRoom, ProcessorWatch } from './processors.ts';
 import { build, checks, computing, machines, type Suite, singleFile, suites } from './suites.ts';
 
 /** Spares processor time in the thousands of processes that the tests start. */
@@ -23,13 +23,8 @@ const thrift = {
 };
 /** For a suite's process to end by itself after its last test. */
 const endMs = 30_000;
-/** The load that two processors carry. Suites that compute take what the others leave of them. */
-const loadMax = 2;
-/** Suites start beyond that load when so much of a processor was left for so long, since the phases of those that run are not alike. */
-const leftMin = 0.6;
-const leftForMs = 6_000;
-/** Each may be a whole cluster, which takes memory. */
-const suitesMax = 3 * availableParallelism();
+/** The processors are watched for so long before a further suite starts. */
+const watchMs = 6_000;
 
 interface Outcome {
   passed: number;
@@ -132,8 +127,6 @@ const wanted = new Set(words.length === 0 ? suites : [build, ...words.flatMap(na
 const sum: Outcome = { passed: 0, failed: 0, failures: [] };
 const secondsOf = new Map<string, number>();
 
-const loadOf = (suites: readonly Suite[]) => suites.reduce((sum, { load }) => sum + load, 0);
-
 let isBuilt = false;
 let areInstalled = false;
 /** scripts/test.sh installs Debian's packages meanwhile, and says so here when they are there. */
@@ -150,19 +143,6 @@ function isPrepared(suite: Suite): boolean {
   return isBuilt && (areInstalled || !machines.includes(suite));
 }
 
-/** Whether there is room for a suite beside those that run. One that needs more than there is has no rival. */
-function fits(suite: Suite, running: readonly Suite[]): boolean {
-  const rivals = running.filter(({ yields }) => yields === suite.yields);
-  if (rivals.length === 0) return true;
-  const isFilling = suite.yields && rivals.length < running.length;
-  return !isFilling && loadOf(rivals) + suite.load <= loadMax;
-}
-
-/** Whether the processors had room for one more while those that run had what they wanted. */
-function hasRoomLeft(suite: Suite, running: readonly Suite[], { idle, yielded }: FreeProcessors): boolean {
-  return running.length < suitesMax && (suite.yields ? idle : idle + yielded) >= leftMin;
-}
-
 /**
  * Starts suites in this order, each as soon as the processors have room for it. Those that come later fill what is left beside the longer
  * ones.
@@ -173,8 +153,8 @@ async function runSideBySide(of: readonly Suite[]): Promise<void> {
   const processors = new ProcessorWatch();
   while (waiting.length + running.size > 0) {
     const rivals = [...running.keys()];
-    const left = processors.after(leftForMs);
-    const isNext = (suite: Suite) => isPrepared(suite) && (fits(suite, rivals) || (left && hasRoomLeft(suite, rivals, left)));
+    const free = processors.after(watchMs);
+    const isNext = (suite: Suite) => isPrepared(suite) && hasRoom(suite, rivals, free, availableParallelism());
     const next = waiting.findIndex(isNext);
     const [suite] = next < 0 ? [] : waiting.splice(next, 1);
     if (suite) {
@@ -182,10 +162,11 @@ async function runSideBySide(of: readonly Suite[]): Promise<void> {
         suite,
         tell(suite).finally(() => running.delete(suite)),
       );
-      processors.begin();
+      // What was free before does not count any more. One that yields takes nothing from the others.
+      if (!suite.yields) processors.begin();
     } else {
       const changes = [...running.values(), ...(areInstalled ? [] : [installed])];
-      await Promise.race([...changes, ...(waiting.length > 0 ? [delay(leftForMs, undefined, { ref: false })] : [])]);
+      await Promise.race([...changes, ...(waiting.length > 0 ? [delay(watchMs, undefined, { ref: false })] : [])]);
     }
   }
 }

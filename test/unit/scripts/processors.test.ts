@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ProcessorWatch } from '../../../scripts/processors.ts';
+import { hasRoom, ProcessorWatch } from '../../../scripts/processors.ts';
 
 test('what was free is counted in processors, over the whole time that was asked for', () => {
   let [nice, idle, iowait, nowMs] = [7_000, 50_000, 300, 0];
@@ -29,6 +29,27 @@ test('the kernel of this machine counts so', () => {
   const watch = new ProcessorWatch();
   const free = watch.after(0);
   assert.ok(free && free.idle >= 0 && free.yielded >= 0, JSON.stringify(free));
+});
+
+const [machines, computing] = [{}, { yields: true }] as const;
+const [busy, filled, idle] = [
+  { idle: 0, yielded: 0.4 },
+  { idle: 0, yielded: 0.9 },
+  { idle: 0.5, yielded: 0 },
+];
+
+test('one suite of each sort always runs, and one that computes for each processor when nothing else does', () => {
+  assert.ok(hasRoom(machines, [computing, computing], busy, 2));
+  assert.ok(hasRoom(computing, [machines, machines], busy, 2));
+  assert.ok(hasRoom(computing, [computing, computing], undefined, 2));
+  assert.not.ok(hasRoom(computing, [computing, computing, computing], idle, 2));
+});
+
+test('a further suite starts only when the processors had time left, and not without end', () => {
+  const starts = (next, running) => [undefined, busy, filled, idle].map((free) => hasRoom(next, running, free, 2));
+  assert.equal(starts(machines, [machines, computing]), [false, false, true, true]);
+  assert.equal(starts(computing, [machines, computing]), [false, false, false, true]);
+  assert.equal(starts(machines, Array(6).fill(machines)), [false, false, false, false]);
 });
 
 test.run();
