@@ -2,7 +2,7 @@
  * What a server says about its API, in a form that can be compared: types with their fields, and resources with their verbs. Read from
  * OpenAPI documents (v2 or v3) or from aggregated discovery documents.
  */
-import { isMap } from '../../src/machinery/patches/apply/values.ts';
+import { isObject } from '../../src/lib/json.ts';
 
 type Json = Record<string, unknown>;
 
@@ -20,8 +20,8 @@ export interface ApiDescription {
 }
 
 const records = (value: unknown): [string, Json][] =>
-  isMap(value) ? Object.entries(value).filter((entry): entry is [string, Json] => isMap(entry[1])) : [];
-const objects = (value: unknown): Json[] => (Array.isArray(value) ? value.filter(isMap) : []);
+  isObject(value) ? Object.entries(value).filter((entry): entry is [string, Json] => isObject(entry[1])) : [];
+const objects = (value: unknown): Json[] => (Array.isArray(value) ? value.filter(isObject) : []);
 const sorted = (value: unknown): string => (Array.isArray(value) ? [...value].sort().join(',') : '');
 
 /** `io.k8s.api.core.v1.PodSpec` and references to it → `core.v1.PodSpec`. */
@@ -43,7 +43,7 @@ function innermost(schema: Json): { inner: Json; type: string } {
   const ref = schema.$ref ?? wrapped?.$ref;
   if (typeof ref === 'string') return { inner: schema, type: typeName(ref) };
   const member = schema.type === 'array' ? schema.items : schema.additionalProperties;
-  if (!isMap(member)) return { inner: schema, type: [schema.type, schema.format].filter(Boolean).join(' ') };
+  if (!isObject(member)) return { inner: schema, type: [schema.type, schema.format].filter(Boolean).join(' ') };
   const { inner, type } = innermost(member);
   return { inner, type: `${schema.type === 'array' ? '[]' : 'map[string]'}${type}` };
 }
@@ -102,7 +102,7 @@ function pathResources(paths: unknown): ApiDescription['resources'] {
 }
 
 function kindName(of: unknown, group: unknown, version: unknown): string {
-  if (!isMap(of)) return '';
+  if (!isObject(of)) return '';
   // Upstream leaves out the group and version of most kinds.
   const other = of.version && (of.group !== group || of.version !== version);
   return other ? `${of.group}/${of.version} ${of.kind}` : String(of.kind);
@@ -111,7 +111,7 @@ function kindName(of: unknown, group: unknown, version: unknown): string {
 function discoveredResources(groups: unknown): ApiDescription['resources'] {
   const found: ApiDescription['resources'] = new Map();
   for (const { metadata, versions } of objects(groups)) {
-    const group = isMap(metadata) ? (metadata.name ?? '') : '';
+    const group = isObject(metadata) ? (metadata.name ?? '') : '';
     for (const { version, resources } of objects(versions)) {
       const members = new Map<string, Traits>();
       for (const resource of objects(resources)) {
@@ -132,12 +132,12 @@ function discoveredResources(groups: unknown): ApiDescription['resources'] {
 
 /** Undefined when the document has another form. */
 export function describeApi(document: unknown): ApiDescription | undefined {
-  if (!isMap(document)) return undefined;
+  if (!isObject(document)) return undefined;
   if (document.swagger === '2.0') {
     return { form: 'OpenAPI v2', types: typesOf(document.definitions), resources: pathResources(document.paths) };
   }
   if (String(document.openapi).startsWith('3.')) {
-    const schemas = isMap(document.components) ? document.components.schemas : {};
+    const schemas = isObject(document.components) ? document.components.schemas : {};
     return { form: 'OpenAPI v3', types: typesOf(schemas), resources: pathResources(document.paths) };
   }
   if (document.kind !== 'APIGroupDiscoveryList' && !String(document.apiVersion).startsWith('apidiscovery.k8s.io/'))

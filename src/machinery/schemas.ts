@@ -2,7 +2,9 @@
  * The schemas of the built-in kinds, from generated files: their fields, the fields' types, and how patches merge them. Decoded JSON is
  * checked against them, with Kubernetes' error messages, which clients show to people.
  */
+
 import { isBase64 } from '../lib/bytes.ts';
+import { isObject } from '../lib/json.ts';
 import { jsonDepthMax } from './bodies/depth.ts';
 import { quantityComplaint } from './quantity.ts';
 import { decoderWords, type Mismatch, type TypeWords } from './type-errors.ts';
@@ -86,9 +88,6 @@ export interface CheckResult {
   hasEmpty: boolean;
 }
 
-const isMap = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 const goTypes: Partial<Record<ValueType, string>> = {
   int32: 'int32',
   int64: 'int64',
@@ -157,7 +156,7 @@ class Checker {
 
   object(value: unknown, of: Schema, place: Place): void {
     if (value === null || value === undefined) return;
-    if (!isMap(value)) this.#mismatch(value, place, of.name.split('.').slice(1).join('.'), 'struct');
+    if (!isObject(value)) this.#mismatch(value, place, of.name.split('.').slice(1).join('.'), 'struct');
     else if (place.depth > jsonDepthMax) this.#fail('exceeded max depth');
     else this.#fields(value, of, place);
   }
@@ -184,7 +183,7 @@ class Checker {
     if (value === null || value === undefined) return;
     if (!field.container) this.#value(value, field, place);
     else if (field.container === 'list') this.#list(value, field, place);
-    else if (!isMap(value)) this.#mismatch(value, place, goContainer(field), 'map');
+    else if (!isObject(value)) this.#mismatch(value, place, goContainer(field), 'map');
     else {
       for (const key in value) {
         const member = value[key];
@@ -283,7 +282,7 @@ function zero(type: ValueType): unknown {
 
 function pruneValue(value: unknown, field: FieldSchema): void {
   const of = field.type === 'object' ? schema(field.ref!) : undefined;
-  if (of && isMap(value)) pruneMap(value, of);
+  if (of && isObject(value)) pruneMap(value, of);
 }
 
 function pruneMembers(holder: Record<string, unknown> | unknown[], field: FieldSchema): void {
@@ -310,5 +309,5 @@ function pruneMap(value: Record<string, unknown>, of: Schema): void {
  */
 export function pruneUnknown(object: unknown, schemaName: string): void {
   const of = schema(schemaName);
-  if (of && isMap(object)) pruneMap(object, of);
+  if (of && isObject(object)) pruneMap(object, of);
 }

@@ -2,7 +2,9 @@
  * A network configuration of CNI: the plugins that connect a pod, in their order. Reads the lists (.conflist) of all versions of the
  * specification and single plugins (.conf), as they stand in files and in NetworkAttachmentDefinitions. Pure.
  */
+
 import { errorMessage } from '../../lib/errors.ts';
+import { isObject } from '../../lib/json.ts';
 import { decodeText } from '../../machinery/bodies/text-encoding.ts';
 import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
@@ -33,9 +35,6 @@ export interface NetworkList {
 const nameForm = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
 /** The name of a program, without its folder. */
 const typeForm = /^(?!\.{1,2}$)[^/\\\0]+$/;
-
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /**
  * `source` is named in errors; `name` is the network's if the configuration has none. AgentError 'Network' with everything that a person

@@ -1,7 +1,9 @@
 /** Runs the CNI plugins of this machine: section 2 of the specification. */
+
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tryParse } from '../../lib/json.ts';
 import { Slots } from '../../lib/slots.ts';
 import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
@@ -116,7 +118,7 @@ export class Plugins {
         throw failed(String(error.fields.why ?? error.message));
       }
     });
-    const answer = readAnswer(stdout);
+    const answer = tryParse(stdout);
     if (exitCode !== 0) {
       const { msg, details, code } = (answer ?? {}) as { msg?: unknown; details?: unknown; code?: unknown };
       const words = [msg, details]
@@ -155,13 +157,5 @@ export class Plugins {
     this.#versions.set(type, asked);
     asked.catch(() => this.#versions.delete(type));
     return asked;
-  }
-}
-
-function readAnswer(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

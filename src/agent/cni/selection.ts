@@ -2,8 +2,10 @@
  * Which further networks a pod wants: its annotation k8s.v1.cni.cncf.io/networks, in the forms of the Network Plumbing Working Group's
  * de-facto standard, as Multus reads them. Pure.
  */
+
 import { familyOf, parseAddress } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { isObject } from '../../lib/json.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
 import type { CapabilityArguments } from './network-calls.ts';
@@ -123,8 +125,6 @@ function select(written: Selection, ownNamespace: string, ownInterface: string):
   };
 }
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const isList = <T>(value: unknown, isRight: (one: unknown) => one is T): value is T[] =>
   Array.isArray(value) && value.every(isRight);
 const isPort = (value: unknown) => Number.isInteger(value) && (value as number) > 0 && (value as number) < 65_536;

@@ -2,7 +2,9 @@
  * Parses manifests, indexes and configs in their OCI and Docker v2 forms. Everything is checked before use, since the input is untrusted
  * and digests become file names.
  */
+
 import { createHash } from 'node:crypto';
+import type { JsonObject } from '../../lib/json.ts';
 import type { AgentError } from '../errors.ts';
 import { machinePlatforms, type Platform, platformOf, unknownPlatform } from './platform.ts';
 import type { ImageConfig } from './types.ts';
@@ -57,10 +59,8 @@ export function digestOf(bytes: Uint8Array): string {
   return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 }
 
-type Json = Record<string, unknown>;
-
 /** Parses a JSON object, or throws the error. */
-export function parseJson(bytes: Uint8Array, what: string, refuse: Refuse): Json {
+export function parseJson(bytes: Uint8Array, what: string, refuse: Refuse): JsonObject {
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder().decode(bytes));
@@ -68,21 +68,21 @@ export function parseJson(bytes: Uint8Array, what: string, refuse: Refuse): Json
     throw refuse(`${what} is not JSON`);
   }
   if (typeof value !== 'object' || value === null) throw refuse(`${what} is not a JSON object`);
-  return value as Json;
+  return value as JsonObject;
 }
 
-export function isIndex(document: Json): boolean {
+export function isIndex(document: JsonObject): boolean {
   return Array.isArray(document.manifests);
 }
 
 /** The entries of an index or manifest list, without those whose digest algorithm is not supported. */
-export function parseIndex(document: Json, refuse: Refuse): Descriptor[] {
+export function parseIndex(document: JsonObject, refuse: Refuse): Descriptor[] {
   const entries = (document.manifests as unknown[]).slice(0, entriesMax);
   return entries.filter((entry) => !hasForeignDigest(entry)).map((entry) => parseDescriptor(entry, refuse));
 }
 
 function hasForeignDigest(entry: unknown): boolean {
-  const digest = (entry as Json | null)?.digest;
+  const digest = (entry as JsonObject | null)?.digest;
   return typeof digest === 'string' && /^[a-z0-9]+([+._-][a-z0-9]+)*:[\w=-]+$/.test(digest) && !digest.startsWith('sha256:');
 }
 
@@ -90,11 +90,15 @@ function hasForeignDigest(entry: unknown): boolean {
  * The image for this machine, starting from a manifest or an index, which may contain further ones. An entry without a platform is used
  * only if no other fits. `read` returns the document of an entry.
  */
-export async function chooseManifest(top: Json, read: (entry: Descriptor) => Promise<Json>, refuse: Refuse): Promise<Manifest> {
+export async function chooseManifest(
+  top: JsonObject,
+  read: (entry: Descriptor) => Promise<JsonObject>,
+  refuse: Refuse,
+): Promise<Manifest> {
   const runnable = machinePlatforms();
   const seen = new Set<Platform>();
   let documents = 0;
-  const search = async (document: Json, depth: number): Promise<Json | undefined> => {
+  const search = async (document: JsonObject, depth: number): Promise<JsonObject | undefined> => {
     if (!isIndex(document)) return document;
     if (depth > indexDepthMax) throw refuse(`its indexes lie more than ${indexDepthMax} deep in each other`);
     const entries = parseIndex(document, refuse);
@@ -117,7 +121,7 @@ export function noMatch([own]: readonly Platform[], found: Iterable<Platform>): 
   return `no match for platform ${own}; there is ${[...found].join(', ') || 'none'}`;
 }
 
-export function parseManifest(document: Json, refuse: Refuse): Manifest {
+export function parseManifest(document: JsonObject, refuse: Refuse): Manifest {
   if (document.schemaVersion === 1) throw refuse('the manifest has the old schema 1, which is not supported');
   const layers = listOf(document.layers);
   if (!layers || !document.config) throw refuse('the manifest names no config or no layers');
@@ -134,7 +138,7 @@ export function listOf(value: unknown): unknown[] | undefined {
 }
 
 function parseDescriptor(value: unknown, refuse: Refuse): Descriptor {
-  const { digest, size, mediaType, annotations, platform } = (value ?? {}) as Json;
+  const { digest, size, mediaType, annotations, platform } = (value ?? {}) as JsonObject;
   if (typeof digest !== 'string' || !digestPattern.test(digest)) throw refuse('a manifest has a malformed digest');
   if (typeof size !== 'number' || !Number.isSafeInteger(size) || size < 0) throw refuse('a manifest has a malformed size');
   return {
@@ -142,16 +146,16 @@ function parseDescriptor(value: unknown, refuse: Refuse): Descriptor {
     sizeBytes: size,
     mediaType: typeof mediaType === 'string' ? mediaType : '',
     annotations: Object.fromEntries(
-      Object.entries((annotations ?? {}) as Json).filter(([, text]) => typeof text === 'string'),
+      Object.entries((annotations ?? {}) as JsonObject).filter(([, text]) => typeof text === 'string'),
     ) as Record<string, string>,
-    platform: platformOf((platform ?? {}) as Json),
+    platform: platformOf((platform ?? {}) as JsonObject),
   };
 }
 
 /** Parses an image config, checking the platform and, if there is a manifest, the number of its layers. */
 export function parseConfig(bytes: Uint8Array, layers: number | undefined, refuse: Refuse): ParsedConfig {
   const document = parseJson(bytes, 'the image config', refuse);
-  const diffIds = listOf((document.rootfs as Json | undefined)?.diff_ids);
+  const diffIds = listOf((document.rootfs as JsonObject | undefined)?.diff_ids);
   if (!diffIds) throw refuse('the image config names no layers');
   for (const diffId of diffIds) {
     if (typeof diffId !== 'string' || !digestPattern.test(diffId)) throw refuse('the image config has a malformed digest');
@@ -171,7 +175,7 @@ export function parseConfig(bytes: Uint8Array, layers: number | undefined, refus
 
 /** How the image wants to be run, from `config` of its own configuration. */
 export function runConfigOf(config: unknown): ImageConfig {
-  const run = (config ?? {}) as Json;
+  const run = (config ?? {}) as JsonObject;
   return {
     entrypoint: strings(run.Entrypoint),
     cmd: strings(run.Cmd),

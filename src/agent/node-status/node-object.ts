@@ -1,5 +1,6 @@
 /** Builds this machine's Node from its facts. Pure. */
 
+import { isObject } from '../../lib/json.ts';
 import { formatBytes, formatMilli, quantityValue } from '../../machinery/quantity.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, NodeCondition } from '../../machinery/types.ts';
@@ -212,11 +213,7 @@ export function statusDiffers(wanted: NodeStatus, stored: NodeStatus | undefined
           return [found?.status, found?.reason, found?.message];
         }),
       ],
-      (_, value) => (isPlain(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value),
+      (_, value) => (isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value),
     );
   return comparable(wanted) !== comparable(stored);
-}
-
-function isPlain(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -4,8 +4,8 @@
  */
 
 import type { Clock } from '../../lib/clock.ts';
+import { isObject } from '../../lib/json.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { isRecord } from '../requests/object-input.ts';
 import { systemUser } from '../requests/user.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { type ApiServices, isAvailable, type RemoteService } from './api-services.ts';
@@ -77,7 +77,7 @@ export class RemoteDiscovery {
       if (url === undefined || !isAvailable(service)) return [];
       try {
         const document = await this.#get(service, url);
-        return isRecord(document) ? [document] : [];
+        return isObject(document) ? [document] : [];
       } catch (error) {
         const { name } = service.metadata;
         this.#surroundings.logger.debug({ error, apiService: name }, 'an extension server did not send its OpenAPI document');
@@ -107,7 +107,7 @@ export class RemoteDiscovery {
     const before = latest?.uid === uid ? latest : undefined;
     try {
       const list = await this.#get(service, `/apis/${group}/${version}`);
-      const listed = (isRecord(list) && Array.isArray(list.resources) ? list.resources : []) as Listed[];
+      const listed = (isObject(list) && Array.isArray(list.resources) ? list.resources : []) as Listed[];
       const openApi = await this.#get(service, '/openapi/v3').then(
         (index) => openApiUrl(index, `apis/${group}/${version}`),
         // A server without these documents answers with an error. One that does not answer still has them.
@@ -138,9 +138,9 @@ export class RemoteDiscovery {
 }
 
 function openApiUrl(index: unknown, path: string): string | undefined {
-  if (!isRecord(index) || !isRecord(index.paths)) return undefined;
+  if (!isObject(index) || !isObject(index.paths)) return undefined;
   const entry = index.paths[path];
-  if (!isRecord(entry) || typeof entry.serverRelativeURL !== 'string') return undefined;
+  if (!isObject(entry) || typeof entry.serverRelativeURL !== 'string') return undefined;
   return entry.serverRelativeURL.startsWith(`/openapi/v3/${path}`) ? entry.serverRelativeURL : undefined;
 }
 

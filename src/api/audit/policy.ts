@@ -3,7 +3,7 @@
  * without one nothing is logged. Pure. Source: Kubernetes documentation, "Auditing", and the type's reference.
  */
 
-import { isRecord } from '../requests/object-input.ts';
+import { isObject } from '../../lib/json.ts';
 import type { User } from '../requests/user.ts';
 
 export const levels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
@@ -96,7 +96,7 @@ function matchesUrl(url: string, path: string): boolean {
 export function parsePolicy(value: unknown): { policy: AuditPolicy; problems: string[]; warnings: string[] } {
   const problems: string[] = [];
   const warnings: string[] = [];
-  const fields = isRecord(value) ? value : {};
+  const fields = isObject(value) ? value : {};
   if (fields.apiVersion !== 'audit.k8s.io/v1' || fields.kind !== 'Policy') {
     problems.push('apiVersion and kind must be audit.k8s.io/v1 and Policy');
   }
@@ -123,7 +123,7 @@ export function parsePolicy(value: unknown): { policy: AuditPolicy; problems: st
 const ruleFields = ['level', 'users', 'userGroups', 'verbs', 'resources', 'namespaces', 'nonResourceURLs', 'omitStages'];
 
 function parseRule(value: unknown, at: string, problems: string[], warnings: string[]) {
-  const rule = isRecord(value) ? value : {};
+  const rule = isObject(value) ? value : {};
   unknownFields(rule, [...ruleFields, 'omitManagedFields'], `${at}.`, warnings);
   const level = levels.find((known) => known === rule.level);
   if (!level) problems.push(`${at}.level must be one of ${levels.join(', ')}`);
@@ -131,7 +131,7 @@ function parseRule(value: unknown, at: string, problems: string[], warnings: str
   const nonResourceURLs = names('nonResourceURLs');
   const resources = (Array.isArray(rule.resources) ? rule.resources : []).map((entry: unknown, index) => {
     const where = `${at}.resources[${index}]`;
-    const { group = '', resources: of, resourceNames, ...others } = isRecord(entry) ? entry : {};
+    const { group = '', resources: of, resourceNames, ...others } = isObject(entry) ? entry : {};
     unknownFields(others, [], `${where}.`, warnings);
     if (typeof group !== 'string') problems.push(`${where}.group must be text`);
     const one = {

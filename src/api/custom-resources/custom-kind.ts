@@ -3,6 +3,7 @@
  * version. They share the keys in the store.
  */
 
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { defaultCustom } from '../../machinery/custom/defaulting.ts';
 import {
@@ -15,8 +16,7 @@ import {
   storageVersionOf,
 } from '../../machinery/custom/definition.ts';
 import { parseJsonPath, simplePath } from '../../machinery/custom/json-path.ts';
-import type { JsonObject, JsonSchema } from '../../machinery/custom/json-schema.ts';
-import { isObject } from '../../machinery/custom/json-schema.ts';
+import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
 import { pruneCustom } from '../../machinery/custom/pruning.ts';
 import { customShape } from '../../machinery/custom/shapes.ts';
 import { ageOf } from '../../machinery/duration.ts';

@@ -1,8 +1,9 @@
 /** Checks the defaults in a schema against the schema itself. */
 
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { defaultCustom } from '../../machinery/custom/defaulting.ts';
-import { isObject, type JsonObject, type JsonSchema, parts } from '../../machinery/custom/json-schema.ts';
+import { type JsonSchema, parts } from '../../machinery/custom/json-schema.ts';
 import { pruneCustom } from '../../machinery/custom/pruning.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';

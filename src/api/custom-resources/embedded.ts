@@ -2,14 +2,8 @@
  * Validates resources embedded in custom resources (`x-kubernetes-embedded-resource`): they have a kind, a version and metadata like any
  * other.
  */
-import {
-  isObject,
-  itemSchema,
-  type JsonObject,
-  type JsonSchema,
-  memberSchema,
-  propertyOf,
-} from '../../machinery/custom/json-schema.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { validateMetadata } from '../../machinery/metadata.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';

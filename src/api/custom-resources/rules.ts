@@ -18,14 +18,8 @@ import {
   NoSuchOverload,
   optionalOf,
 } from '../../cel/index.ts';
-import {
-  isObject,
-  itemSchema,
-  type JsonObject,
-  type JsonSchema,
-  memberSchema,
-  type ValidationRule,
-} from '../../machinery/custom/json-schema.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
+import { itemSchema, type JsonSchema, memberSchema, type ValidationRule } from '../../machinery/custom/json-schema.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';

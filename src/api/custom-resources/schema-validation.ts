@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
+import { isObject } from '../../lib/json.ts';
 import type { DefinitionVersion } from '../../machinery/custom/definition.ts';
-import { isObject, itemSchema, type JsonSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
+import { itemSchema, type JsonSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { invalidValue, notPermitted, required } from '../objects/field-errors.ts';

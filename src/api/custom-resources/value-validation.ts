@@ -4,14 +4,8 @@
  */
 
 import { matches } from '../../cel/regex/index.ts';
-import {
-  isObject,
-  itemSchema,
-  type JsonObject,
-  type JsonSchema,
-  memberSchema,
-  propertyOf,
-} from '../../machinery/custom/json-schema.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { identicalJson, sortedJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { fitsFormat, fitsNumberFormat } from './formats.ts';

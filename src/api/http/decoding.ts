@@ -3,6 +3,7 @@
  * on as strict decoding errors.
  */
 
+import { isObject } from '../../lib/json.ts';
 import { isDeep, jsonDepthMax } from '../../machinery/bodies/depth.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { duplicateKeys, jsonComplaint } from '../../machinery/bodies/json-text.ts';
@@ -11,7 +12,6 @@ import { readYaml, YamlComplaint } from '../../machinery/bodies/yaml-text.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { badRequest, invalid } from '../../machinery/status.ts';
-import { isRecord } from '../requests/object-input.ts';
 import type { WriteOptions } from '../requests/types.ts';
 import { mediaType, unsupportedMediaType } from './body.ts';
 
@@ -70,7 +70,7 @@ export function decodePatch(body: Buffer, type: PatchType, options: Strictness):
   const prefix = type === 'strategic' ? '' : 'error decoding patch: ';
   if (complaint !== undefined) throw badRequest(`${prefix}${complaint}`);
   const list = type === 'json';
-  if (list ? !Array.isArray(parsed) : !isRecord(parsed)) {
+  if (list ? !Array.isArray(parsed) : !isObject(parsed)) {
     const goType = list ? '[]handlers.jsonPatchOp' : 'map[string]interface {}';
     throw badRequest(`${prefix}json: cannot unmarshal ${typeName(parsed)} into Go value of type ${goType}`);
   }
@@ -97,7 +97,7 @@ function decodeConfiguration(body: Buffer, options: Strictness): unknown {
     if (options.fieldValidation === 'Strict') throw badRequest(`error strict decoding YAML: ${text}`);
     options.warnings.push(text);
   }
-  if (!isRecord(value)) {
+  if (!isObject(value)) {
     const why = `json: cannot unmarshal ${typeName(value)} into Go value of type map[string]interface {}`;
     throw badRequest(`error decoding YAML: error unmarshaling JSON: while decoding JSON: ${why}`);
   }
@@ -146,7 +146,7 @@ function shapeComplaint(value: unknown): string | undefined {
   const wrong = (what: unknown, goType: string) =>
     `couldn't get version/kind; json parse error: json: cannot unmarshal ${typeName(what)} into Go ${goType}`;
   if (value === null || value === undefined) return undefined;
-  if (!isRecord(value)) return wrong(value, `value of type ${typeMeta}`);
+  if (!isObject(value)) return wrong(value, `value of type ${typeMeta}`);
   for (const field of ['apiVersion', 'kind']) {
     const member = value[field] ?? '';
     if (typeof member !== 'string') return wrong(member, `struct field .${field} of type string`);

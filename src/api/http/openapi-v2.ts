@@ -1,5 +1,7 @@
 /** The OpenAPI v2 document, which covers all groups, including those of extension API servers. */
+
 import { createHash } from 'node:crypto';
+import type { JsonObject } from '../../lib/json.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { documentInfo, type OpenApiIndex, openApiV3Document, openApiV3Index } from '../../machinery/openapi/openapi.ts';
 import { type OpenApiV2Part, openApiV2Part } from '../../machinery/openapi/v2.ts';
@@ -10,10 +12,8 @@ import {
 } from '../../machinery/openapi/v2-protobuf.ts';
 import type { MediaRange } from './negotiation.ts';
 
-type Json = Record<string, unknown>;
-
 /** Changes whenever the document or its form does. `paths` are those of our own documents of v3, with their hashes. */
-export function openApiV2Hash(form: Form, paths: OpenApiIndex['paths'], others: Json[]): string {
+export function openApiV2Hash(form: Form, paths: OpenApiIndex['paths'], others: JsonObject[]): string {
   const content = [form.contentType, paths, others];
   return createHash('sha256').update(JSON.stringify(content)).digest('hex').toUpperCase();
 }
@@ -83,8 +83,8 @@ export function openApiV2Form(accepted: readonly MediaRange[]): Form | undefined
  * Built group by group, yielding to other work, since the whole has megabytes. `others` are OpenAPI v3 documents. Types with equal names
  * count as the same type and ours come first: servers share the types of Kubernetes' libraries.
  */
-export async function* openApiV2Chunks(form: Form, kinds: KindDefinition[], others: Json[]): AsyncGenerator<Buffer> {
-  const definitions = new Map<string, Json>();
+export async function* openApiV2Chunks(form: Form, kinds: KindDefinition[], others: JsonObject[]): AsyncGenerator<Buffer> {
+  const definitions = new Map<string, JsonObject>();
   const told = new Set<string>();
   const writer = form.begin();
   yield writer.head();
@@ -105,9 +105,9 @@ export async function* openApiV2Chunks(form: Form, kinds: KindDefinition[], othe
 
 const giveWay = () => new Promise((resolve) => setImmediate(resolve));
 
-function* documents(kinds: KindDefinition[], others: Json[]): Generator<Json> {
+function* documents(kinds: KindDefinition[], others: JsonObject[]): Generator<JsonObject> {
   for (const path of Object.keys(openApiV3Index(kinds).paths)) {
-    yield openApiV3Document(path.replace(/^apis?\//, ''), kinds) as Json;
+    yield openApiV3Document(path.replace(/^apis?\//, ''), kinds) as JsonObject;
   }
   yield* others;
 }

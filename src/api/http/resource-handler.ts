@@ -1,6 +1,7 @@
 /** Handles requests for resources after authorization: reads options and body, calls the registry, and encodes the answer. */
 
 import type { Readable } from 'node:stream';
+import { isObject } from '../../lib/json.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Turns } from '../../lib/turns.ts';
 import type { DeleteOptions, PatchType } from '../../machinery/client/client.ts';
@@ -18,7 +19,6 @@ import { Entry, type ListAnswer } from '../reads/read.ts';
 import { methodNotAllowed, type Registry, unknownResource } from '../registry.ts';
 import { type Exchange, searchOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { RequestNotes } from '../requests/notes.ts';
-import { isRecord } from '../requests/object-input.ts';
 import { WriteIds } from '../requests/relayed-write.ts';
 import type { NamedTarget, Outcome, Target, WriteOptions } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
@@ -180,7 +180,7 @@ export class ResourceHandler {
     if (!pods || route.group !== '' || route.resource !== 'bindings' || verb !== 'create') throw unknownResource();
     formOf(request);
     const body = await this.#body(request, 'Binding');
-    const name = isRecord(body) && isRecord(body.metadata) ? body.metadata.name : undefined;
+    const name = isObject(body) && isObject(body.metadata) ? body.metadata.name : undefined;
     if (typeof name !== 'string' || !name || !route.namespace) throw badRequest('a Binding needs metadata.name and a namespace');
     const target: NamedTarget = {
       resolved: pods,

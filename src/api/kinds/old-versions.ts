@@ -2,6 +2,7 @@
  * Versions of kinds that Kubernetes has given up and tutorials still use. They are served from the current objects; who asks
  * for one is warned. Most have the current form, the others convert.
  */
+import type { JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindVersion } from '../../machinery/kind.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -28,17 +29,18 @@ export function oldVersion(
   };
 }
 
-export type Json = Record<string, unknown>;
-
 interface Workload extends KubeObject {
-  spec?: Json & { selector?: unknown; template?: { metadata?: { labels?: Record<string, string> } } };
+  spec?: JsonObject & { selector?: unknown; template?: { metadata?: { labels?: Record<string, string> } } };
 }
 
 /**
  * The first versions of workloads chose the pods of their template when they had no selector, and had fields and defaults of
  * their own: `dropped` are fields that are gone, `defaults` what an unset field of the spec meant.
  */
-export function fromFirstWorkload(object: KubeObject, { dropped = [] as string[], defaults = {} as Json } = {}): KubeObject {
+export function fromFirstWorkload(
+  object: KubeObject,
+  { dropped = [] as string[], defaults = {} as JsonObject } = {},
+): KubeObject {
   const { spec } = object as Workload;
   if (!spec) return object;
   for (const field of dropped) delete spec[field];

@@ -1,4 +1,5 @@
 /** What changed between two versions of an object, field by field, without what changes by itself. Pure. */
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import type { FieldChange } from '../../machinery/history/past-answers.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
 import { withoutSecrets } from '../../machinery/settings/hidden.ts';
@@ -11,8 +12,6 @@ const names = ['name', 'mountPath', 'containerPort', 'port', 'type', 'key', 'ip'
 /** An object with more changes shows the first ones. */
 const changesMax = 200;
 
-type Json = Record<string, unknown>;
-
 /** `before` is undefined for a new object, and `after` for a deleted one: then there is nothing to compare. */
 export function fieldChanges(before: KubeObject | undefined, after: KubeObject | undefined, withStatus: boolean): FieldChange[] {
   if (!before || !after) return [];
@@ -22,19 +21,17 @@ export function fieldChanges(before: KubeObject | undefined, after: KubeObject |
 }
 
 /** Without the server's own fields and, unless asked for, the status. Values of Secrets are replaced by how they differ. */
-function plain(object: KubeObject, withStatus: boolean): Json {
+function plain(object: KubeObject, withStatus: boolean): JsonObject {
   const { metadata, status, ...rest } = object as KubeObject & { status?: unknown };
-  const annotations = without((metadata.annotations ?? {}) as Json, ownAnnotations);
-  const shown: Json = { ...rest, metadata: { ...without(metadata as unknown as Json, ownMetadata), annotations } };
+  const annotations = without((metadata.annotations ?? {}) as JsonObject, ownAnnotations);
+  const shown: JsonObject = { ...rest, metadata: { ...without(metadata as unknown as JsonObject, ownMetadata), annotations } };
   if (withStatus && status !== undefined) shown.status = status;
-  if (object.kind === 'Lease') shown.spec = without((shown.spec ?? {}) as Json, ['renewTime']);
+  if (object.kind === 'Lease') shown.spec = without((shown.spec ?? {}) as JsonObject, ['renewTime']);
   return shown;
 }
 
-const without = (from: Json, members: readonly string[]): Json =>
+const without = (from: JsonObject, members: readonly string[]): JsonObject =>
   Object.fromEntries(Object.entries(from).filter(([name]) => !members.includes(name)));
-
-const isObject = (value: unknown): value is Json => typeof value === 'object' && value !== null && !Array.isArray(value);
 
 function compare(path: string, before: unknown, after: unknown, changes: FieldChange[]): void {
   if (isObject(before) && isObject(after)) {
@@ -56,14 +53,14 @@ function compare(path: string, before: unknown, after: unknown, changes: FieldCh
   changes.push({ path, ...(before !== undefined && { before }), ...(after !== undefined && { after }) });
 }
 
-function compareNamed(path: string, name: string, before: Json[], after: Json[], changes: FieldChange[]): void {
+function compareNamed(path: string, name: string, before: JsonObject[], after: JsonObject[], changes: FieldChange[]): void {
   const [was, is] = [before, after].map((list) => new Map(list.map((one) => [String(one[name]), one])));
   for (const key of new Set([...was!.keys(), ...is!.keys()])) {
     compare(`${path}[${key}]`, was!.get(key), is!.get(key), changes);
   }
 }
 
-function namesAll(list: readonly unknown[], name: string): list is Json[] {
+function namesAll(list: readonly unknown[], name: string): list is JsonObject[] {
   const seen = new Set(list.map((one) => (isObject(one) ? one[name] : undefined)));
   return !seen.has(undefined) && seen.size === list.length;
 }

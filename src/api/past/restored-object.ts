@@ -1,9 +1,9 @@
 /** Makes former objects ready to be written again: without what belonged to their former life. Pure. */
+import type { JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
-type Json = Record<string, unknown>;
-type Loose = KubeObject & { spec?: Json; status?: Json; type?: string };
+type Loose = KubeObject & { spec?: JsonObject; status?: JsonObject; type?: string };
 
 const lifeOfMetadata = [
   ...['resourceVersion', 'uid', 'creationTimestamp', 'generation', 'managedFields', 'selfLink'],
@@ -45,7 +45,7 @@ export function makesItself(object: KubeObject): boolean {
 /** The former object as a new one. `volumeExists`: the volume of a claim is still there. */
 export function asNew(former: KubeObject, volumeExists = false): KubeObject {
   const object = copyJson(former) as Loose;
-  const metadata = object.metadata as unknown as Json;
+  const metadata = object.metadata as unknown as JsonObject;
   for (const member of lifeOfMetadata) delete metadata[member];
   delete object.status;
   if (object.kind === 'PersistentVolumeClaim') dropStatefulSet(object.metadata);
@@ -72,7 +72,7 @@ function dropStatefulSet(metadata: KubeObject['metadata']): void {
 /** The server makes a selector by the job's uid. */
 function dropJobSelector({ spec, metadata }: Loose): void {
   delete spec?.selector;
-  const template = (spec?.template as { metadata?: { labels?: Json } } | undefined)?.metadata?.labels;
+  const template = (spec?.template as { metadata?: { labels?: JsonObject } } | undefined)?.metadata?.labels;
   for (const labels of [template, metadata.labels]) {
     for (const name of ['controller-uid', 'batch.kubernetes.io/controller-uid']) delete labels?.[name];
   }

@@ -2,6 +2,7 @@
  * Decodes a caller's object into the storage version: compares its identity with the URL, checks fields against the schema, drops unknown fields,
  * and reads nulls as Kubernetes does.
  */
+import { isObject } from '../../lib/json.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { type CheckResult, checkObject, pruneUnknown, schema } from '../../machinery/schemas.ts';
 import { badRequest, invalid, type StatusError } from '../../machinery/status.ts';
@@ -24,7 +25,7 @@ export function decodeInput(
   origin: 'body' | 'patch' = 'body',
   patch?: unknown,
 ): KubeObject {
-  if (!isRecord(body)) throw badRequest('the body of the request is not a JSON object');
+  if (!isObject(body)) throw badRequest('the body of the request is not a JSON object');
   const object = body as unknown as KubeObject;
   checkType(resolved, object);
   const { decode, schema: schemaName } = resolved.version;
@@ -35,7 +36,7 @@ export function decodeInput(
   const refusal = (detail: string) =>
     origin === 'body' ? badRequest(`${cannotBeHandled(resolved)}: ${detail}`) : unfitPatch(detail, object, patch);
   const { metadata } = object;
-  if (!isRecord(metadata)) {
+  if (!isObject(metadata)) {
     const field = { goType: 'v1.ObjectMeta', form: 'struct', struct: resolved.kind.kind, goPath: 'metadata' } as const;
     throw refusal(words.mismatch({ value: metadata, ...field }));
   }
@@ -122,7 +123,7 @@ export function checkIdentity(target: Target & { name?: string }, object: KubeOb
 export function dropNulls(value: unknown): void {
   if (Array.isArray(value)) {
     for (const item of value) dropNulls(item);
-  } else if (isRecord(value)) {
+  } else if (isObject(value)) {
     for (const [key, member] of Object.entries(value)) {
       if (member === null || member === undefined) delete value[key];
       else if (typeof member === 'object') dropNulls(member);
@@ -130,13 +131,9 @@ export function dropNulls(value: unknown): void {
   }
 }
 
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 /** Decodes a body that is not stored, such as a Binding or an Eviction. StatusError 400. */
 export function bodyOf(body: unknown, kind: string): object {
-  if (!isRecord(body)) throw badRequest('the body of the request is not a JSON object');
+  if (!isObject(body)) throw badRequest('the body of the request is not a JSON object');
   dropNulls(body);
   if (body.kind !== undefined && body.kind !== kind) {
     throw badRequest(`the kind in the data (${String(body.kind)}) does not match the expected kind (${kind})`);

@@ -1,5 +1,6 @@
 /** The `/scale` subresource: the desired number of replicas of any kind that has one, as an autoscaling/v1 Scale. */
 
+import { isObject } from '../../lib/json.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { isAbsent } from '../../machinery/patches/apply/values.ts';
@@ -9,7 +10,7 @@ import type { StoreRecord } from '../../store/types.ts';
 import { admissionRequest } from '../admission/request.ts';
 import { groupResource, type ResolvedKind } from '../objects/kind-table.ts';
 import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
-import { checkIdentity, decodeInput, isRecord } from '../requests/object-input.ts';
+import { checkIdentity, decodeInput } from '../requests/object-input.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { appliedScale } from '../writes/apply.ts';
 import { checkPatchOptions, type Track, updateTracker } from '../writes/field-tracking.ts';
@@ -48,7 +49,7 @@ function lacksReplicas({ resolved: { kind } }: NamedTarget, object: KubeObject):
 }
 
 /** Decoding does not distinguish a missing number from zero. */
-const namesReplicas = (scale: unknown) => isRecord(scale) && isRecord(scale.spec) && !isAbsent(scale.spec.replicas);
+const namesReplicas = (scale: unknown) => isObject(scale) && isObject(scale.spec) && !isAbsent(scale.spec.replicas);
 
 export async function updateScale(
   context: WriteContext,

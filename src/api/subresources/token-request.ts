@@ -1,5 +1,6 @@
 /** POST to `serviceaccounts/NAME/token`: issues a service account token, optionally bound to a pod, a secret or a node. */
 
+import { isObject } from '../../lib/json.ts';
 import { ownOf } from '../../lib/own.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import { badRequest, conflict, type FieldError, invalid } from '../../machinery/status.ts';
@@ -15,7 +16,7 @@ import { admitNodeToken } from '../admission/node-restriction.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { keyOf, objectOf } from '../objects/stored-objects.ts';
 import { getEntry, type ReadContext } from '../reads/read.ts';
-import { dropNulls, isRecord } from '../requests/object-input.ts';
+import { dropNulls } from '../requests/object-input.ts';
 import type { NamedTarget, Outcome } from '../requests/types.ts';
 
 const defaultSeconds = 3_600;
@@ -74,17 +75,17 @@ export async function requestToken(context: TokenContext, target: NamedTarget, b
 }
 
 function decode(target: NamedTarget, body: unknown): { spec: Spec; metadata: object; uid: string | undefined } {
-  if (!isRecord(body)) throw badRequest('the body of the request is not a JSON object');
+  if (!isObject(body)) throw badRequest('the body of the request is not a JSON object');
   if (body.kind !== undefined && body.kind !== 'TokenRequest') {
     throw badRequest(`the kind in the data (${String(body.kind)}) does not match the expected kind (TokenRequest)`);
   }
   dropNulls(body);
   const { spec = {}, metadata = {} } = body;
   const { errors } = checkObject(
-    { metadata, spec: { audiences: [], ...(isRecord(spec) ? spec : {}) } },
+    { metadata, spec: { audiences: [], ...(isObject(spec) ? spec : {}) } },
     'authentication.v1.TokenRequest',
   );
-  if (errors.length > 0 || !isRecord(spec) || !isRecord(metadata)) {
+  if (errors.length > 0 || !isObject(spec) || !isObject(metadata)) {
     throw badRequest(`TokenRequest in version "v1" cannot be handled as a TokenRequest: ${errors.join(', ')}`);
   }
   const { name, uid } = metadata;

@@ -1,5 +1,6 @@
 /** Creates AdmissionReview requests, v1 and v1beta1, and checks the responses. Pure. */
 
+import { isObject } from '../../lib/json.ts';
 import { groupOf, type KindVersion } from '../../machinery/kind.ts';
 import type { GroupVersionKind } from '../../machinery/openapi/schemas.ts';
 import { failure, type Status, type StatusError } from '../../machinery/status.ts';
@@ -10,7 +11,6 @@ import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
 import { ApiError } from '../errors.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
-import { isRecord } from '../requests/object-input.ts';
 import type { GroupVersionResource, Hook, Phase, ReviewRequest, ReviewResponse } from './types.ts';
 
 const group = 'admission.k8s.io';
@@ -92,7 +92,7 @@ export function reviewBody(version: string, request: ReviewRequest): object {
 export function readReview(answer: unknown, asked: { version: string; uid: string; phase: Phase }): ReviewResponse {
   const { version, uid, phase } = asked;
   const refuse = (why: string) => new ApiError('HookFailed', `received invalid webhook response: ${why}`);
-  if (!isRecord(answer) || !isRecord(answer.response)) throw refuse('webhook response was absent');
+  if (!isObject(answer) || !isObject(answer.response)) throw refuse('webhook response was absent');
   const response = answer.response as ReviewResponse;
   if (version !== 'v1') return { ...response, ...(response.patch ? { patchType: 'JSONPatch' } : {}) };
   const got = `${String(answer.apiVersion ?? '')}, Kind=${String(answer.kind ?? '')}`;

@@ -4,13 +4,13 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { isObject } from '../../lib/json.ts';
 import type { Random } from '../../lib/random.ts';
 import { internalError, type Status } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { WebhookConversion } from '../custom-resources/conversion.ts';
 import { ApiError } from '../errors.ts';
 import { newUid } from '../objects/object-metadata.ts';
-import { isRecord } from '../requests/object-input.ts';
 import type { HookClient } from './hook-client.ts';
 
 const group = 'apiextensions.k8s.io';
@@ -64,7 +64,7 @@ const refused = (why: string) => new ApiError('HookFailed', `invalid converted o
 
 function readConversion(answer: unknown, { version, uid }: { version: string; uid: string }): KubeObject[] {
   const refuse = (why: string) => new ApiError('HookFailed', `received invalid webhook response: ${why}`);
-  if (!isRecord(answer) || !isRecord(answer.response)) throw refuse('no response provided');
+  if (!isObject(answer) || !isObject(answer.response)) throw refuse('no response provided');
   const got = `${String(answer.apiVersion ?? '')}, Kind=${String(answer.kind ?? '')}`;
   const wanted = `${group}/${version}, Kind=ConversionReview`;
   if (got !== wanted) throw refuse(`expected webhook response of ${wanted}, got ${got}`);
@@ -83,7 +83,7 @@ function readConversion(answer: unknown, { version, uid }: { version: string; ui
 /** A conversion must not rename or replace an object or change its kind. */
 function check(original: KubeObject, converted: unknown, { index, apiVersion }: { index: number; apiVersion: string }): void {
   const at = `item at index ${index}`;
-  if (!isRecord(converted) || !isRecord(converted.metadata)) throw refused(`${at} has no metadata`);
+  if (!isObject(converted) || !isObject(converted.metadata)) throw refused(`${at} has no metadata`);
   const object = converted as unknown as KubeObject;
   if (object.apiVersion !== apiVersion) {
     throw refused(`${at} has the apiVersion ${JSON.stringify(object.apiVersion ?? '')} instead of ${JSON.stringify(apiVersion)}`);
@@ -100,7 +100,7 @@ function check(original: KubeObject, converted: unknown, { index, apiVersion }: 
   for (const field of ['labels', 'annotations'] as const) {
     const member: unknown = object.metadata[field];
     if (member == null) continue;
-    const texts = isRecord(member) && Object.values(member).every((value) => typeof value === 'string');
+    const texts = isObject(member) && Object.values(member).every((value) => typeof value === 'string');
     if (!texts) throw refused(`${at}: metadata.${field} is not a map of texts`);
   }
 }

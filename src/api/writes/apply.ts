@@ -3,6 +3,7 @@
  * as an update.
  */
 
+import { isObject } from '../../lib/json.ts';
 import { checkDepth } from '../../machinery/bodies/depth.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { groupOf } from '../../machinery/kind.ts';
@@ -27,7 +28,7 @@ import type { StoreRecord } from '../../store/types.ts';
 import { apiVersionOf, groupResource, type ResolvedKind } from '../objects/kind-table.ts';
 import { checkSameUid, newUid } from '../objects/object-metadata.ts';
 import { fromStorage, objectOf, withoutManaged } from '../objects/stored-objects.ts';
-import { checkIdentity, decodeInput, isRecord } from '../requests/object-input.ts';
+import { checkIdentity, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
@@ -146,7 +147,7 @@ function factsOf(context: WriteContext, target: NamedTarget, options: WriteOptio
 /** StatusError 400 when the body does not configure this object. */
 function decodeConfiguration(target: NamedTarget, body: unknown): KubeObject {
   const { resolved } = target;
-  if (!isRecord(body)) throw badRequest('the body of the request is not a JSON object');
+  if (!isObject(body)) throw badRequest('the body of the request is not a JSON object');
   checkDepth(body);
   const expected = apiVersionOf(resolved);
   const { apiVersion = '', kind } = body;
@@ -158,7 +159,7 @@ function decodeConfiguration(target: NamedTarget, body: unknown): KubeObject {
   if (kind !== resolved.kind.kind) {
     throw badRequest(`the kind in the data (${String(kind ?? '')}) does not match the expected kind (${resolved.kind.kind})`);
   }
-  if (body.metadata !== undefined && !isRecord(body.metadata)) throw badRequest('metadata is not an object');
+  if (body.metadata !== undefined && !isObject(body.metadata)) throw badRequest('metadata is not an object');
   const config = { ...body, metadata: { ...(body.metadata as object | undefined) } } as KubeObject;
   const { managedFields } = config.metadata;
   if (Array.isArray(managedFields) ? managedFields.length > 0 : managedFields) {

@@ -3,6 +3,7 @@
  * applied again when another write came in between.
  */
 
+import { isObject } from '../../lib/json.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { applyJsonPatch, PatchError } from '../../machinery/patches/json-patch.ts';
 import { applyMergePatch } from '../../machinery/patches/merge-patch.ts';
@@ -12,7 +13,7 @@ import type { KubeObject } from '../../machinery/types.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { checkSameUid, dropRepeatedOwners } from '../objects/object-metadata.ts';
 import { fromStorage, objectOf, withoutManaged } from '../objects/stored-objects.ts';
-import { checkIdentity, decodeInput, isRecord } from '../requests/object-input.ts';
+import { checkIdentity, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { applyObject } from './apply.ts';
@@ -54,7 +55,7 @@ export async function patchObject(
 /** Whether the patch touches managedFields. Most do not, and then that often larger half of the object can be left out. */
 function speaksOfManaged({ type, body }: { type: PatchType; body: unknown }): boolean {
   if (type === 'json') return JSON.stringify(body)?.includes('managedFields') ?? false;
-  return isRecord(body) && isRecord(body.metadata) && 'managedFields' in body.metadata;
+  return isObject(body) && isObject(body.metadata) && 'managedFields' in body.metadata;
 }
 
 /** Returns a patched copy; `object` is unchanged. For server-side apply see apply.ts. */

@@ -1,4 +1,5 @@
 /** `kontiki compose`: runs what a Compose file describes. */
+
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { type Converted, convert } from '../../compose/convert.ts';
@@ -11,7 +12,7 @@ import type { Answer } from '../../why/index.ts';
 import { type AccessOptions, type Api, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { askCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
-import { textTable } from '../terminal/output.ts';
+import { collected, textTable } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { composeFiles, sourcesHere } from './compose-files.ts';
 import { manifestsText, notesText } from './compose-text.ts';
@@ -30,8 +31,6 @@ interface UpOptions extends FileOptions, AccessOptions {
   removeOrphans?: boolean;
   timeout: string;
 }
-
-const collected = (one: string, before: string[] = []) => [...before, one];
 
 export function addComposeCommands(program: Command): void {
   const compose = program.command('compose').description('run what a Compose file describes');

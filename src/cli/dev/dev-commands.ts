@@ -1,4 +1,5 @@
 /** `kontiki dev`: a local cluster on one machine, and ways to break it. What only some of the commands need is loaded by these. */
+
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -17,7 +18,7 @@ import { isAlive, type LabPeer, type LabState, labDirDefault, labExists, peerOf,
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { roleText } from '../machines/status-text.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
+import { print, say, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import type { UpOptions } from './dev-up.ts';
 import { peersOf } from './peer-count.ts';
@@ -149,10 +150,6 @@ export function addDevCommands(program: Command): void {
     const { stallMainThread } = await import('../lab/stall.ts');
     await stallMainThread(Number(pid), Number(ms));
   });
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
 }
 
 export interface PeerRow {

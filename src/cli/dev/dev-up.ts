@@ -1,4 +1,5 @@
 /** `kontiki dev up`: makes a local cluster, or mends the one that is there, and waits for it. */
+
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { delay, systemClock } from '../../lib/clock.ts';
@@ -15,6 +16,7 @@ import { createLab, destroyLab, mendLab } from '../lab/lab.ts';
 import { areSet, readSettings } from '../lab/settings.ts';
 import { kubeconfigOf, type LabPeer, type LabState, labExists, readLab } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
+import { say } from '../terminal/output.ts';
 import { peersOf } from './peer-count.ts';
 
 const readyPatienceMs = 240_000;
@@ -135,8 +137,4 @@ async function* readyNodes(client: Client, signal: AbortSignal): AsyncGenerator<
     take(event.object);
     yield ready.size;
   }
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
 }

@@ -1,4 +1,5 @@
 /** `kontiki history`, `diff` and `restore`: what the cluster's objects were, and bringing them back. */
+
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import { errorMessage } from '../../lib/errors.ts';
@@ -11,7 +12,7 @@ import { presentOf } from '../client/kubeconfig/past.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { momentOf, queryOf, sinceOf } from '../terminal/moment.ts';
-import { print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
+import { collected, print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { fieldLines, historyText, timeText } from './history-text.ts';
 import { restorationText } from './restoration-text.ts';
@@ -72,8 +73,6 @@ async function diff(of: string, { at, ...options }: Options): Promise<void> {
   else if (fields.length === 0) process.stdout.write(`${object} is as it was at ${when}\n`);
   else process.stdout.write(`${object} since ${when}:\n${fieldLines(fields)}`);
 }
-
-const collected = (one: string, before: string[] = []) => [...before, one];
 
 const restorationPath = '/kontiki/history/restoration';
 

@@ -1,4 +1,5 @@
 /** `kontiki image`: manages this machine's container images through its agent. */
+
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -9,7 +10,7 @@ import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/ou
 import { agentSocketOf } from '../client/agent-start.ts';
 import { callDaemon, streamFromDaemon } from '../client/control-client.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { formatImages, type ListedImage, nameHelp, readableBytes } from './image-text.ts';
 
@@ -162,8 +163,4 @@ async function openArchive(file: string): Promise<Readable> {
     throw error;
   });
   return archive;
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
 }

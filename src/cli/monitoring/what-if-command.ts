@@ -1,4 +1,5 @@
 /** `kontiki what-if`. */
+
 import type { Command } from 'commander';
 import type { WhatIfAnswer } from '../../why/what-if-answer.ts';
 import type { AppliedAnswer } from '../../why/what-if-applied.ts';
@@ -6,7 +7,7 @@ import { type AccessOptions, withAccess, withApi, withNamespace } from '../clien
 import { askCluster } from '../client/cluster-question.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, wantsJson, withOutput } from '../terminal/output.ts';
+import { collected, print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 
 interface WhatIfOptions extends AccessOptions {
@@ -28,8 +29,6 @@ export function addWhatIfCommand(program: Command): void {
     );
   withAccess(withNamespace(command, 'object')).action(whatIf);
 }
-
-const collected = (one: string, before: string[] = []) => [...before, one];
 
 /** The question that people write in words. Undefined: it is none. */
 export function questionOf(words: readonly string[]): Record<string, string> | undefined {

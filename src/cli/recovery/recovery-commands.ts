@@ -1,4 +1,5 @@
 /** `kontiki snapshot` and `kontiki recover`: backups and disaster recovery. See docs/user/recovery.md. */
+
 import { existsSync } from 'node:fs';
 import { stderr, stdin, stdout } from 'node:process';
 import type { Writable } from 'node:stream';
@@ -17,7 +18,7 @@ import { streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { backupTable, listedBackup } from './backup-text.ts';
 import { foldersShown, planShown } from './recovery-json.ts';
@@ -82,10 +83,6 @@ export function addRecoveryCommands(program: Command): void {
     .option(...discardSecrets)
     .option('--yes', 'do not ask')
     .action(recoverHere);
-}
-
-function say(text: string, to: Writable = stdout): void {
-  to.write(`${text}\n`);
 }
 
 async function save(file: string, { config, ...output }: SnapshotOptions): Promise<void> {

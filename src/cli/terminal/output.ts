@@ -42,3 +42,10 @@ export function textTable(rows: readonly string[][]): string {
     )
     .join('');
 }
+
+export function say(line: string, to: NodeJS.WritableStream = process.stdout): void {
+  to.write(`${line}\n`);
+}
+
+/** Reads an option that may be given several times. */
+export const collected = (one: string, before: string[] = []) => [...before, one];

@@ -24,8 +24,6 @@ export async function found<T>(call: Promise<T>, otherwise: string): Promise<T> 
   }
 }
 
-export const say = (text: string) => void process.stdout.write(`${text}\n`);
-
 /** CliError when the claim has no volume of this sort. */
 export async function volumeOf({ client, namespace }: Api, name: string): Promise<PersistentVolume> {
   const absent = `there is no claim ${name} in namespace ${namespace}: kubectl get pvc -A shows all`;

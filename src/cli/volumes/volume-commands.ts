@@ -1,4 +1,5 @@
 /** `kontiki volume`: volumes of the class `local`, which are on the machines' own disks. */
+
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/output.ts';
@@ -14,9 +15,9 @@ import { type Api, withAccess, withApi, withNamespace } from '../client/api-acce
 import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
-import { contentPath, found, lookMs, type VolumeOptions as Options, say, volumeOf, waitText } from './volume-access.ts';
+import { contentPath, found, lookMs, type VolumeOptions as Options, volumeOf, waitText } from './volume-access.ts';
 import { acceptLoss, mirror } from './volume-copies.ts';
 import { copiesCell, listedCopies } from './volume-copies-text.ts';
 import { importFile, restore } from './volume-restore.ts';

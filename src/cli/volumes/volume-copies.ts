@@ -1,4 +1,5 @@
 /** `kontiki volume mirror` and `accept-loss`: on how many machines a volume is, and which of them may go on when some are lost. */
+
 import { stdin, stdout } from 'node:process';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { evictPod } from '../../machinery/pods/evictions.ts';
@@ -14,7 +15,8 @@ import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
-import { lookMs, say, type VolumeOptions, volumeOf, waitText } from './volume-access.ts';
+import { say } from '../terminal/output.ts';
+import { lookMs, type VolumeOptions, volumeOf, waitText } from './volume-access.ts';
 import { lossOffer, lossText } from './volume-copies-text.ts';
 
 const attemptsMax = 5;

@@ -1,4 +1,5 @@
 /** `kontiki volume restore` and `import`: claims get the content of files. */
+
 import { randomUUID } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
@@ -22,7 +23,8 @@ import { loadConfig } from '../../node/config/config.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
-import { contentPath, found, lookMs, say, type VolumeOptions } from './volume-access.ts';
+import { say } from '../terminal/output.ts';
+import { contentPath, found, lookMs, type VolumeOptions } from './volume-access.ts';
 import { volumeContent } from './volume-backups.ts';
 import { importedCopy } from './volume-copies-text.ts';
 

@@ -5,6 +5,7 @@
  *
  * As in Kubernetes' JSON, zero values are dropped unless the field is a pointer there.
  */
+import type { JsonObject } from '../../lib/json.ts';
 import { goDuration } from '../duration.ts';
 import { badRequest, failure } from '../status.ts';
 import { TypeFile } from '../type-file.ts';
@@ -16,7 +17,6 @@ const messages = new TypeFile<ProtoMessage>('protobuf.json');
 const magic = Buffer.from('k8s\0', 'latin1');
 const depthMax = 100;
 
-type Json = Record<string, unknown>;
 /** An encoded field: an integer, eight or four raw bytes, or bytes of any length. */
 export type Wire = { number: number; integer: bigint } | { number: number; bytes: Buffer; fixed: boolean };
 
@@ -155,10 +155,10 @@ function zeroOf(field: ProtoField, depth: number): unknown {
 
 function isZero(value: unknown, { type }: ProtoField): boolean {
   if (value === undefined || value === '' || value === 0 || value === false) return true;
-  return type === 'message' && Object.keys(value as Json).length === 0;
+  return type === 'message' && Object.keys(value as JsonObject).length === 0;
 }
 
-function store(into: Json, name: string, field: ProtoField, value: unknown): void {
+function store(into: JsonObject, name: string, field: ProtoField, value: unknown): void {
   if (value === undefined) return;
   if (field.container === undefined && !field.pointer && isZero(value, field)) return;
   Object.defineProperty(into, name, { value, writable: true, enumerable: true, configurable: true });
@@ -183,13 +183,13 @@ function packed(run: Buffer, field: ProtoField): unknown[] {
   return values;
 }
 
-function addMember(into: Json, name: string, field: ProtoField, wire: Wire, depth: number): void {
+function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire, depth: number): void {
   if (field.container === 'map') {
     const entry = smallMessage(runOf(wire));
     into[name] ??= {};
     const value = entry.get(2);
     store(
-      into[name] as Json,
+      into[name] as JsonObject,
       textAt(entry, 1),
       { ...field, container: undefined, pointer: true },
       value ? decoded(value, field, depth) : zeroOf(field, depth),
@@ -214,12 +214,12 @@ function numbersOf(message: ProtoMessage): Map<number, [string, ProtoField]> {
   return numbers;
 }
 
-function messageOf(bytes: Buffer, name: string, depth: number): Json {
+function messageOf(bytes: Buffer, name: string, depth: number): JsonObject {
   if (depth > depthMax) throw malformed('it is nested too deeply');
   const message = messages.get(name);
   if (!message) throw unsupported(name);
   const numbers = numbersOf(message);
-  const object: Json = {};
+  const object: JsonObject = {};
   for (const wire of fieldsOf(bytes)) {
     // Newer clients send fields that we do not know; like other unknown fields they are dropped.
     const known = numbers.get(wire.number);

@@ -2,8 +2,9 @@
  * Sets the defaults of a structural schema, in place, and removes nulls where the schema does not allow them. Idempotent. Source: the
  * Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions", sections "Defaulting" and "Defaulting and Nullable".
  */
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../copy.ts';
-import { isObject, itemSchema, type JsonObject, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
 /** True when something changed. */
 export function defaultCustom(value: unknown, schema: JsonSchema): boolean {

@@ -2,6 +2,7 @@
  * The schemas of user-defined kinds: OpenAPI v3 with Kubernetes' extensions, as in a CustomResourceDefinition. Served schemas have passed
  * structural.ts.
  */
+import { isObject } from '../../lib/json.ts';
 
 export interface JsonSchema {
   type?: string;
@@ -59,11 +60,6 @@ export interface ValidationRule {
   fieldPath?: string;
   optionalOldSelf?: boolean;
 }
-
-export type JsonObject = Record<string, unknown>;
-
-export const isObject = (value: unknown): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** The schema of a property, unless inherited members. */
 export function propertyOf(schema: JsonSchema, name: string): JsonSchema | undefined {

@@ -2,7 +2,8 @@
  * Removes fields that a structural schema does not specify, in place. Source: the Kubernetes page "Extend the Kubernetes API with
  * CustomResourceDefinitions", section "Field pruning".
  */
-import { isObject, itemSchema, type JsonObject, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
 /** All objects have these, whatever their schema says. */
 const ofEveryObject = new Set(['apiVersion', 'kind', 'metadata']);

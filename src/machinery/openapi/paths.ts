@@ -1,20 +1,19 @@
 /** The OpenAPI v3 paths of a kind: operations with their parameters and bodies. */
 
+import type { JsonObject } from '../../lib/json.ts';
 import type { KindDefinition, KindVersion, Verb } from '../kind.ts';
 import { schema } from '../schemas.ts';
 import { type Subresource, subresourceOf, subresourcesOf } from '../subresources.ts';
 import { type Components, type GroupVersionKind, reference } from './schemas.ts';
 
-type Json = Record<string, unknown>;
-
 const metaPatch = 'io.k8s.apimachinery.pkg.apis.meta.v1.Patch';
 const objectTypes = ['application/json', 'application/yaml', 'application/vnd.kubernetes.protobuf'];
 const allVerbs: Verb[] = ['create', 'get', 'list', 'watch', 'update', 'patch', 'delete', 'deletecollection'];
 
-function query(name: string, type: 'string' | 'integer' | 'boolean', description: string): Json {
+function query(name: string, type: 'string' | 'integer' | 'boolean', description: string): JsonObject {
   return { name, in: 'query', description, schema: { type, uniqueItems: true } };
 }
-function segment(name: string, description: string): Json {
+function segment(name: string, description: string): JsonObject {
   return { name, in: 'path', required: true, description, schema: { type: 'string', uniqueItems: true } };
 }
 
@@ -63,7 +62,7 @@ interface Context {
   version: KindVersion;
 }
 
-function content(body: Json, types = objectTypes): Json {
+function content(body: JsonObject, types = objectTypes): JsonObject {
   return Object.fromEntries(types.map((type) => [type, { schema: body }]));
 }
 
@@ -71,14 +70,14 @@ interface OperationRules {
   /** The value of the extension x-kubernetes-action. */
   action: 'get' | 'list' | 'post' | 'put' | 'patch' | 'delete' | 'deletecollection' | 'connect';
   id: string;
-  parameters?: Json[];
-  requestBody?: Json;
+  parameters?: JsonObject[];
+  requestBody?: JsonObject;
   /** The schema of a successful response. */
-  answer: Json;
+  answer: JsonObject;
   gvk: GroupVersionKind;
 }
 
-function operation({ action, id, parameters = [], requestBody, answer, gvk }: OperationRules): Json {
+function operation({ action, id, parameters = [], requestBody, answer, gvk }: OperationRules): JsonObject {
   const created = action === 'post' ? { '201': { description: 'Created', content: content(answer) } } : {};
   return {
     operationId: id,
@@ -91,18 +90,18 @@ function operation({ action, id, parameters = [], requestBody, answer, gvk }: Op
 }
 
 /** Strategic merge patches need generated schemas, so only built-in kinds list them. */
-function patchBody({ components, version }: Context): Json {
+function patchBody({ components, version }: Context): JsonObject {
   components.add(metaPatch, { type: 'object', description: 'The body of a patch; its form depends on the content type.' });
   const types = ['application/apply-patch+yaml', 'application/json-patch+json', 'application/merge-patch+json'];
   if (schema(version.schema)) types.push('application/strategic-merge-patch+json');
   return { content: content(reference(metaPatch), types) };
 }
 
-function collection(context: Context, scope: string): Json {
+function collection(context: Context, scope: string): JsonObject {
   const { components, gvk, prefix, kind, version } = context;
   const verbs = new Set(kind.verbs ?? allVerbs);
   const name = `${prefix}${scope}${kind.kind}`;
-  const item: Json = {};
+  const item: JsonObject = {};
   if (verbs.has('list')) {
     const answer = components.use(`${version.schema}List`);
     item.get = operation({ action: 'list', id: `list${name}`, parameters: listParameters, answer, gvk });
@@ -122,9 +121,9 @@ function collection(context: Context, scope: string): Json {
 }
 
 /** Operations that read or change an object or its subresource (`status`, `scale`). */
-function changes(context: Context, id: string, answer: Json, gvk: GroupVersionKind): Json {
+function changes(context: Context, id: string, answer: JsonObject, gvk: GroupVersionKind): JsonObject {
   const verbs = new Set(context.kind.verbs ?? allVerbs);
-  const item: Json = {};
+  const item: JsonObject = {};
   if (verbs.has('get')) item.get = operation({ action: 'get', id: `read${id}`, answer, gvk });
   const parameters = writeParameters;
   if (verbs.has('update')) {
@@ -138,7 +137,7 @@ function changes(context: Context, id: string, answer: Json, gvk: GroupVersionKi
   return item;
 }
 
-function single(context: Context, scope: string): Json {
+function single(context: Context, scope: string): JsonObject {
   const { components, gvk, prefix, kind, version } = context;
   const id = `${prefix}${scope}${kind.kind}`;
   const item = changes(context, id, components.use(version.schema), gvk);
@@ -150,13 +149,13 @@ function single(context: Context, scope: string): Json {
   return item;
 }
 
-function creation({ components }: Context, id: string, { schema, gvk }: NonNullable<Subresource['body']>): Json {
+function creation({ components }: Context, id: string, { schema, gvk }: NonNullable<Subresource['body']>): JsonObject {
   const answer = components.use(schema);
   const requestBody = { content: content(answer), required: true };
   return { post: operation({ action: 'post', id: `create${id}`, parameters: writeParameters, requestBody, answer, gvk }) };
 }
 
-function subresource(context: Context, scope: string, name: string, { body, verbs, connects }: Subresource): Json {
+function subresource(context: Context, scope: string, name: string, { body, verbs, connects }: Subresource): JsonObject {
   const { components, gvk, prefix, kind, version } = context;
   const id = `${prefix}${scope}${kind.kind}${name[0]!.toUpperCase()}${name.slice(1)}`;
   const text = { type: 'string' };
@@ -175,13 +174,13 @@ function subresource(context: Context, scope: string, name: string, { body, verb
 }
 
 /** `/apis/apps/v1/namespaces/{namespace}/deployments` and everything below it. */
-export function kindPaths(context: Context): Record<string, Json> {
+export function kindPaths(context: Context): Record<string, JsonObject> {
   const { gvk, kind } = context;
   const root = gvk.group === '' ? `/api/${gvk.version}` : `/apis/${gvk.group}/${gvk.version}`;
   const scope = kind.namespaced ? 'Namespaced' : '';
   const base = kind.namespaced ? `${root}/namespaces/{namespace}/${kind.plural}` : `${root}/${kind.plural}`;
   const shared = kind.namespaced ? [namespaceSegment, pretty] : [pretty];
-  const paths: Record<string, Json> = { [base]: { ...collection(context, scope), parameters: shared } };
+  const paths: Record<string, JsonObject> = { [base]: { ...collection(context, scope), parameters: shared } };
   if (kind.namespaced && (kind.verbs ?? allVerbs).includes('list')) {
     const { get } = collection(context, 'AllNamespaces');
     paths[`${root}/${kind.plural}`] = { get, parameters: [pretty] };

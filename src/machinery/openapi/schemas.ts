@@ -2,11 +2,9 @@
  * The types of the built-in kinds as OpenAPI v3 components, with descriptions for `kubectl explain` and the patch strategies that `kubectl
  * apply` and `diff` use. Source: the Kubernetes page "OpenAPI V3" and the extensions that it lists.
  */
-import { isMap } from '../patches/apply/values.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import { type FieldSchema, schema } from '../schemas.ts';
 import { TypeFile } from '../type-file.ts';
-
-type Json = Record<string, unknown>;
 
 /** Descriptions of fields by name; that of the type itself has an empty name. */
 const descriptions = new TypeFile<Record<string, string>>('descriptions.json');
@@ -21,7 +19,7 @@ const prefixes: Record<string, string> = {
 };
 
 /** Named types that are plain values in JSON. For the last two, each field has its own description. */
-const namedValues: Record<string, { name: string; schema: Json }> = {
+const namedValues: Record<string, { name: string; schema: JsonObject }> = {
   time: {
     name: `${machinery}.apis.meta.v1.Time`,
     schema: { type: 'string', format: 'date-time', description: 'A time in the form of RFC 3339, to the second.' },
@@ -50,7 +48,7 @@ const namedValues: Record<string, { name: string; schema: Json }> = {
   },
 };
 
-const plainValues: Record<string, Json> = {
+const plainValues: Record<string, JsonObject> = {
   string: { type: 'string' },
   boolean: { type: 'boolean' },
   bytes: { type: 'string', format: 'byte' },
@@ -66,7 +64,7 @@ export function componentName(schemaName: string): string {
   return `${prefixes[full.split('.')[0]!] ?? 'io.k8s.api'}.${full}`;
 }
 
-export const reference = (component: string): Json => ({ $ref: `#/components/schemas/${component}` });
+export const reference = (component: string): JsonObject => ({ $ref: `#/components/schemas/${component}` });
 
 export interface GroupVersionKind {
   group: string;
@@ -76,7 +74,7 @@ export interface GroupVersionKind {
 
 /** Collects the components of a document: all types that can be reached from the requested ones. */
 export class Components {
-  readonly schemas: Record<string, Json> = {};
+  readonly schemas: Record<string, JsonObject> = {};
   readonly #kinds: Map<string, GroupVersionKind[]>;
   /** Component names of schemas that are not generated. */
   readonly #defined = new Map<string, string>();
@@ -87,7 +85,7 @@ export class Components {
   }
 
   /** Returns a reference to the type and adds it to the document. An unknown type becomes any object. */
-  use(schemaName: string): Json {
+  use(schemaName: string): JsonObject {
     const defined = this.#defined.get(schemaName);
     if (defined) return reference(defined);
     const of = schema(schemaName);
@@ -98,17 +96,17 @@ export class Components {
   }
 
   /** For types without a generated schema, such as the body of a patch. */
-  add(name: string, of: Json): Json {
+  add(name: string, of: JsonObject): JsonObject {
     this.schemas[name] ??= of;
     return reference(name);
   }
 
   /** Adds a user-defined kind and its list. `openApi` is its schema, known as `schemaName` from now on. */
   define(schemaName: string, name: string, openApi: object, gvk: GroupVersionKind): void {
-    const whole = this.#withEmbedded(openApi as Json);
+    const whole = this.#withEmbedded(openApi as JsonObject);
     this.schemas[name] = {
       ...whole,
-      properties: { ...(whole.properties as Json), ...this.#objectFields() },
+      properties: { ...(whole.properties as JsonObject), ...this.#objectFields() },
       'x-kubernetes-group-version-kind': [gvk],
     };
     const { apiVersion, kind } = this.#objectFields();
@@ -129,7 +127,7 @@ export class Components {
   }
 
   /** What every object has, described as in built-in kinds. */
-  #objectFields(): Json {
+  #objectFields(): JsonObject {
     const texts = descriptions.get('core.v1.ConfigMap') ?? {};
     return {
       apiVersion: { type: 'string', description: texts.apiVersion },
@@ -139,29 +137,29 @@ export class Components {
   }
 
   /** The schema with the fields that whole objects inside of it have. */
-  #withEmbedded(of: Json): Json {
+  #withEmbedded(of: JsonObject): JsonObject {
     const copy = { ...of };
-    if (isMap(of.properties)) {
+    if (isObject(of.properties)) {
       copy.properties = Object.fromEntries(
-        Object.entries(of.properties).map(([name, value]) => [name, this.#withEmbedded(value as Json)]),
+        Object.entries(of.properties).map(([name, value]) => [name, this.#withEmbedded(value as JsonObject)]),
       );
     }
     for (const name of ['items', 'additionalProperties']) {
-      if (isMap(of[name])) copy[name] = this.#withEmbedded(of[name]);
+      if (isObject(of[name])) copy[name] = this.#withEmbedded(of[name]);
     }
     if (of['x-kubernetes-embedded-resource'] !== true) return copy;
     const required = new Set([...((of.required as string[] | undefined) ?? []), 'kind', 'apiVersion']);
-    return { ...copy, properties: { ...(copy.properties as Json), ...this.#objectFields() }, required: [...required] };
+    return { ...copy, properties: { ...(copy.properties as JsonObject), ...this.#objectFields() }, required: [...required] };
   }
 
   #define(name: string, schemaName: string): void {
     const of = schema(schemaName)!;
     const texts = descriptions.peek(of.name) ?? {};
-    const component: Json = { type: 'object' };
+    const component: JsonObject = { type: 'object' };
     // Registered before its fields are converted, because types can be recursive.
     this.schemas[name] = component;
     if (texts['']) component.description = texts[''];
-    const properties: Json = {};
+    const properties: JsonObject = {};
     const required: string[] = [];
     for (const [field, rule] of Object.entries(of.fields)) {
       properties[field] = this.#property(rule, texts[field]);
@@ -174,9 +172,9 @@ export class Components {
     if (kinds) component['x-kubernetes-group-version-kind'] = kinds;
   }
 
-  #property(rule: FieldSchema, description: string | undefined): Json {
+  #property(rule: FieldSchema, description: string | undefined): JsonObject {
     const member = this.#member(rule);
-    const property: Json = rule.container ? contained(member, rule.container) : { ...member };
+    const property: JsonObject = rule.container ? contained(member, rule.container) : { ...member };
     if (description) property.description = description;
     if (rule.default !== undefined) property.default = rule.default;
     if (rule.strategy) property['x-kubernetes-patch-strategy'] = rule.strategy.join(',');
@@ -188,7 +186,7 @@ export class Components {
   }
 
   /** In OpenAPI 3.0 a reference cannot have siblings, so it is wrapped. */
-  #member({ type, ref, enum: values }: FieldSchema): Json {
+  #member({ type, ref, enum: values }: FieldSchema): JsonObject {
     if (type === 'object') return schema(ref!) ? { allOf: [this.use(ref!)] } : { type: 'object' };
     const named = namedValues[type];
     if (named) return { allOf: [this.add(named.name, named.schema)] };
@@ -196,7 +194,7 @@ export class Components {
   }
 }
 
-function contained(member: Json, container: NonNullable<FieldSchema['container']>): Json {
+function contained(member: JsonObject, container: NonNullable<FieldSchema['container']>): JsonObject {
   if (container === 'list') return { type: 'array', items: member };
   const additionalProperties = container === 'map' ? member : { type: 'array', items: member };
   return { type: 'object', additionalProperties };

@@ -2,10 +2,9 @@
  * Encodes parts of an OpenAPI v2 document in protobuf, which kubectl requests. Repeated occurrences of a message are merged, so parts can
  * be written one after another. Source: the messages of openapi.v2, as in gnostic; protobuf.dev, "Encoding". Pure.
  */
-import { isMap } from '../patches/apply/values.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import type { OpenApiV2Part } from './v2.ts';
 
-type Json = Record<string, unknown>;
 type Write = (into: Backwards, value: unknown) => void;
 /** For each JSON member the number of its field and how to encode it. A list stands for a repeated field. */
 type Message = Record<string, [number: number, write: Write | [Write]]>;
@@ -109,7 +108,7 @@ const repeated = (number: number, write: Write): Write => {
 const mapOf = (number: number, write: Write): Write => {
   const entry = named(write);
   return (into, value) => {
-    for (const member of Object.entries(value as Json).reverse()) field(into, number, entry, member);
+    for (const member of Object.entries(value as JsonObject).reverse()) field(into, number, entry, member);
   };
 };
 
@@ -118,7 +117,7 @@ function message(fields: () => Message, extensions: number): Write {
   let known: Map<string, Message[string]> | undefined;
   return (into, value) => {
     known ??= new Map(Object.entries(fields()));
-    for (const member of Object.entries(value as Json).reverse()) {
+    for (const member of Object.entries(value as JsonObject).reverse()) {
       const [word, content] = member;
       const [number, write] = known.get(word) ?? [];
       if (content === undefined) continue;
@@ -154,7 +153,7 @@ const schema: Write = message(
     minProperties: [18, integer],
     required: [19, [text]],
     enum: [20, [any]],
-    additionalProperties: [21, (into, value) => (isMap(value) ? field(into, 1, schema, value) : field(into, 2, truth, value))],
+    additionalProperties: [21, (into, value) => (isObject(value) ? field(into, 1, schema, value) : field(into, 2, truth, value))],
     type: [22, types],
     items: [23, only(1, schema)],
     allOf: [24, [schema]],
@@ -204,7 +203,7 @@ const plainParameters = Object.fromEntries(
 );
 
 const parameter = only(1, (into, value) => {
-  const plain = plainParameters[String((value as Json).in)];
+  const plain = plainParameters[String((value as JsonObject).in)];
   if (plain) field(into, 2, plain, value);
   else field(into, 1, bodyParameter, value);
 });
@@ -250,7 +249,7 @@ const encoded = (write: Write, value: unknown): Buffer => {
 };
 
 /** The beginning of a document. */
-export const openApiV2ProtobufHead = (about: Json): Buffer =>
+export const openApiV2ProtobufHead = (about: JsonObject): Buffer =>
   encoded(
     message(() => ({ swagger: [1, text], info: [2, info] }), 0),
     { swagger: '2.0', info: about },

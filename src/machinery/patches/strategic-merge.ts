@@ -5,20 +5,18 @@
  * protocols are one element.
  */
 
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import { checkDepth } from '../bodies/depth.ts';
 import { copyJson } from '../copy.ts';
 import { goShape } from '../go-format.ts';
 import { type FieldSchema, fieldOf, type Schema, schema } from '../schemas.ts';
 import { badRequest, failure, unexpected } from '../status.ts';
 
-type Json = Record<string, unknown>;
-
 const deleteFromPrefix = '$deleteFromPrimitiveList/';
 const orderPrefix = '$setElementOrder/';
 const retainKeys = '$retainKeys';
 const directive = '$patch';
 
-const isMap = (value: unknown): value is Json => typeof value === 'object' && value !== null && !Array.isArray(value);
 const unprocessable = (message: string) => failure(422, 'Invalid', message);
 
 /** How list members are merged: by key, as a set of plain values, or not at all. */
@@ -39,7 +37,7 @@ function listOf(value: unknown, name: string): unknown[] {
 }
 
 /** Removes the fields that `$retainKeys` does not name. */
-function retain(target: Json, patch: Json): Json {
+function retain(target: JsonObject, patch: JsonObject): JsonObject {
   if (patch[retainKeys] === undefined) return target;
   const kept = new Set(listOf(patch[retainKeys], retainKeys));
   for (const [name, value] of Object.entries(patch)) {
@@ -50,7 +48,7 @@ function retain(target: Json, patch: Json): Json {
   return Object.fromEntries(Object.entries(target).filter(([name]) => kept.has(name)));
 }
 
-function mergeMap(target: Json, patch: Json, of: Schema | undefined): Json {
+function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined): JsonObject {
   const what = patch[directive];
   if (what === 'delete') return {};
   if (what !== undefined && what !== 'replace' && what !== 'merge') {
@@ -88,26 +86,26 @@ function without(list: unknown, dropped: unknown[]): unknown[] | undefined {
 }
 
 function mergeValue(target: unknown, patch: unknown, field: FieldSchema | undefined): unknown {
-  if (isMap(patch)) {
+  if (isObject(patch)) {
     // The members of a map have the field's type, like those of a list.
     if (field?.container === 'map') return mergeMembers(target, patch, field);
-    const replaces = field?.strategy?.includes('replace') || !isMap(target);
+    const replaces = field?.strategy?.includes('replace') || !isObject(target);
     return mergeMap(replaces ? {} : target, patch, field?.type === 'object' ? schema(field.ref!) : undefined);
   }
   if (Array.isArray(patch)) return mergeList(Array.isArray(target) ? target : [], patch, listRule(field));
   return patch;
 }
 
-function mergeMembers(target: unknown, patch: Json, field: FieldSchema): Json {
+function mergeMembers(target: unknown, patch: JsonObject, field: FieldSchema): JsonObject {
   const of = field.type === 'object' ? schema(field.ref!) : undefined;
-  if (!of) return mergeMap(isMap(target) ? target : {}, patch, undefined);
+  if (!of) return mergeMap(isObject(target) ? target : {}, patch, undefined);
   const fields = Object.fromEntries(Object.keys(patch).map((key) => [key, { type: 'object' as const, ref: of.name }]));
-  return mergeMap(isMap(target) ? target : {}, patch, { name: of.name, fields });
+  return mergeMap(isObject(target) ? target : {}, patch, { name: of.name, fields });
 }
 
 function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown[] {
   if (!rule.merges) return patch.map((item) => plain(item, rule.of));
-  if (!patch.some(isMap) && !target.some(isMap)) {
+  if (!patch.some(isObject) && !target.some(isObject)) {
     const union = [...new Set([...target, ...patch])];
     return arrange(union, patch, target, undefined);
   }
@@ -124,18 +122,18 @@ function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown
     if (item[directive] === 'delete') continue;
     const at = places.get(identity(item, key));
     if (at === undefined) places.set(identity(item, key), merged.push(plain(item, rule.of)) - 1);
-    else merged[at] = mergeMap(merged[at] as Json, item, rule.of);
+    else merged[at] = mergeMap(merged[at] as JsonObject, item, rule.of);
   }
   return arrange(merged, items, target, key);
 }
 
 /** For a new member: deletions in it have no effect, so only its values remain. */
 function plain(item: unknown, of: Schema | undefined): unknown {
-  return isMap(item) ? mergeMap({}, item, of) : item;
+  return isObject(item) ? mergeMap({}, item, of) : item;
 }
 
-function keyed(item: unknown, key: string): Json {
-  if (!isMap(item)) throw unprocessable('cannot merge a plain value into a list of objects');
+function keyed(item: unknown, key: string): JsonObject {
+  if (!isObject(item)) throw unprocessable('cannot merge a plain value into a list of objects');
   const what = item[directive];
   if (what !== undefined && what !== 'delete' && what !== 'replace' && what !== 'merge') {
     throw unexpected(`unknown patch type: ${String(what)} in map: ${goShape(item)}`);
@@ -148,7 +146,7 @@ function keyed(item: unknown, key: string): Json {
 
 /** What identifies a list member: the value of the key, or the whole value. */
 function identity(item: unknown, key: string | undefined): unknown {
-  const value = key === undefined ? item : isMap(item) ? item[key] : undefined;
+  const value = key === undefined ? item : isObject(item) ? item[key] : undefined;
   return typeof value === 'object' && value !== null ? JSON.stringify(value) : value;
 }
 
@@ -168,7 +166,7 @@ function checkOrder(patch: unknown, order: unknown[], key: string | undefined, n
   const wanted = order.map((item) => identity(item, key));
   let from = 0;
   for (const item of patch) {
-    if (isMap(item) && item[directive] !== undefined) continue;
+    if (isObject(item) && item[directive] !== undefined) continue;
     const at = wanted.indexOf(identity(item, key), from);
     if (at < 0)
       throw badRequest(`invalid patch format of setElementOrder: the list ${name} is not in the order of ${orderPrefix}${name}`);
@@ -204,7 +202,7 @@ function arrange(list: unknown[], order: unknown[], before: unknown[], key: stri
  * StatusError 400 (malformed directive, or nested too deeply) or 422 (cannot be merged).
  */
 export function applyStrategicMerge(target: object, patch: unknown, schemaName: string): object {
-  if (!isMap(patch)) throw badRequest('a strategic merge patch is a JSON object');
+  if (!isObject(patch)) throw badRequest('a strategic merge patch is a JSON object');
   checkDepth(patch);
-  return copyJson(mergeMap(target as Json, patch, schema(schemaName)));
+  return copyJson(mergeMap(target as JsonObject, patch, schema(schemaName)));
 }

@@ -1,4 +1,5 @@
 /** Whether annotations of a volume can be what copies.ts and mirrored.ts read from them. Everybody who may write volumes may write these. Pure. */
+import { isObject, tryParse } from '../../lib/json.ts';
 import type { PersistentVolume } from '../kind-types.ts';
 import { copiesAnnotation } from './copies.ts';
 import { localDriver } from './local.ts';
@@ -10,18 +11,10 @@ export function unreadableCopies({ metadata, spec }: PersistentVolume): { name: 
   if (copies !== undefined && spec?.csi?.driver !== localDriver) {
     return { name: copiesAnnotation, why: "only volumes on machines' own disks have copies" };
   }
-  if (copies !== undefined && !isRecord(parsed(copies))) return { name: copiesAnnotation, why: 'must be a record of copies' };
-  const parts = progress === undefined ? {} : parsed(progress);
+  if (copies !== undefined && !isRecord(tryParse(copies))) return { name: copiesAnnotation, why: 'must be a record of copies' };
+  const parts = progress === undefined ? {} : tryParse(progress);
   const isProgress = isObject(parts) && Object.values(parts).every((part) => typeof part === 'number');
   return isProgress ? undefined : { name: copyProgress, why: 'must be an object with a number for each machine' };
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function isRecord(value: unknown): boolean {
@@ -33,6 +26,3 @@ function isRecord(value: unknown): boolean {
     isObject(behind) && Object.values(behind).every((one) => isObject(one) && !Number.isNaN(Date.parse(`${one.since}`)));
   return isNumbered && isCurrent && isBehind && (writer === undefined || writer === current[0]);
 }
-
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -2,13 +2,15 @@
  * What a witness has in place of the state: a snapshot as bytes, which it cannot read, and from which its log goes on. Together they are all that
  * the cluster knows, so a machine that lacks something gets it from here. When the log has grown, another machine gives a newer snapshot.
  */
-import { closeSync, createReadStream, fsyncSync, openSync, readSync, renameSync, rmSync, statSync } from 'node:fs';
+
+import { closeSync, createReadStream, openSync, readSync, renameSync, rmSync, statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Entry, StateMachine } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { syncNow } from '../../lib/sync.ts';
 import { type OfferedSnapshot, readHead, snapshotHead, snapshotHeadBytes } from '../peer/snapshot-head.ts';
 
 type Position = { index: number; term: number };
@@ -123,7 +125,7 @@ export class KeptSnapshot implements StateMachine {
   #take(written: string, { index, term, bytes }: Position & { bytes: number }): void {
     const { file } = this.#options;
     renameSync(written, file);
-    syncFolder(dirname(file));
+    syncNow(dirname(file));
     this.#kept = { index, term };
     this.#bytes = bytes;
     this.#since = { entries: 0, bytes: 0 };
@@ -167,13 +169,4 @@ function headOf(file: string): Position | undefined {
 async function readHeadOf(handle: FileHandle): Promise<Position> {
   const { buffer } = await handle.read(Buffer.alloc(snapshotHeadBytes), 0, snapshotHeadBytes, 0);
   return readHead(buffer);
-}
-
-function syncFolder(folder: string): void {
-  const handle = openSync(folder, 'r');
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }

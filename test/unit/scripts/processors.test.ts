@@ -46,7 +46,8 @@ test('one suite of each sort always runs, and one that computes for each process
 });
 
 test('a further suite starts only when the processors had time left, and not without end', () => {
-  const starts = (next, running) => [undefined, busy, filled, idle].map((free) => hasRoom(next, running, free, 2));
+  const starts = (next: object, running: object[]) =>
+    [undefined, busy, filled, idle].map((free) => hasRoom(next, running, free, 2));
   assert.equal(starts(machines, [machines, computing]), [false, false, true, true]);
   assert.equal(starts(computing, [machines, computing]), [false, false, false, true]);
   assert.equal(starts(machines, Array(6).fill(machines)), [false, false, false, false]);

@@ -1,6 +1,6 @@
 /** The Event of events.k8s.io: the same object as in the core group, with other field names. */
+import type { JsonObject } from '../../../lib/json.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import type { Json } from '../old-versions.ts';
 
 /** Names in events.k8s.io/v1, and in core/v1. */
 const names: [newer: string, core: string][] = [
@@ -21,7 +21,7 @@ export const fromCoreEvent = (event: KubeObject) =>
   );
 
 function renamed(event: KubeObject, pairs: [from: string, to: string][]): KubeObject {
-  const { ...result } = event as unknown as Json;
+  const { ...result } = event as unknown as JsonObject;
   for (const [from, to] of pairs) {
     const value = result[from];
     delete result[from];

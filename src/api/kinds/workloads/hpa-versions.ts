@@ -2,9 +2,8 @@
  * Other versions of HorizontalPodAutoscaler. v1 has only a target for cpu utilization, so everything else is kept in annotations, in the
  * form of v2beta1. v2beta1 had flat metrics and no behavior.
  */
+import { isObject, type JsonObject, tryParse } from '../../../lib/json.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import { isRecord } from '../../requests/object-input.ts';
-import type { Json } from '../old-versions.ts';
 
 const prefix = 'autoscaling.alpha.kubernetes.io/';
 const annotations = {
@@ -14,55 +13,56 @@ const annotations = {
   conditions: `${prefix}conditions`,
 };
 
-type Loose = KubeObject & { spec?: Json; status?: Json };
+type Loose = KubeObject & { spec?: JsonObject; status?: JsonObject };
 
 /** A target or present value in v2: `{ type?, value?, averageValue?, averageUtilization? }`. */
-type Amounts = Json | undefined;
+type Amounts = JsonObject | undefined;
 
-const defined = (object: Json): Json => Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined));
+const defined = (object: JsonObject): JsonObject =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined));
 
-function targetOf(value: unknown, averageValue: unknown, averageUtilization?: unknown): Json {
+function targetOf(value: unknown, averageValue: unknown, averageUtilization?: unknown): JsonObject {
   if (averageUtilization !== undefined) return { type: 'Utilization', averageUtilization };
   return averageValue === undefined ? { type: 'Value', value } : { type: 'AverageValue', averageValue };
 }
 
 /** Converts flat metrics: targets, or present values with `current`. */
-function fromFlat(metric: Json, current: boolean): Json {
+function fromFlat(metric: JsonObject, current: boolean): JsonObject {
   const amounts = current ? 'current' : 'target';
-  const wanted = (source: Json, name: string) => source[`${current ? 'current' : 'target'}${name}`];
+  const wanted = (source: JsonObject, name: string) => source[`${current ? 'current' : 'target'}${name}`];
   const make = (value: unknown, average: unknown, utilization?: unknown) =>
     current ? defined({ value, averageValue: average, averageUtilization: utilization }) : targetOf(value, average, utilization);
-  const result: Json = { type: metric.type };
+  const result: JsonObject = { type: metric.type };
   for (const field of ['resource', 'containerResource'] as const) {
     const source = metric[field];
-    if (!isRecord(source)) continue;
+    if (!isObject(source)) continue;
     const of = make(undefined, wanted(source, 'AverageValue'), wanted(source, 'AverageUtilization'));
     result[field] = defined({ name: source.name, container: source.container, [amounts]: of });
   }
   const { pods, object, external } = metric;
-  if (isRecord(pods)) {
+  if (isObject(pods)) {
     const named = defined({ name: pods.metricName, selector: pods.selector });
     result.pods = { metric: named, [amounts]: make(undefined, wanted(pods, 'AverageValue')) };
   }
-  if (isRecord(object)) {
+  if (isObject(object)) {
     const named = defined({ name: object.metricName, selector: object.selector });
     const of = make(object.averageValue === undefined || current ? wanted(object, 'Value') : undefined, object.averageValue);
     result.object = defined({ describedObject: object.target, metric: named, [amounts]: of });
   }
-  if (isRecord(external)) {
+  if (isObject(external)) {
     const named = defined({ name: external.metricName, selector: external.metricSelector });
     result.external = { metric: named, [amounts]: make(wanted(external, 'Value'), wanted(external, 'AverageValue')) };
   }
   return result;
 }
 
-function toFlat(metric: Json, current: boolean): Json {
-  const amountsOf = (source: Json) => ((current ? source.current : source.target) as Amounts) ?? {};
+function toFlat(metric: JsonObject, current: boolean): JsonObject {
+  const amountsOf = (source: JsonObject) => ((current ? source.current : source.target) as Amounts) ?? {};
   const word = current ? 'current' : 'target';
-  const result: Json = { type: metric.type };
+  const result: JsonObject = { type: metric.type };
   for (const field of ['resource', 'containerResource'] as const) {
     const source = metric[field];
-    if (!isRecord(source)) continue;
+    if (!isObject(source)) continue;
     const { averageUtilization, averageValue } = amountsOf(source);
     result[field] = defined({
       name: source.name,
@@ -72,18 +72,18 @@ function toFlat(metric: Json, current: boolean): Json {
     });
   }
   const { pods, object, external } = metric;
-  if (isRecord(pods)) {
-    const { name, selector } = (pods.metric ?? {}) as Json;
+  if (isObject(pods)) {
+    const { name, selector } = (pods.metric ?? {}) as JsonObject;
     result.pods = defined({ metricName: name, selector, [`${word}AverageValue`]: amountsOf(pods).averageValue });
   }
-  if (isRecord(object)) {
-    const { name, selector } = (object.metric ?? {}) as Json;
+  if (isObject(object)) {
+    const { name, selector } = (object.metric ?? {}) as JsonObject;
     const { value, averageValue } = amountsOf(object);
     const shown = { [`${word}Value`]: value ?? averageValue, averageValue };
     result.object = defined({ target: object.describedObject, metricName: name, selector, ...shown });
   }
-  if (isRecord(external)) {
-    const { name, selector } = (external.metric ?? {}) as Json;
+  if (isObject(external)) {
+    const { name, selector } = (external.metric ?? {}) as JsonObject;
     const { value, averageValue } = amountsOf(external);
     const shown = { [`${word}Value`]: value, [`${word}AverageValue`]: averageValue };
     result.external = defined({ metricName: name, metricSelector: selector, ...shown });
@@ -97,12 +97,7 @@ function take(object: Loose, name: string): unknown {
   if (text === undefined || !object.metadata.annotations) return undefined;
   delete object.metadata.annotations[name];
   if (Object.keys(object.metadata.annotations).length === 0) delete object.metadata.annotations;
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  return tryParse(text);
 }
 
 function put(object: Loose, name: string, value: unknown): void {
@@ -110,8 +105,8 @@ function put(object: Loose, name: string, value: unknown): void {
   object.metadata.annotations = { ...object.metadata.annotations, [name]: JSON.stringify(value) };
 }
 
-const list = (value: unknown): Json[] => (Array.isArray(value) ? value.filter(isRecord) : []);
-const isCpu = ({ type, resource }: Json) => type === 'Resource' && isRecord(resource) && resource.name === 'cpu';
+const list = (value: unknown): JsonObject[] => (Array.isArray(value) ? value.filter(isObject) : []);
+const isCpu = ({ type, resource }: JsonObject) => type === 'Resource' && isObject(resource) && resource.name === 'cpu';
 
 /** Changes `object`. */
 export function fromV2beta1(object: KubeObject): KubeObject {
@@ -119,7 +114,7 @@ export function fromV2beta1(object: KubeObject): KubeObject {
   const behavior = take(autoscaler, annotations.behavior);
   const { spec, status } = autoscaler;
   if (spec?.metrics) spec.metrics = list(spec.metrics).map((metric) => fromFlat(metric, false));
-  if (spec && isRecord(behavior)) spec.behavior = behavior;
+  if (spec && isObject(behavior)) spec.behavior = behavior;
   if (status?.currentMetrics) status.currentMetrics = list(status.currentMetrics).map((metric) => fromFlat(metric, true));
   return object;
 }
@@ -190,7 +185,7 @@ export function toV1(object: KubeObject): KubeObject {
   return object;
 }
 
-function utilizationOf({ resource }: Json, field: 'target' | 'current'): unknown {
-  const amounts = isRecord(resource) ? resource[field] : undefined;
-  return isRecord(amounts) ? amounts.averageUtilization : undefined;
+function utilizationOf({ resource }: JsonObject, field: 'target' | 'current'): unknown {
+  const amounts = isObject(resource) ? resource[field] : undefined;
+  return isObject(amounts) ? amounts.averageUtilization : undefined;
 }

@@ -2,13 +2,14 @@
  * Builds kustomizations as `kubectl kustomize` does, for what people usually write in them. Every other field is named, so that nothing is silently
  * different. Pure, but for the files that it is given.
  */
+import { isObject, type JsonObject } from '../../../lib/json.ts';
 import { readYaml, YamlComplaint, type YamlPlace } from '../../bodies/yaml-text.ts';
 import { ManifestMistake } from '../../errors.ts';
 import { listed } from '../../words.ts';
 import { type Files, pathFrom } from '../files.ts';
 import { type Manifest, manifestsIn } from '../reading.ts';
 import { contentHash, type Generator, type GeneratorOptions, generated } from './generators.ts';
-import { type Item, isMap, itemOf, type Json } from './item.ts';
+import { type Item, itemOf } from './item.ts';
 import { type ImageChange, withAnnotations, withImages, withLabels, withReplicas } from './labels.ts';
 import { inNamespace, withAffixes, withHash, withReferences } from './names.ts';
 import { isMeant, isNamed, Misfit, type PatchTarget, patched } from './patching.ts';
@@ -118,7 +119,7 @@ class Build {
     }
     const { value, place, duplicates } = read;
     if (duplicates[0]) throw new ManifestMistake({ file }, duplicates[0]);
-    const said = (value ?? {}) as Json;
+    const said = (value ?? {}) as JsonObject;
     const unknown = Object.keys(said).filter((key) => !Object.hasOwn(fields, key) && !about.includes(key));
     if (unknown[0] !== undefined) {
       const why = `${listed(unknown)} ${unknown.length > 1 ? 'are' : 'is'} not supported here: write down what kubectl kustomize makes of it`;
@@ -128,7 +129,7 @@ class Build {
       const { line } = place!.at(key);
       const type = fields[key as keyof Kustomization];
       if (about.includes(key) || member === null) continue;
-      const fits = type === 'list' ? Array.isArray(member) : type === 'map' ? isMap(member) : typeof member === 'string';
+      const fits = type === 'list' ? Array.isArray(member) : type === 'map' ? isObject(member) : typeof member === 'string';
       if (!fits) throw new ManifestMistake({ file, line }, `${key} must be a ${type}`);
     }
     return { folder, file, said: said as Kustomization, place: place!, depth };
@@ -226,8 +227,8 @@ class Build {
     const source = path === undefined ? Buffer.from(patch!) : this.#file(path, context, field, index);
     return patchesIn(source, refuse).reduce<Item[]>(
       (before, one) => {
-        const isObject = isMap(one) && isMap(one.metadata) && typeof one.apiVersion === 'string';
-        if (!isObject && !target) throw refuse('this patch needs a target');
+        const isWhole = isObject(one) && isObject(one.metadata) && typeof one.apiVersion === 'string';
+        if (!isWhole && !target) throw refuse('this patch needs a target');
         const isOne = (item: Item) => (target ? isMeant(item, target) : isNamed(item, one as never));
         if (!target && !before.some(isOne)) throw refuse(`there is no object for this patch${path ? ` (${path})` : ''}`);
         try {
@@ -243,7 +244,7 @@ class Build {
 }
 
 /** A list of operations, or one or more objects. */
-function patchesIn(source: Uint8Array, refuse: (why: string) => Error): (Json | unknown[])[] {
+function patchesIn(source: Uint8Array, refuse: (why: string) => Error): (JsonObject | unknown[])[] {
   const text = Buffer.from(source).toString();
   return text.split(/^---(?=\s|$)/m).flatMap((part) => {
     let value: unknown;
@@ -255,14 +256,14 @@ function patchesIn(source: Uint8Array, refuse: (why: string) => Error): (Json | 
     }
     if (value === null || value === undefined) return [];
     if (Array.isArray(value)) return [value];
-    if (isMap(value)) return [value];
+    if (isObject(value)) return [value];
     throw refuse('this is no patch');
   });
 }
 
 /** What a generator changes of an object that another one has made. */
 function joined(known: Item, made: Item, merges: boolean): Item {
-  const [before, after] = [known.object, made.object] as (Item['object'] & Record<string, Json | undefined>)[];
+  const [before, after] = [known.object, made.object] as (Item['object'] & Record<string, JsonObject | undefined>)[];
   const part = (name: string) => {
     const value = merges ? { ...before![name], ...after![name] } : after![name];
     return value && Object.keys(value).length > 0 ? { [name]: value } : {};

@@ -1,7 +1,8 @@
 /** ConfigMaps and Secrets from files and values, with the hash of their content in their names. */
+
 import { createHash } from 'node:crypto';
+import { isObject } from '../../../lib/json.ts';
 import type { KubeObject } from '../../types.ts';
-import { isMap } from './item.ts';
 
 export interface GeneratorOptions {
   labels?: Record<string, string>;
@@ -77,8 +78,8 @@ export function contentHash(object: KubeObject): string {
   const common = { data, kind, name: '' };
   const content =
     kind === 'Secret'
-      ? { ...common, ...(isMap(stringData) && { stringData }), type }
-      : { ...common, ...(isMap(binaryData) && { binaryData }) };
+      ? { ...common, ...(isObject(stringData) && { stringData }), type }
+      : { ...common, ...(isObject(binaryData) && { binaryData }) };
   const digest = createHash('sha256').update(goJson(content)).digest('hex').slice(0, 10);
   return [...digest].map((digit) => letters[digit] ?? digit).join('');
 }
@@ -86,7 +87,7 @@ export function contentHash(object: KubeObject): string {
 /** JSON as Go writes it: sorted, with these characters escaped. */
 function goJson(value: unknown): string {
   const sorted = (one: unknown): unknown =>
-    isMap(one)
+    isObject(one)
       ? Object.fromEntries(
           Object.keys(one)
             .sort()

@@ -1,4 +1,5 @@
 /** An object on its way through kustomizations. */
+import { isObject, type JsonObject } from '../../../lib/json.ts';
 import type { KubeObject } from '../../types.ts';
 import type { Manifest } from '../reading.ts';
 
@@ -16,9 +17,6 @@ export const itemOf = (manifest: Manifest): Item => ({ ...manifest, names: [mani
 export const groupOf = ({ apiVersion }: Pick<KubeObject, 'apiVersion'>): string =>
   apiVersion.includes('/') ? apiVersion.slice(0, apiVersion.indexOf('/')) : '';
 
-export type Json = Record<string, unknown>;
-export const isMap = (value: unknown): value is Json => typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /**
  * Replaces what is at a path such as `spec/volumes/configMap/name`, in all members of lists on the way. `make`: also where it is missing, with maps
  * on the way to it. Returns a copy; `change` gives undefined for what stays away.
@@ -35,8 +33,8 @@ function changed(
 ): unknown {
   if (name === undefined) return change(value);
   if (Array.isArray(value)) return value.map((item) => changed(item, [name, ...rest], change, make));
-  if (!isMap(value) && !(make && (value === undefined || value === null))) return value;
-  const map = (value ?? {}) as Json;
+  if (!isObject(value) && !(make && (value === undefined || value === null))) return value;
+  const map = (value ?? {}) as JsonObject;
   if (!make && map[name] === undefined) return value;
   const next = changed(map[name], rest, change, make);
   return next === undefined ? value : { ...map, [name]: next };

@@ -1,6 +1,7 @@
 /** Labels, annotations, images and numbers of pods for all objects. Pure. */
+import { isObject, type JsonObject } from '../../../lib/json.ts';
 import type { KubeObject } from '../../types.ts';
-import { changedAt, isMap, type Json, podPathOf } from './item.ts';
+import { changedAt, podPathOf } from './item.ts';
 
 const templated = new Set(['Deployment', 'ReplicaSet', 'ReplicationController', 'DaemonSet', 'StatefulSet', 'Job']);
 
@@ -45,7 +46,7 @@ function selectorsOf(kind: string): { made: string[]; grown: string[] } {
 }
 
 type Texts = Readonly<Record<string, string>>;
-const joined = (more: Texts) => (found: unknown) => ({ ...(isMap(found) ? found : {}), ...more });
+const joined = (more: Texts) => (found: unknown) => ({ ...(isObject(found) ? found : {}), ...more });
 
 export interface LabelPlaces {
   selectors: boolean;
@@ -87,17 +88,17 @@ export interface ImageChange {
 /** In all containers, also those of kinds that users define. */
 export function withImages<T>(value: T, images: readonly ImageChange[]): T {
   if (Array.isArray(value)) return value.map((item) => withImages(item, images)) as T;
-  if (!isMap(value)) return value;
+  if (!isObject(value)) return value;
   const entries = Object.entries(value).map(([key, member]): [string, unknown] => {
     if (!['containers', 'initContainers'].includes(key) || !Array.isArray(member)) return [key, withImages(member, images)];
     return [
       key,
       member.map((one) =>
-        isMap(one) && typeof one.image === 'string' ? { ...one, image: changedImage(one.image, images) } : one,
+        isObject(one) && typeof one.image === 'string' ? { ...one, image: changedImage(one.image, images) } : one,
       ),
     ];
   });
-  return Object.fromEntries(entries) as Json as T;
+  return Object.fromEntries(entries) as JsonObject as T;
 }
 
 function changedImage(image: string, images: readonly ImageChange[]): string {

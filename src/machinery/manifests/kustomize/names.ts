@@ -1,6 +1,7 @@
 /** Prefixes, suffixes, namespaces and hashes of names, and the fields of other objects that must follow. Pure. */
+import { isObject, type JsonObject } from '../../../lib/json.ts';
 import type { KubeObject } from '../../types.ts';
-import { changedAt, type Item, isMap, type Json, podPathOf } from './item.ts';
+import { changedAt, type Item, podPathOf } from './item.ts';
 
 /** Built-in kinds that are in no namespace. Others are taken for namespaced, as kustomize does. */
 const clusterWide = new Set(
@@ -34,7 +35,7 @@ export function inNamespace(item: Item, namespace: string): Item {
   }
   if (object.kind.endsWith('RoleBinding')) {
     // The others follow the account that they name, if it is here.
-    const isDefault = (one: unknown) => isMap(one) && one.kind === 'ServiceAccount' && one.name === 'default';
+    const isDefault = (one: unknown) => isObject(one) && one.kind === 'ServiceAccount' && one.name === 'default';
     next = changedAt(next, 'subjects', (subjects) =>
       Array.isArray(subjects) ? subjects.map((one) => (isDefault(one) ? { ...one, namespace } : one)) : subjects,
     );
@@ -124,14 +125,15 @@ function followed(object: KubeObject, follow: Follow, accountOf: (name: unknown)
   if (pod) for (const [of, paths] of Object.entries(ofPods)) for (const path of paths) at(`${pod}/${path}`, of);
   for (const [of, paths] of Object.entries(ofObjects[kind] ?? {})) for (const path of paths) at(path, of);
   const target = targets[kind];
-  if (target) next = changedAt(next, target, (one) => (isMap(one) ? { ...one, name: follow(String(one.kind))(one.name) } : one));
+  if (target)
+    next = changedAt(next, target, (one) => (isObject(one) ? { ...one, name: follow(String(one.kind))(one.name) } : one));
   if (!kind.endsWith('RoleBinding')) return next;
   return changedAt(next, 'subjects', (subjects) =>
-    Array.isArray(subjects) ? subjects.map((one) => (isMap(one) ? withAccount(one, accountOf) : one)) : subjects,
+    Array.isArray(subjects) ? subjects.map((one) => (isObject(one) ? withAccount(one, accountOf) : one)) : subjects,
   );
 }
 
-function withAccount(subject: Json, accountOf: (name: unknown) => Item | undefined): Json {
+function withAccount(subject: JsonObject, accountOf: (name: unknown) => Item | undefined): JsonObject {
   const account = subject.kind === 'ServiceAccount' ? accountOf(subject.name) : undefined;
   if (!account) return subject;
   const { name, namespace } = account.object.metadata;

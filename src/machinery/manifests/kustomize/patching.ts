@@ -1,4 +1,5 @@
 /** Patches of kustomizations: which objects they mean, and what becomes of these. Pure. */
+import type { JsonObject } from '../../../lib/json.ts';
 import { applyJsonPatch, PatchError } from '../../patches/json-patch.ts';
 import { applyMergePatch } from '../../patches/merge-patch.ts';
 import { applyStrategicMerge } from '../../patches/strategic-merge.ts';
@@ -6,7 +7,7 @@ import { schema } from '../../schemas.ts';
 import { parseLabelSelector } from '../../selectors.ts';
 import { StatusError } from '../../status.ts';
 import type { KubeObject } from '../../types.ts';
-import { groupOf, type Item, type Json } from './item.ts';
+import { groupOf, type Item } from './item.ts';
 
 /** All but the selectors are patterns for the whole value. */
 export interface PatchTarget {
@@ -48,13 +49,13 @@ export function isNamed({ object, names }: Item, { kind, metadata, apiVersion }:
 }
 
 /** Undefined: the patch removes it. Throws an Error that says why it does not fit. */
-export function patched(item: Item, patch: Json | readonly unknown[]): Item | undefined {
+export function patched(item: Item, patch: JsonObject | readonly unknown[]): Item | undefined {
   const { object } = item;
   const { apiVersion, kind } = object;
   const { name } = object.metadata;
   try {
     if (Array.isArray(patch)) return { ...item, object: applyJsonPatch(object, patch) as KubeObject };
-    const { $patch, ...changes } = patch as Json;
+    const { $patch, ...changes } = patch as JsonObject;
     if ($patch === 'delete') return undefined;
     const next = merged(object, { ...changes, ...($patch !== undefined && { $patch }) });
     // It may be written for several, or by a former name.
@@ -67,7 +68,7 @@ export function patched(item: Item, patch: Json | readonly unknown[]): Item | un
 
 export class Misfit extends Error {}
 
-function merged(object: KubeObject, patch: Json): KubeObject {
+function merged(object: KubeObject, patch: JsonObject): KubeObject {
   const version = object.apiVersion.slice(object.apiVersion.indexOf('/') + 1);
   const type = `${groupOf(object).split('.')[0] || 'core'}.${version}.${object.kind}`;
   // Nobody knows how the lists of other kinds are merged.

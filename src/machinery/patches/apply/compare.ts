@@ -1,7 +1,8 @@
 /** Compares two states of an object and returns sets of changed fields. */
+import { isObject } from '../../../lib/json.ts';
 import { type FieldSet, FieldSetBuilder, isEmpty } from './field-set.ts';
 import { deduced, leaf, type Shape } from './shapes.ts';
-import { isAbsent, isMap, type ListShape, type Members, memberShape, sameValue, stepsOf, walkOf } from './values.ts';
+import { isAbsent, type ListShape, type Members, memberShape, sameValue, stepsOf, walkOf } from './values.ts';
 
 export interface Difference {
   added: FieldSet;
@@ -81,7 +82,7 @@ class Comparison {
 }
 
 const isVoid = (value: unknown) =>
-  isAbsent(value) || (Array.isArray(value) ? value.length === 0 : isMap(value) && isEmptyMap(value));
+  isAbsent(value) || (Array.isArray(value) ? value.length === 0 : isObject(value) && isEmptyMap(value));
 
 function isEmptyMap(value: Members): boolean {
   for (const name in value) if (value[name] !== undefined) return false;
@@ -121,7 +122,7 @@ function collect(value: unknown, shape: Shape, path: string[], into: FieldSetBui
       const at = [...path, `f:${name}`];
       collect(member, memberShape(shape, name), at, into);
       const declared = shape.form === 'struct' && shape.field(name) !== undefined;
-      if (!declared || (isMap(member) && isEmptyMap(member))) into.add(at);
+      if (!declared || (isObject(member) && isEmptyMap(member))) into.add(at);
     }
     return;
   }

@@ -1,7 +1,8 @@
 /** Finds errors in a configuration for apply: unknown fields, and list items with equal keys. */
+import { isObject } from '../../../lib/json.ts';
 import { stepText } from './field-set.ts';
 import type { Shape } from './shapes.ts';
-import { isAbsent, isMap, type ListShape, type Members, memberShape, stepOf } from './values.ts';
+import { isAbsent, type ListShape, type Members, memberShape, stepOf } from './values.ts';
 
 const complaintsMax = 20;
 
@@ -15,7 +16,7 @@ export function complaintsOf(value: unknown, shape: Shape): string[] {
 function visit(value: unknown, shape: Shape, path: string, complaints: string[]): void {
   if (isAbsent(value) || shape.form === 'leaf' || complaints.length >= complaintsMax) return;
   if (shape.form === 'keyed' || shape.form === 'set') visitItems(value, shape, path, complaints);
-  else if (isMap(value)) visitMembers(value, shape, path, complaints);
+  else if (isObject(value)) visitMembers(value, shape, path, complaints);
 }
 
 function visitMembers(value: Members, shape: Shape, path: string, complaints: string[]): void {
@@ -41,7 +42,7 @@ function visitItems(value: unknown, shape: ListShape, path: string, complaints: 
 
 function keyComplaint(item: unknown, shape: ListShape): string {
   if (shape.form === 'set') return 'an item of a set must be a scalar';
-  if (!isMap(item)) return 'associative list with keys may not have non-map elements';
+  if (!isObject(item)) return 'associative list with keys may not have non-map elements';
   const keys = shape.keys.map((key) => JSON.stringify(key)).join(' ');
   return `associative list with keys has an element that omits all key fields [${keys}] (and doesn't have default values for any key fields)`;
 }

@@ -3,11 +3,12 @@
  * before. It is kept up to date while it exists.
  */
 
+import { isObject } from '../../../lib/json.ts';
 import { sortedJson } from '../../same-json.ts';
 import { compare, fieldsOf } from './compare.ts';
 import { difference, type FieldSet, isEmpty, union } from './field-set.ts';
 import { ownable, type WriteFacts } from './ownership.ts';
-import { isMap, type Members } from './values.ts';
+import type { Members } from './values.ts';
 
 /** The annotation counts only for this manager. */
 export const kubectlManager = 'kubectl';
@@ -36,7 +37,7 @@ export function cameFromLastApplied(live: object, fields: FieldSet, { form, inSc
 function parsed(text: string): Members | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    return isMap(value) ? value : undefined;
+    return isObject(value) ? value : undefined;
   } catch {
     // Anyone can write annotations; one that is not JSON is ignored.
     return undefined;
@@ -48,7 +49,7 @@ export function withLastApplied<T extends object>(object: T, config: object): T 
   if (lastApplied(object) === undefined) return object;
   const { metadata } = object as unknown as { metadata: { annotations: Members } };
   const { annotations, ...rest } = (config as { metadata: Members }).metadata;
-  const { [lastAppliedAnnotation]: _, ...kept } = isMap(annotations) ? annotations : {};
+  const { [lastAppliedAnnotation]: _, ...kept } = isObject(annotations) ? annotations : {};
   const said = { ...config, metadata: annotations === undefined ? rest : { ...rest, annotations: kept } };
   const text = `${JSON.stringify(sortedJson(said))}\n`;
   const value = Buffer.byteLength(text) > annotationBytesMax / 2 ? '' : text;

@@ -3,9 +3,10 @@
  * subresource, and for each updater, version and subresource.
  */
 
+import { isObject } from '../../../lib/json.ts';
 import type { FieldError } from '../../status.ts';
 import { difference, type FieldSet, fieldSetComplaint, isEmpty, sorted, union } from './field-set.ts';
-import { isAbsent, isMap } from './values.ts';
+import { isAbsent } from './values.ts';
 
 export interface Owner {
   manager: string;
@@ -104,7 +105,7 @@ export function capped(entries: readonly ManagedEntry[]): readonly ManagedEntry[
 export function decodeEntries(value: unknown): ManagedEntry[] | 'reset' | { complaint: string } {
   if (isAbsent(value)) return [];
   if (!Array.isArray(value)) return { complaint: 'managedFields is not a list' };
-  if (value.length === 1 && isMap(value[0]) && Object.keys(value[0]).length === 0) return 'reset';
+  if (value.length === 1 && isObject(value[0]) && Object.keys(value[0]).length === 0) return 'reset';
   const entries: ManagedEntry[] = [];
   for (const raw of value as unknown[]) {
     const complaint = entryComplaint(raw);
@@ -117,7 +118,7 @@ export function decodeEntries(value: unknown): ManagedEntry[] | 'reset' | { comp
 }
 
 function entryComplaint(raw: unknown): string | undefined {
-  if (!isMap(raw)) return 'an entry of managedFields is not an object';
+  if (!isObject(raw)) return 'an entry of managedFields is not an object';
   const { manager, operation, apiVersion, fieldsType, fieldsV1, time, subresource } = raw;
   if (operation !== 'Apply' && operation !== 'Update') return 'operation must be `Apply` or `Update`';
   if (typeof apiVersion !== 'string' || apiVersion === '') return 'apiVersion must not be empty';

@@ -2,6 +2,7 @@
  * Computes field ownership after a write. Updaters own what they change and take it from all others. Appliers own what their configuration
  * contains, and cannot change fields of others without `force`. Pure: the time comes from the caller.
  */
+import { isObject } from '../../../lib/json.ts';
 import { compare, type Difference, fieldsOf, isSame } from './compare.ts';
 import {
   difference,
@@ -18,7 +19,7 @@ import {
 import { capped, inOrder, type ManagedEntry, makeEntry, type Owner, sameOwner, without } from './managers.ts';
 import { merge, prune, removeFields } from './merge.ts';
 import type { StructShape } from './shapes.ts';
-import { isMap, type Members, sameValue } from './values.ts';
+import { type Members, sameValue } from './values.ts';
 
 /** The form of a kind's objects at a version. Versions that need no conversion share a form. */
 export interface Form {
@@ -82,7 +83,7 @@ export function ownable(object: object, inScope: WriteFacts['inScope']): Members
   const result: Members = {};
   for (const [field, value] of Object.entries(object)) {
     if (neverOwned.has(field) || !inScope(field)) continue;
-    const part = field === 'metadata' && isMap(value) ? ownMetadata(value) : value;
+    const part = field === 'metadata' && isObject(value) ? ownMetadata(value) : value;
     if (part !== undefined) result[field] = part;
   }
   return result;

@@ -1,9 +1,8 @@
 /** Shared helpers for walking over objects: types of values, equality, and the steps that identify list items. */
+import { isObject } from '../../../lib/json.ts';
 import { deduced, type Shape } from './shapes.ts';
 
 export type Members = Record<string, unknown>;
-
-export const isMap = (value: unknown): value is Members => typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Undefined and null count as missing. */
 export const isAbsent = (value: unknown): value is null | undefined => value === null || value === undefined;
@@ -15,7 +14,7 @@ export function sameValue(a: unknown, b: unknown): boolean {
   if (Array.isArray(a)) {
     return Array.isArray(b) && a.length === b.length && a.every((item, index) => sameValue(item, b[index]));
   }
-  if (!isMap(a) || !isMap(b)) return false;
+  if (!isObject(a) || !isObject(b)) return false;
   for (const key in a) if (!sameValue(a[key], b[key])) return false;
   for (const key in b) if (!(key in a) && !isAbsent(b[key])) return false;
   return true;
@@ -26,7 +25,7 @@ export type ListShape = Extract<Shape, { form: 'keyed' | 'set' }>;
 /** The step that identifies a list item, by the keys that it has. Undefined when all are missing, or an item of a set is not a scalar. */
 export function stepOf(item: unknown, shape: ListShape): string | undefined {
   if (shape.form === 'set') return typeof item === 'object' ? undefined : `v:${JSON.stringify(item)}`;
-  if (!isMap(item)) return undefined;
+  if (!isObject(item)) return undefined;
   const key: Members = {};
   for (const name of shape.keys) {
     const value = isAbsent(item[name]) ? shape.defaults[name] : item[name];
@@ -59,5 +58,5 @@ export function walkOf(shape: Shape, one: unknown, other?: unknown): 'members' |
     const fits = (value: unknown) => isAbsent(value) || (Array.isArray(value) && stepsOf(value, shape) !== undefined);
     return fits(one) && fits(other) ? 'items' : 'leaf';
   }
-  return (isAbsent(one) || isMap(one)) && (isAbsent(other) || isMap(other)) ? 'members' : 'leaf';
+  return (isAbsent(one) || isObject(one)) && (isAbsent(other) || isObject(other)) ? 'members' : 'leaf';
 }

@@ -1,6 +1,7 @@
 /** Finds what an apply configuration would replace as a whole. Pure. */
+import { isObject } from '../../../lib/json.ts';
 import type { Shape } from './shapes.ts';
-import { isMap, memberShape } from './values.ts';
+import { memberShape } from './values.ts';
 
 /** The paths of lists and maps that have a single owner, such as `.spec.template.spec.containers[0].args`. */
 export function wholesOf(value: unknown, shape: Shape, path = ''): string[] {
@@ -9,7 +10,7 @@ export function wholesOf(value: unknown, shape: Shape, path = ''): string[] {
     if (whole) return [path];
     return item ? value.flatMap((member, index) => wholesOf(member, item, `${path}[${index}]`)) : [];
   }
-  if (!isMap(value)) return [];
+  if (!isObject(value)) return [];
   if (shape.form === 'leaf') return [path];
   return Object.entries(value).flatMap(([name, member]) => wholesOf(member, memberShape(shape, name), `${path}.${name}`));
 }
