@@ -20,7 +20,7 @@ import { processorNs, treeOf } from './process-usage.ts';
 
 const lab = new Lab();
 const value = 'x'.repeat(1024);
-/** In the first minute V8 still compiles what it finds to be used often. */
+/** V8 still compiles in the first minute what it finds to be used often. */
 const idle = { afterMs: 60_000, watchedMs: 30_000 };
 const row = (what: string, figure: string) => console.log(`| ${what} | ${figure} |`);
 const ms = (figure: number) => `${figure.toFixed(figure < 10 ? 2 : 0)} ms`;
@@ -49,7 +49,7 @@ function reportMemory(): void {
   }
 }
 
-/** Of all processes of each machine, while nobody asks for anything. */
+/** The processor time of all processes of each machine, while nobody asks for anything. */
 async function reportIdleProcessor(): Promise<void> {
   await delay(systemClock, idle.afterMs);
   const used = () => lab.state.peers.map((peer) => treeOf(pidOf(peer)!).reduce((sum, pid) => sum + processorNs(pid), 0));
@@ -129,7 +129,7 @@ async function measureEtcd(): Promise<void> {
   }
 }
 
-/** From the kill to the first write that another peer acknowledges. */
+/** The time from the kill to the first write that another peer acknowledges. */
 async function measureFailover(): Promise<void> {
   const samples: number[] = [];
   for (let round = 0; round < 10; round++) {

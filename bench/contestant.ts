@@ -38,7 +38,7 @@ export const daemonFlags = ['--max-semi-space-size=4', '--heap-growing-percent=2
  */
 export const warmUpMs = (clients: number): number => (clients === 1 ? 30_000 : 10_000);
 const value = Buffer.alloc(1024, 'x');
-/** After this time the run fails. */
+/** The run fails after this time. */
 const failoverMsMax = 30_000;
 
 /** Waits until all members name the same leader, and returns its index. */

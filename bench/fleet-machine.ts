@@ -207,12 +207,15 @@ export class FleetMachine {
     return Number(this.name.replace(/.*-/, ''));
   }
 
-  /** In the local cluster's network, where nobody answers at it. Lists of addresses grow with the machines only if each has another one. */
+  /**
+   * An address in the local cluster's network, where nobody answers at it. Lists of addresses grow with the machines only if each has another
+   * one.
+   */
   get #ownAddress(): string {
     return `10.77.${32 + (this.#number >> 7)}.${1 + (this.#number & 127)}`;
   }
 
-  /** As if its plug were pulled: nobody is told. */
+  /** Stops it as if its plug were pulled: nobody is told. */
   async stop(): Promise<void> {
     this.#stopping.abort(new Error('the machine stops'));
     for (const stop of this.#stops.toReversed()) await stop();

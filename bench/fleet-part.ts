@@ -9,7 +9,7 @@ import { FleetMachine } from './fleet-machine.ts';
 
 const [first, last, address = '', join = '', token = ''] = process.argv.slice(2);
 const machines = new Map<string, FleetMachine>();
-/** So many join at the same time. */
+/** The number of machines that join at the same time. */
 const atOnce = 2;
 /** Real machines have processors of their own. Here one that joins must not keep the others from sending their heartbeats. */
 const lateMsMax = 50;

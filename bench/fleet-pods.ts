@@ -21,7 +21,7 @@ export interface FleetPodsOptions extends ObjectsOptions {
   insist(attempt: () => Promise<void>): Promise<void>;
 }
 
-/** For all machines of a process. Real ones have processors of their own; here pods must not keep the heartbeats from being sent. */
+/** The slots are for all machines of a process. Real ones have processors of their own; here pods must not keep the heartbeats from being sent. */
 const slots = new Slots(16);
 
 const digest = (uid = '') => uid.replaceAll('-', '').repeat(2);
@@ -30,7 +30,7 @@ export class FleetPods {
   readonly #options: FleetPodsOptions;
   readonly #objects: Objects;
   readonly #events: EventRecorder;
-  /** By the pod's uid. */
+  /** The objects, by the pod's uid. */
   readonly #held = new Map<string, PodObjects>();
 
   constructor(options: FleetPodsOptions) {

@@ -23,10 +23,10 @@ import { memoryMb, processorMs, sentMb } from './process-usage.ts';
 
 const machineCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * machineCount);
-/** On each day all Deployments roll once. The days follow each other without a pause. */
+/** All Deployments roll once on each day. The days follow each other without a pause. */
 const days = Number(process.argv[4] ?? 0);
 const voters = Number(process.argv[5] ?? 1);
-/** With more, a process stands still for seconds when it collects garbage. */
+/** A process with more stands still for seconds when it collects garbage. */
 const perProcess = 125;
 const apps = Math.ceil(podCount / podsPerApp);
 const rolloutsAtOnce = 5;

@@ -16,9 +16,9 @@ import { SimulatedMachines } from './simulated-machines.ts';
 
 const total = Number(process.argv[2] ?? 2_000);
 const chosen = process.argv.length > 3 ? process.argv.slice(3) : Object.keys(cases);
-/** So many are there before the first measurement, so that V8 has compiled the way. */
+/** The number that are there before the first measurement, so that V8 has compiled the way. */
 const few = 100;
-/** So many are added in each measurement, one after the other. */
+/** The number that are added in each measurement, one after the other. */
 const sample = 40;
 const pauseMs = 50;
 const atOnce = 8;

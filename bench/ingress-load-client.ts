@@ -119,7 +119,7 @@ function talk(): Promise<void> {
   });
 }
 
-/** Without it the clients would keep all processors busy, which they share with the machines. */
+/** The clients would keep all processors busy without a pause, and they share those with the machines. */
 const pauseMs = 10;
 
 async function forever(step: () => Promise<void>): Promise<void> {

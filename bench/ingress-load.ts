@@ -145,7 +145,7 @@ async function crash(): Promise<void> {
   losses.push({ of: 'pod', atMs, untilMs: Date.now() });
 }
 
-/** Until the others have replaced its pods. */
+/** Cuts a machine off until the others have replaced its pods. */
 async function cutOff(): Promise<void> {
   const atMs = Date.now();
   await lab.kontiki('dev', 'cut', '3');

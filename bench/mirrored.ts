@@ -33,7 +33,7 @@ async function mirror(file: string, place: string): Promise<void> {
   await shell(`mkdir -p ${place} && mount -o loop,noinit_itable ${path} ${place}`);
 }
 
-/** Of the whole processes, on the writing machine and on the other one. */
+/** The cost of the whole processes, on the writing machine and on the other one. */
 async function measureIdle(): Promise<void> {
   const pids = ['a', 'b'].map((name) => machines.pidOf(name));
   for (const each of idleFiles) {

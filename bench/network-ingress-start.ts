@@ -1,4 +1,4 @@
-/** From the start of `kubectl apply` for an Ingress to the first answer for its host, at a machine of a cluster. */
+/** The time from the start of `kubectl apply` for an Ingress to the first answer for its host, at a machine of a cluster. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';

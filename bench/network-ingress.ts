@@ -229,7 +229,7 @@ ${servers}
 interface Load {
   rate: number;
   count: number;
-  /** In microseconds. */
+  /** The times are in microseconds. */
   p50: number;
   p99: number;
 }

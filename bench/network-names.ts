@@ -1,4 +1,4 @@
-/** From a pod's readiness, as a watch reports it, to the first connection by its service's name from another machine. */
+/** The time from a pod's readiness, as a watch reports it, to the first connection by its service's name from another machine. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';

@@ -12,7 +12,7 @@ import { SimulatedMachines } from './simulated-machines.ts';
 
 const podCount = Number(process.argv[2] ?? 40_000);
 const rounds = Number(process.argv[3] ?? 3);
-/** Of a ReplicaSet, and on a machine. */
+/** The number of pods of a ReplicaSet, and on a machine. */
 const together = 100;
 const inDefault = { namespace: 'default' };
 const spec = {

@@ -11,9 +11,9 @@ import { percentile } from './measure.ts';
 import { ageMs, familyMs } from './process-usage.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' } } });
-/** By then the code is kept: see src/lib/run-program.ts. */
+/** The code is kept by then: see src/lib/run-program.ts. */
 const warmMs = 7_000;
-/** Until the API of one node answers, with the image there. */
+/** The time until the API of one node answers, with the image there. */
 const kindSeconds = '12.5 to 17.1';
 const samples = new Map<string, number[]>();
 const waits: number[] = [];

@@ -35,7 +35,7 @@ const spread = (numbers: number[]) => {
 
 const nameOf = (number: number) => `web-${String(number).padStart(5, '0')}`;
 
-/** As an agent would report it. */
+/** The status as an agent would report it. */
 function statusOf(restartCount: number, isReady: boolean): Pod['status'] {
   const at = new Date().toISOString().replace(/\.\d+/, '');
   const condition = (type: string, status: string) => ({ type, status, lastTransitionTime: at });

@@ -9,7 +9,7 @@ import { percentile } from './measure.ts';
 const rounds = 5;
 const mebibytes = 128;
 const commits = 200;
-/** By it the process is found whose view of its volumes is used. */
+/** The number by which the process is found whose view of its volumes is used. */
 const sleeper = '987654321';
 
 const manifest = (folder: string) => `apiVersion: v1

@@ -108,7 +108,7 @@ export async function recordWrites(replicas: number): Promise<Recording> {
 
 const isEvent = (key: string) => key.includes('/events/');
 
-/** From the history of one of its machines. */
+/** The changes, from the history of one of its machines. */
 async function changesOf(lab: Lab): Promise<{ atMs: number; writes: Written[] }[]> {
   const paths = pathsOf(lab.state.peers[0]!.dataDir);
   const { files } = await callDaemon<{ files: PastFile[] }>(paths.controlSocket, 'GET', '/past/files');

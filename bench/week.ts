@@ -114,7 +114,7 @@ async function live(templates: { rollout: Template; run: Template }, folder: str
   return { store, archive, clock, reader: keeper.reader, needed };
 }
 
-/** As `kontiki kubeconfig --at` and then `kubectl get pods -A` ask. */
+/** The times of questions as `kontiki kubeconfig --at` and then `kubectl get pods -A` ask. */
 async function answerTimes({ store, clock, reader }: Awaited<ReturnType<typeof live>>): Promise<string[]> {
   const endMs = clock.wallMs();
   const clusterKey = randomBytes(32);

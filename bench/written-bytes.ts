@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 
-/** Of the disk with `folder`, once everything that waits in memory is there. */
+/** The bytes written to the disk with `folder`, once everything that waits in memory is there. */
 export function writtenBytes(folder: string): number {
   execFileSync('sync', ['-f', folder]);
   const { dev } = statSync(folder);

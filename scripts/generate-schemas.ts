@@ -23,7 +23,7 @@ interface Attribute {
 }
 
 interface Model {
-  /** For example `V1Deployment` or `CoreV1Event`. */
+  /** The model's name, for example `V1Deployment` or `CoreV1Event`. */
   model: string;
   group?: string;
   version: string;

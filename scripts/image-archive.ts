@@ -5,7 +5,7 @@ import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, 
 import { dirname, join, resolve } from 'node:path';
 
 export interface ImageArchive {
-  /** For example `demo:1`. */
+  /** The image's name, for example `demo:1`. */
   reference: string;
   /** More names for the same image. */
   aliases?: string[];
@@ -16,7 +16,7 @@ export interface ImageArchive {
   entrypoint?: string[];
   cmd?: string[];
   env?: string[];
-  /** As images name processors. Default: amd64. */
+  /** The architecture, as images name processors. Default: amd64. */
   architecture?: string;
 }
 

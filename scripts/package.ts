@@ -26,7 +26,7 @@ if (!(values.arch in processors)) {
 const architecture = values.arch as Architecture;
 const version = buildVersion();
 const out = 'packages';
-/** Not dist/, where files of earlier builds may be, and a daemon's. */
+/** This is not dist/, where files of earlier builds may be, and a daemon's. */
 const build = join(out, 'build');
 
 rmSync(build, { recursive: true, force: true });
@@ -59,7 +59,7 @@ try {
 for (const file of [...made, join(out, 'SHA256SUMS')])
   console.log(`${(statSync(file).size / 1e6).toFixed(1).padStart(6)} MB  ${file}`);
 
-/** As `sha256sum` writes and checks them. Also those of the other processor's packages, if they are there. */
+/** The sums as `sha256sum` writes and checks them. Also those of the other processor's packages, if they are there. */
 function checksums(folder: string, ofVersion: string): string {
   const names = Object.keys(processors).flatMap((one) => [
     `${one}/kontiki`,

@@ -55,7 +55,7 @@ interface Work {
   yields?: true;
 }
 
-/** So much of a processor must have been idle for one more suite to start. */
+/** The share of a processor that must have been idle for one more suite to start. */
 const idleMin = 0.4;
 /** Each suite may be a whole cluster, which takes memory. */
 const suitesPerProcessor = 3;

@@ -64,7 +64,7 @@ async function apply(client: Client, file: string): Promise<void> {
 const isReady = (pod: Pod) =>
   !pod.metadata.deletionTimestamp && pod.status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True');
 
-/** As many as the Deployment wants by now: it may have been scaled. */
+/** The ready pods, as many as the Deployment wants by now: it may have been scaled. */
 async function readyPods(client: Client): Promise<Pod[]> {
   const patience = AbortSignal.timeout(patienceMs);
   for (;;) {

@@ -27,7 +27,7 @@ function uvuOn(folder: string, pattern: string): string[] {
   return [node, ...options, 'node_modules/uvu/bin.js', folder, pattern];
 }
 
-/** For a path such as test/unit/lib/turns.test.ts. Undefined for anything else. */
+/** The suite for a path such as test/unit/lib/turns.test.ts. Undefined for anything else. */
 export function singleFile(path: string): Suite | undefined {
   if (!path.endsWith('.test.ts') || !existsSync(path)) return undefined;
   const command = uvuOn(dirname(path), `^${basename(path).replaceAll('.', '\\.')}$`);
@@ -89,7 +89,7 @@ export const machines: Suite[] = ofMachines.flatMap((path) => {
   return partsOfMachines.has(path) ? suites.map((suite) => withOptions(suite, ['--single-threaded-gc', youngMemory])) : suites;
 });
 
-/** For a suite that mostly waits and would be the last to end: two processes share its files by the first letter. */
+/** Two processes share the files of a suite by the first letter, since it mostly waits and would be the last to end. */
 function halvesOf(path: string): Suite[] {
   return ['[^m-z]', '[m-z]'].map((first) => ({
     ...uvu(path),

@@ -21,7 +21,7 @@ const thrift = {
   GOGC: '1600',
   GOMAXPROCS: '1',
 };
-/** For a suite's process to end by itself after its last test. */
+/** The time for a suite's process to end by itself after its last test. */
 const endMs = 30_000;
 /** The processors are watched for so long before a further suite starts. */
 const watchMs = 6_000;

@@ -61,6 +61,12 @@ function filesBelow(folder: string): string[] {
   });
 }
 
+const prepositions =
+  `Of For In By With Without From As At On To After Before So Also Not Until Per Since Like Through Within Between Among
+  Under Into Behind Beside Above Below Over Up Instead`.split(/\s+/);
+/** The comment of a declaration that leaves its reader to guess what it is about. */
+const withoutSubject = new RegExp(`^ */\\*\\*[\\s*]*(${prepositions.join('|')})\\b(?!-)`, 'gm');
+
 /** The files of src that each file imports, types included. */
 const imported = new Map<string, string[]>();
 
@@ -111,7 +117,7 @@ function floors(): Map<string, Map<string, Map<string, string>>> {
   return folders;
 }
 
-/** At least one circle in each tangle, as the imports that make it. */
+/** Finds at least one circle in each tangle, as the imports that make it. */
 function circles(): string[][] {
   const found: string[][] = [];
   for (const parts of floors().values()) {
@@ -143,6 +149,10 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   if (bannedNames.has(name)) problems.push(`${file}: a name that says what it holds, not "${name}"`);
   if (text.includes('...{'))
     problems.push(`${file}: a literal spread into another one, where no misspelt name is noticed; write its fields there`);
+  for (const { index, 1: word } of text.matchAll(withoutSubject)) {
+    const line = text.slice(0, index).split('\n').length;
+    problems.push(`${file}:${line}: a comment begins with "${word}"; begin with what it is about`);
+  }
   checkImports(file, text);
   const reads = linesReadingSentences(text);
   if (reads.length === 0 && edges[file])

@@ -42,7 +42,7 @@ export function settle(folder: string, time: number): void {
   lutimesSync(folder, time, time);
 }
 
-/** In seconds: of the commit that is checked out, unless SOURCE_DATE_EPOCH says another one. 0 for sources without their history. */
+/** The time of the commit that is checked out, in seconds, unless SOURCE_DATE_EPOCH says another one. 0 for sources without their history. */
 export function timeOfSources(): number {
   const given = process.env.SOURCE_DATE_EPOCH;
   if (given !== undefined) {

@@ -10,7 +10,7 @@ const bytesMax = 2 ** 26;
 export interface DebianFiles {
   /** Has the files of all packages. */
   root: string;
-  /** By its path below `root`: the package that a file is from. */
+  /** The package that a file is from, by its path below `root`. */
   owners: ReadonlyMap<string, DebianSource>;
 }
 

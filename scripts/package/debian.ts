@@ -44,7 +44,7 @@ Description: Kubernetes-compatible orchestrator in one daemon for each machine
  etcd, no containerd and no kubelet.
 `;
 
-/** In KiB and as Debian counts it, which depends on no file system. */
+/** The size in KiB and as Debian counts it, which depends on no file system. */
 const sizeOf = (path: string) => {
   const about = lstatSync(path);
   return about.isFile() ? Math.ceil(about.size / 1024) : 1;

@@ -3,7 +3,7 @@ import type { Command, Help } from 'commander';
 import { isGroup } from '../../src/cli/reference.ts';
 
 interface Described {
-  /** As it is typed: `kontiki image list`. */
+  /** The command as it is typed: `kontiki image list`. */
   path: string;
   command: Command;
   help: Help;

@@ -24,7 +24,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { type DebianSource, debianFiles } from './debian-files.ts';
 import type { Architecture } from './tree.ts';
 
-/** By Debian's package. docs/contributing/dependencies.md says what for. */
+/** The programs, by Debian's package. docs/contributing/dependencies.md says what for. */
 const programs: Record<string, string> = {
   bzip2: 'bzip2',
   conmon: 'conmon',
@@ -63,7 +63,7 @@ const data = {
 const others = ['golang-github-containers-common', 'libstdc++6', 'libatomic1'];
 
 const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
-/** In place of paths: long enough for any. */
+/** These stand in place of paths, and are long enough for any. */
 const [loaderRoom, librariesRoom] = ['/loader', '/folder'].map((name) => name.repeat(36)) as [string, string];
 
 const patchelf = (...words: string[]) => execFileSync('patchelf', words, { encoding: 'utf8' });

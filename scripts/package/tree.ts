@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 
-/** As Debian names processors, and as Node.js does. */
+/** The names of processors at Debian, and in Node.js. */
 export const processors = { amd64: 'x64', arm64: 'arm64' } as const;
 export type Architecture = keyof typeof processors;
 

@@ -16,7 +16,7 @@ import { composeVolumes } from './composition/volumes.ts';
 import { loseDevice } from './pods/device-loss.ts';
 import { loseVolume } from './pods/volume-loss.ts';
 
-/** After this time, Ingresses are served even without a pod network. */
+/** Ingresses are served after this time even without a pod network. */
 const connectedMs = 5_000;
 
 export interface Agent {

@@ -16,7 +16,10 @@ const calmIntervalMs = 1_000;
 const longMs = 2_500;
 /** What a lease lasts at most. The others start nothing of this machine earlier than 4 s after they could decide without it. */
 const leaseMs = 3_800;
-/** In the last moments it is asked about again and again: it may have been renewed since, and on an overloaded machine the answer takes a while. */
+/**
+ * The last moments of a lease, in which it is asked about again and again: it may have been renewed since, and on an overloaded machine the
+ * answer takes a while.
+ */
 const lastMs = 400;
 const lastIntervalMs = 100;
 const answerTimeoutMs = 1_000;

@@ -218,7 +218,7 @@ async function showServiceRange(client: Client, name: string, cidrs: readonly st
   );
 }
 
-/** By class: the annotation of the namespace kube-system when it was made once. Whoever has deleted the class since does not want it. */
+/** The annotation that the namespace kube-system has when a class was made once, by class. Whoever has deleted the class since does not want it. */
 const classesMade = {
   [localClassName]: 'kontiki.io/storage-class-made',
   [mirroredClassName]: 'kontiki.io/mirrored-class-made',

@@ -13,7 +13,7 @@ const schema: JsonSchema = {
   properties: { apiVersion: { type: 'string' }, kind: { type: 'string' }, metadata: { type: 'object' }, spec: anything },
 };
 
-/** By group. */
+/** The definitions, by group. */
 export const traefikDefinitions = Map.groupBy(
   [...ingressRoutes, ...middlewares, ...tlsOptions].map(
     ({ group, version: name, kind, resource: plural }): Omit<CustomResourceDefinition, 'apiVersion' | 'kind'> => ({

@@ -36,7 +36,7 @@ export interface ApiOptions {
   kinds: KindDefinition[];
   agents: AgentConnector;
   nodeHealth: NodeHealth;
-  /** After the keys of an authority were lost. Left out: none were. */
+  /** Tells since when the keys of an authority are lost. Left out: none were. */
   lostSinceMs?: LostSince;
   /** Whether a machine is a member of the cluster. Left out: all are. */
   isMember?: (nodeName: string) => boolean;
@@ -56,7 +56,7 @@ export interface ApiOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** For example 10.43.0.0/16. */
+  /** The range of services, for example 10.43.0.0/16. */
   serviceCidr: string;
   /** Inclusive. */
   nodePortRange: { from: number; to: number };

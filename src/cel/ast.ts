@@ -68,7 +68,7 @@ export interface ComprehensionNode extends NodeBase {
   kind: 'comprehension';
   range: CelNode;
   variable: string;
-  /** With two variables, `variable` is the index or key. */
+  /** The second variable; `variable` is then the index or key. */
   variable2?: string;
   accumulator: string;
   initial: CelNode;

@@ -14,7 +14,7 @@ import { CelOptional, type CelValue, kindOf } from './values.ts';
 /** Parts of a tree with a known value. */
 export interface Constants {
   values: ReadonlyMap<CelNode, CelValue>;
-  /** For constant lists used only by `in`: the forms of their elements. */
+  /** The forms of the elements of constant lists that only `in` uses. */
   members: ReadonlyMap<CelNode, ReadonlySet<string>>;
 }
 

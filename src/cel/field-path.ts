@@ -20,7 +20,7 @@ export class FieldPath {
     return this.#steps.slice(0, this.#length);
   }
 
-  /** Like Go's `append`: in place if there is capacity, otherwise in a copy with twice the capacity. */
+  /** Works like Go's `append`: in place if there is capacity, otherwise in a copy with twice the capacity. */
   append(step: string): FieldPath {
     const room = this.#length < this.#capacity;
     const steps = room ? this.#steps : this.#steps.slice(0, this.#length);

@@ -7,7 +7,7 @@ export type TokenKind = 'identifier' | 'escaped' | 'literal' | 'symbol' | 'end';
 
 export interface Token {
   kind: TokenKind;
-  /** As written; `<EOF>` at the end. For a field in backquotes, the text between them. */
+  /** The text as written; `<EOF>` at the end. For a field in backquotes, the text between them. */
   text: string;
   offset: number;
   value?: CelValue;

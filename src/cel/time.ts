@@ -76,11 +76,11 @@ export function formatDuration({ nanos }: CelDuration): string {
 
 export interface TimeFields {
   year: number;
-  /** From 0. */
+  /** The month, from 0. */
   month: number;
-  /** From 1. */
+  /** The day of the month, from 1. */
   day: number;
-  /** From 0. */
+  /** The day of the year, from 0. */
   dayOfYear: number;
   /** Sunday is 0. */
   weekday: number;

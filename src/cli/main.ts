@@ -13,6 +13,6 @@ try {
 } catch (error) {
   process.stderr.write(`kontiki: ${failureText(error)}\n`);
   if (process.env.KONTIKI_TRACE) console.error(error);
-  // Not only the exit code: a daemon that could not start may have threads, which would keep the process.
+  // The exit code is not enough: a daemon that could not start may have threads, which would keep the process.
   process.exit(1);
 }

@@ -1,4 +1,4 @@
-/** From Compose files to manifests. Pure but for the files that `sources` reads. */
+/** Turns Compose files into manifests. Pure but for the files that `sources` reads. */
 import { createHash } from 'node:crypto';
 import type { ConfigMap, Container, KubeObject, Service } from '../machinery/types.ts';
 import { ComposeError } from './errors.ts';
@@ -28,7 +28,7 @@ export interface Wish extends Asked {
 
 export interface Converted {
   project: string;
-  /** In the order in which they are applied. */
+  /** The objects in the order in which they are applied. */
   objects: KubeObject[];
   /** What the cluster does otherwise than the files say. */
   notes: Note[];
@@ -136,7 +136,7 @@ function contentHash(objects: readonly KubeObject[]): string | undefined {
 
 type ServiceSpec = NonNullable<Service['spec']>;
 
-/** As in Compose a name leads to the containers themselves, at all their ports, as soon as they run. */
+/** A name leads to the containers themselves, at all their ports, as soon as they run, as in Compose. */
 const nameService = (project: string, alias: string, of: string) =>
   service(project, alias, of, { clusterIP: 'None', publishNotReadyAddresses: true });
 

@@ -1,8 +1,8 @@
 /** Where something is written in a Compose file. */
 export interface Place {
-  /** As people are told it. */
+  /** The file as people are told it. */
   file: string;
   line: number;
-  /** From which relative paths count. */
+  /** The folder from which relative paths count. */
   folder: string;
 }

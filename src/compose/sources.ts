@@ -1,18 +1,18 @@
 /** What the conversion gets from outside. */
 import type { Place } from './place.ts';
 
-/** At most this much of a file is read: a ConfigMap or Secret takes 1 MiB. */
+/** The most bytes that are read of a file: a ConfigMap or Secret takes 1 MiB. */
 export const fileBytesMax = 1 << 20;
 
 export interface FoundFile {
   kind: 'folder' | 'file' | 'other';
-  /** Of files up to `fileBytesMax`. */
+  /** The content of files up to `fileBytesMax`. */
   bytes?: Buffer;
   isExecutable?: boolean;
 }
 
 export interface Sources {
-  /** By absolute path. Undefined when there is nothing. */
+  /** Finds a file by absolute path. Undefined when there is nothing. */
   find(path: string): FoundFile | undefined;
   /** The environment of whoever asks. */
   environment: Readonly<Record<string, string | undefined>>;

@@ -22,7 +22,7 @@ export interface LogLoan {
   bytes: number;
   /** The encoded FormerContent of the stretch. */
   former: string;
-  /** Of the last record. */
+  /** The number of the last record. */
   sequence: number;
   followed: boolean;
   hardState: HardState;

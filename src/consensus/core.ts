@@ -37,8 +37,7 @@ export interface CoreOptions extends Omit<LeadershipOptions, 'term' | 'log' | 'm
   /** A log of this size is full: until it is compacted, a leader refuses proposals and a follower refuses appends. */
   fullBytes: number;
   /**
-   * For a peer that once dropped its log (see `Forgotten`): until its log reaches this index again, it does not vote or stand for
-   * election. Default 0.
+   * A peer that once dropped its log (see `Forgotten`) does not vote or stand for election until its log reaches this index again. Default 0.
    */
   muteBefore?: number;
   /**
@@ -108,7 +107,7 @@ export class RaftCore {
   membershipAt(index: number): Membership {
     return this.#protocol.members.at(index);
   }
-  /** On the leader: how far each other member is. */
+  /** How far each other member is, as the leader knows it. */
   get progress(): Record<PeerId, { match: number; active: boolean }> {
     return this.#protocol.leadership?.report() ?? {};
   }
@@ -133,7 +132,7 @@ export class RaftCore {
     return this.#protocol.ticksToNext;
   }
 
-  /** On the leader: something else goes to the followers right now, and the next heartbeat may go with it. */
+  /** Tells the leader that something else goes to the followers right now, and the next heartbeat may go with it. */
   hurryHeartbeat(): void {
     this.#protocol.leadership?.hurryHeartbeat();
   }

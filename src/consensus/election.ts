@@ -3,7 +3,7 @@ import type { Random } from '../lib/random.ts';
 import { type VoteOutcome, voteOutcome } from './quorum.ts';
 import type { Membership, PeerId } from './types.ts';
 
-/** After the connection to the leader broke, an election starts within so many ticks. */
+/** An election starts within so many ticks after the connection to the leader broke. */
 const hurryTicks = 4;
 
 export class Election {

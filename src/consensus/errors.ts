@@ -20,7 +20,7 @@ export type ConsensusErrorCode =
   | 'NotReady'
   /** The change makes no sense for the present members. */
   | 'InvalidChange'
-  /** After the change, the members that were heard recently could not form a quorum. */
+  /** The members that were heard recently could not form a quorum after the change. */
   | 'QuorumAtRisk'
   /** The learner's log is too far behind for a promotion. */
   | 'LearnerBehind'

@@ -10,7 +10,7 @@ export const sectorBytes = 512;
 const sumBytes = 4;
 
 export class FormerContent {
-  /** Of a file that was filled with zeros. */
+  /** The content of a file that was filled with zeros. */
   static readonly zeros = new FormerContent(Buffer.alloc(0));
 
   readonly #sums: Buffer;
@@ -24,7 +24,7 @@ export class FormerContent {
     return new FormerContent(Buffer.from(text, 'base64'));
   }
 
-  /** For a file whose content comes in pieces of whole sectors. */
+  /** The former content for a file whose content comes in pieces of whole sectors. */
   static async of(pieces: AsyncIterable<Buffer>): Promise<FormerContent> {
     const sums: Buffer[] = [];
     for await (const piece of pieces) {
@@ -46,7 +46,7 @@ export class FormerContent {
     return this.#sums.toString('base64');
   }
 
-  /** Of a stretch of whole sectors, as if the file began there. */
+  /** The content of a stretch of whole sectors, as if the file began there. */
   part(offset: number, bytes: number): FormerContent {
     return new FormerContent(this.#sums.subarray((offset / sectorBytes) * sumBytes, ((offset + bytes) / sectorBytes) * sumBytes));
   }

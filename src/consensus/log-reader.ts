@@ -101,7 +101,7 @@ async function readSparse(path: string, size: number): Promise<Buffer> {
 
 class LogReader {
   #position = emptyPosition;
-  /** Without gaps up to the end. The first entries after the base may have been in a deleted segment. */
+  /** The entries, without gaps up to the end. The first entries after the base may have been in a deleted segment. */
   #entries: Entry[] = [];
   #sequence = 0;
   #segments: Segment[] = [];

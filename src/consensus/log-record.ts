@@ -42,7 +42,7 @@ export interface RecordHeader {
   bytes: number;
   contentBytes: number;
   contentSum: number;
-  /** Of the sectors after the first one. */
+  /** The number of untouched sectors after the first one. */
   untouchedSectors: number;
   /** The segment is used again, and this is its first record. */
   opensUsed: boolean;
@@ -62,7 +62,7 @@ const fixedBytes = 31;
 /** Term, kind, length of the data. */
 const entryHeaderBytes = 11;
 const [followedFlag, hardStateFlag, opensUsedFlag] = [1, 2, 4];
-/** Not zero, so that one flipped bit cannot make a nearly empty sector look blank. */
+/** The padding is not zero, so that one flipped bit cannot make a nearly empty sector look blank. */
 const padding = 0xff;
 
 /**

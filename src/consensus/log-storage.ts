@@ -42,7 +42,7 @@ import {
 const defaultSegmentBytes = 4 << 20;
 /** Records up to this size are built in a buffer that is reused. */
 const roomBytes = 1 << 20;
-/** So many files wait to be used again. A log of the usual size needs no more. */
+/** The most files that wait to be used again. A log of the usual size needs no more. */
 const usedMax = 4;
 
 export interface FileLogOptions {
@@ -159,7 +159,7 @@ export class FileLogStorage implements LogStorage {
     return this.#loan;
   }
 
-  /** After a failure of the borrower, the next write reports it. */
+  /** The next write reports a failure of the borrower. */
   takeBack({ entries, bytes, failure }: LoanUse): void {
     const loan = this.#loan;
     this.#loan = undefined;
@@ -189,7 +189,7 @@ export class FileLogStorage implements LogStorage {
     return this.#spare !== undefined && this.#spareUsed === undefined;
   }
 
-  /** With the blank sector after it, if the file needs one. */
+  /** The record, with the blank sector after it, if the file needs one. */
   #encode(batch: LogBatch, former?: FormerContent): Buffer {
     const checkpoint = this.#end === 0 ? this.#position : undefined;
     const followed = this.#isFollowed;
@@ -284,7 +284,7 @@ export class FileLogStorage implements LogStorage {
     return this.#segments.length > 1 && this.#segments[0]!.lastIndex <= this.#position!.base.index;
   }
 
-  /** From the middle of a segment on there should be a spare one. */
+  /** There should be a spare segment from the middle of the last one on. */
   get #needsSpare(): boolean {
     return !this.#spare && !this.#lacksRoom && this.#end * 2 >= this.#last.bytes;
   }
@@ -351,7 +351,7 @@ async function confirm(folder: string, { segments, lastRecord, end }: FoundLog):
   await sync(folder);
   if (lastRecord === undefined) return;
   await using file = await open(segmentPath(folder, last.number), constants.O_RDWR | constants.O_DSYNC);
-  // With the blank sector that may follow.
+  // The record comes with the blank sector that may follow.
   const record = Buffer.allocUnsafeSlow(Math.min(end + sectorBytes, last.bytes) - lastRecord);
   const { bytesRead } = await file.read(record, 0, record.length, lastRecord);
   assert(bytesRead === record.length, 'a record was read before');

@@ -89,7 +89,7 @@ export class LogView {
     return this.#entries[index - this.#baseIndex - 1]?.term;
   }
 
-  /** As many of the entries from..to as fit into `bytesMax`, but at least one. `from` must not be compacted away. */
+  /** Gives as many of the entries from..to as fit into `bytesMax`, but at least one. `from` must not be compacted away. */
   slice(from: number, to: number, bytesMax = Number.POSITIVE_INFINITY): Entry[] {
     assert(from > this.#baseIndex, `entry ${from} is compacted`);
     const start = from - this.#baseIndex - 1;

@@ -30,7 +30,7 @@ const appendBytesMax = 512 << 10;
 const committedBytesMax = 4 << 20;
 /** Entries that the state machine has not applied yet. Beyond this size proposals fail with 'Busy' and are tried again. */
 const unappliedBytesMax = 64 << 20;
-/** After this many ticks, a leader that is alone looks after its log. */
+/** A leader that is alone looks after its log after this many ticks. */
 const lookTicks = 25;
 
 export class ConsensusNode {

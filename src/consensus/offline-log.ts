@@ -19,7 +19,7 @@ export interface OfflineLog {
   /** The entries after `base`, without gaps. */
   entries: Entry[];
   last: { index: number; term: number };
-  /** As of the last entry, committed or not. */
+  /** The membership as of the last entry, committed or not. */
   membership: Membership;
 }
 

@@ -20,7 +20,7 @@ export class Persister {
   #failure: { error: unknown } | undefined;
 
   /**
-   * After a failed write nothing more is written and no `done` is called, because the disk's content is unknown. `onWritten` is
+   * Nothing more is written after a failed write and no `done` is called, because the disk's content is unknown. `onWritten` is
    * called once after each write, after the `done` of everything in it.
    */
   constructor(storage: LogStorage, onFatal: (error: unknown) => void, onWritten: () => void) {
@@ -44,7 +44,7 @@ export class Persister {
     this.#start();
   }
 
-  /** Like `enqueue`, but rejects when the disk fails. */
+  /** Works like `enqueue`, but rejects when the disk fails. */
   write(batch: LogBatch): Promise<void> {
     return new Promise((resolve, reject) => this.enqueue(batch, resolve, reject));
   }

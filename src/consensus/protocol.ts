@@ -30,7 +30,7 @@ export interface ProtocolOptions extends LeadershipOptions {
   pendingWrites: PendingWrites;
   /** A follower with a log of this size refuses appends. */
   fullBytes: number;
-  /** For this and the next see CoreOptions. */
+  /** CoreOptions explains this and the next. */
   muteBefore: number;
   isWitness: boolean;
 }
@@ -199,7 +199,7 @@ export class Protocol {
     this.append('membership', encodeMembership(afterJoint(current)));
   }
 
-  /** On the leader: appends an entry to the log. */
+  /** Appends an entry to the leader's log. */
   append(kind: Entry['kind'], data: Uint8Array): Position {
     assert(this.#leadership, 'only the leader appends');
     const entry: Entry = { index: this.#log.lastIndex + 1, term: this.#term, kind, data };

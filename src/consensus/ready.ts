@@ -25,7 +25,7 @@ export interface Ready {
    */
   sequence: number | undefined;
   hardState: HardState | undefined;
-  /** For the log on disk. The first entry replaces the one at its index and all later ones. */
+  /** Entries for the log on disk. The first entry replaces the one at its index and all later ones. */
   entries: Entry[];
   /** The log on disk starts again after this snapshot, which the state machine already has. `entries` follow it. */
   snapshot: SnapshotMeta | undefined;
@@ -33,7 +33,7 @@ export interface Ready {
   messages: readonly OutgoingMessage[];
   /** Must not be sent before this Ready and all earlier ones are durable. */
   messagesAfterPersist: readonly OutgoingMessage[];
-  /** For the state machine: each entry once, in order. The driver confirms them with `applied`. */
+  /** Entries for the state machine: each entry once, in order. The driver confirms them with `applied`. */
   committed: readonly Entry[];
   readStates: readonly ReadState[];
   /** Followers that need a snapshot. The driver reports the outcome with `snapshotSent`. */

@@ -20,7 +20,7 @@ export interface Segment {
 }
 
 const suffix = '.log';
-/** Of files that will be used again. Releases up to 0.1.0 do not look at them. */
+/** The ending of files that will be used again. Releases up to 0.1.0 do not look at them. */
 const usedSuffix = '.used';
 /** The name of a file that is being filled. A crash may leave it behind; the next one overwrites it. */
 const temporaryName = 'new';
@@ -30,7 +30,7 @@ const pathOf = (folder: string, number: number, ending: string) => join(folder, 
 export const segmentPath = (folder: string, number: number) => pathOf(folder, number, suffix);
 export const usedPath = (folder: string, number: number) => pathOf(folder, number, usedSuffix);
 
-/** In order; empty when the folder does not exist. */
+/** The segments in order; empty when the folder does not exist. */
 export async function listSegments(folder: string): Promise<Segment[]> {
   const segments: Segment[] = [];
   for (const number of await listNumbers(folder, suffix)) {
@@ -186,10 +186,10 @@ export class OpenSegment {
 
 const durably = constants.O_WRONLY | constants.O_DSYNC;
 
-/** On a busy computer, the kernel may end a write without an error and without a byte. The next attempt goes on. */
+/** The kernel of a busy computer may end a write without an error and without a byte. The next attempt goes on. */
 const emptyWritesMax = 100;
 
-/** Like `writeAt`, but the thread stands still meanwhile. */
+/** Works like `writeAt`, but the thread stands still meanwhile. */
 export function writeNow(fd: number, bytes: Buffer, position: number): void {
   let empty = 0;
   for (let from = 0; from < bytes.length; ) {

@@ -14,7 +14,7 @@ export const chunkBytesMax = 256 << 10;
 /** How many items may be unacknowledged. */
 export const windowItems = 4;
 const resendMs = 300;
-/** After this time without an answer the transfer has failed. The log keeps the entries after the snapshot for as long. */
+/** The transfer has failed after this time without an answer. The log keeps the entries after the snapshot for as long. */
 export const silenceMsMax = 30_000;
 
 export interface SnapshotSenderOptions {

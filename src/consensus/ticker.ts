@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts';
 
-/** After this many ticks, whoever is awake anyway looks at what the timer would look after. */
+/** Whoever is awake anyway looks after this many ticks at what the timer would look after. */
 const lookTicks = 10;
 
 export interface TickerOptions {
@@ -21,7 +21,7 @@ export interface TickerOptions {
 export class Ticker {
   readonly #options: TickerOptions;
   #timer: Timer | undefined;
-  /** Up to when ticks were counted. */
+  /** The time up to which ticks were counted. */
   #countedMs = 0;
   #wakeMs = 0;
   /** When `onDue` was called last, on the same clock of ticks. */

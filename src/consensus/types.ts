@@ -11,7 +11,7 @@ export interface Entry {
   index: number;
   term: number;
   kind: 'normal' | 'membership' | 'empty';
-  /** For 'normal' any bytes, for 'membership' an encoded Membership, for 'empty' none. */
+  /** The content: any bytes for 'normal', an encoded Membership for 'membership', none for 'empty'. */
   data: Uint8Array;
 }
 
@@ -63,7 +63,7 @@ export interface ConsensusStatus {
   firstIndex: number;
   lastIndex: number;
   membership: Membership;
-  /** On the leader, for each other member: the last index known to be on its disk, and whether it was heard recently. */
+  /** What the leader knows of each other member: the last index known to be on its disk, and whether it was heard recently. */
   progress: Record<PeerId, { match: number; active: boolean }>;
 }
 

@@ -100,7 +100,7 @@ export interface StartControllersOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** For example 10.42.0.0/16; each node gets a /24. */
+  /** The range of pods, for example 10.42.0.0/16; each node gets a /24. */
   readonly clusterCidr: string;
   readonly options: ControllerOptions;
   readonly record?: RecordDecision;

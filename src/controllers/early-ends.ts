@@ -12,7 +12,7 @@ import { podCondition, timeMs } from './pod-state.ts';
 const earlyMs = 30_000;
 /** The first delay. It doubles up to the value below, until the owner changes or no pod has ended early for a while. */
 const waitMsMin = 10;
-/** As for crashing containers. */
+/** The longest wait, as for crashing containers. */
 const waitMsMax = 300_000;
 
 interface Pause {

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../lib/clock.ts';
 
-/** After this time an event counts as missed, and the copy is used as it is. */
+/** An event counts as missed after this time, and the copy is used as it is. */
 const patienceMs = 60_000;
 
 interface Expectation {

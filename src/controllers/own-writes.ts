@@ -6,7 +6,7 @@ import type { Clock } from '../lib/clock.ts';
 import { type Informer, keyOf, splitKey } from '../machinery/client/informer.ts';
 import type { KubeObject } from '../machinery/types.ts';
 
-/** After this time the copy is used as it is. */
+/** The copy is used as it is after this time. */
 const patienceMs = 60_000;
 
 interface Write {

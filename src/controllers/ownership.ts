@@ -108,7 +108,7 @@ export function addControllerIndex<T extends KubeObject>(informer: Informer<T>):
   informer.addIndex(controllerIndex, (object) => [controllerOf(object)?.uid ?? `free/${object.metadata.namespace ?? ''}`]);
 }
 
-/** To look at so many objects without a controller is cheaper than an index of labels. */
+/** Looking at so many objects without a controller is cheaper than an index of labels. */
 const fewFree = 20;
 
 /** The objects that this owner has or could adopt: a superset for `planClaims`. Requires the index. */

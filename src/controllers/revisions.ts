@@ -17,7 +17,7 @@ import { applyClaims, claimCandidates, controllerReference, planClaims } from '.
 /** The label that names a pod's revision. */
 export const revisionLabel = 'controller-revision-hash';
 const hashLabel = 'controller.kubernetes.io/hash';
-/** As large as the owner itself, and useless in a revision. */
+/** This annotation is as large as the owner itself, and useless in a revision. */
 const lastApplied = 'kubectl.kubernetes.io/last-applied-configuration';
 
 export interface RevisedOwner extends KubeObject {
@@ -26,7 +26,7 @@ export interface RevisedOwner extends KubeObject {
 }
 
 export interface History {
-  /** In order of their numbers. */
+  /** The revisions in order of their numbers. */
   all: ControllerRevision[];
   /** The revision of the present template. */
   current: ControllerRevision;
@@ -36,7 +36,7 @@ export interface History {
 export interface HistoryOptions<Owner extends RevisedOwner> {
   client: Client;
   resource: r.Resource<Owner>;
-  /** With the index `controllerIndex`. */
+  /** The revisions, with the index `controllerIndex`. */
   revisions: Informer<ControllerRevision>;
   signal: AbortSignal;
 }

@@ -4,7 +4,7 @@ import { sameJson } from '../machinery/same-json.ts';
 import { ifFound } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 
-/** Like `sameJson`, for comparing a computed status with the stored one: the API omits most fields that are zero or empty. */
+/** Works like `sameJson`, for comparing a computed status with the stored one: the API omits most fields that are zero or empty. */
 export function sameStatus(a: unknown, b: unknown): boolean {
   return a === b || sameJson(withoutEmpty(a), withoutEmpty(b));
 }

@@ -8,7 +8,7 @@ import type { ControllerContext } from './context.ts';
 import { readiness } from './node-lifecycle/plan.ts';
 
 const missingNodeGraceMs = 20_000;
-/** By it people say that a machine is off and will not write anything any more. */
+/** The taint by which people say that a machine is off and will not write anything any more. */
 const outOfService = 'node.kubernetes.io/out-of-service';
 
 export class StoppedMachines {

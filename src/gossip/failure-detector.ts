@@ -40,13 +40,13 @@ export interface VerdictChange {
 /** A silence counts against a peer only when lost messages explain it with less than this probability. */
 const chanceMax = 1e-6;
 
-/** For this long after it was paused itself, a peer's missed messages do not count as lost. */
+/** A peer's missed messages do not count as lost for this long after it was paused itself. */
 const excusedMs = 3_000;
 
 interface Judgement {
   verdict: Verdict;
   accusers: string[];
-  /** Since when it is expected to send heartbeats. This counts as the first heartbeat. */
+  /** The time since which it is expected to send heartbeats. This counts as the first heartbeat. */
   expectedMs: number;
   /** When the verdict was reached. */
   decidedMs: number;

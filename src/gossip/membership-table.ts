@@ -7,7 +7,7 @@ import type { Heartbeat } from './types.ts';
 /** Heartbeats of further peers are refused. */
 export const membersMax = 1024;
 /**
- * After this long a silence, a lower incarnation is accepted too: the peer's wall clock was set back before its restart. Messages
+ * A lower incarnation is accepted too after this long a silence: the peer's wall clock was set back before its restart. Messages
  * of an earlier run have all arrived by then.
  */
 export const incarnationResetMs = 30_000;

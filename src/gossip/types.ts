@@ -54,7 +54,7 @@ export interface Heartbeat {
   /** The sender takes heartbeats over its links, not only by gossipsub. Peers of earlier versions do not say. */
   overLinks?: boolean;
   /**
-   * In a large cluster, members that hold the log answer the heartbeats of workers, which come this often. An answer says so, and earlier
+   * Members that hold the log answer the heartbeats of workers in a large cluster, which come this often. An answer says so, and earlier
    * heartbeats that are missing were sent to others only.
    */
   answeredEveryMs?: number;
@@ -72,7 +72,7 @@ export interface QuorumReport {
   term: number;
   /** The leader in this term, which may be the sender itself. */
   leader?: string;
-  /** Up to where the sender has the log on its disk, committed. Peers of earlier versions do not say. */
+  /** The index up to which the sender has the log on its disk, committed. Peers of earlier versions do not say. */
   logged?: number;
   /** How long the sender has heard from no leader of an earlier term, and has not been one. Peers of earlier versions do not say. */
   formerLeaderMs?: number;

@@ -7,14 +7,14 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 
 const encoder = new TextEncoder();
 
-/** For bytes that are kept for long. A small result of `Buffer.from` is part of a pool, and keeps all 64 KiB of that alive. */
+/** A buffer for bytes that are kept for long. A small result of `Buffer.from` is part of a pool, and keeps all 64 KiB of that alive. */
 export function lastingBytes(text: string): Buffer {
   return asBuffer(encoder.encode(text));
 }
 
 const lastGroup = /^(?:[A-Za-z0-9+/]{4}|[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** With padding, and without white space. An expression for the whole text takes 25 ms for a Secret of a megabyte. */
+/** Whether it is base64 with padding, and without white space. An expression for the whole text takes 25 ms for a Secret of a megabyte. */
 export function isBase64(text: string): boolean {
   const groups = text.slice(0, -4);
   return lastGroup.test(text.slice(-4)) && !groups.endsWith('=') && Buffer.from(groups, 'base64').toString('base64') === groups;

@@ -12,7 +12,7 @@ interface Wait extends Timer {
 export class Deadlines {
   readonly #clock: Clock;
   readonly #afterMs: number;
-  /** In the order in which they end. */
+  /** The waits in the order in which they end. */
   readonly #waits = new Set<Wait>();
   #timer: Timer | undefined;
   #stopped = false;

@@ -1,9 +1,9 @@
-/** As much of DER (ITU-T X.690) as our own certificates need. Pure. */
+/** The part of DER (ITU-T X.690) that our own certificates need. Pure. */
 
 export interface DerValue {
   tag: number;
   content: Buffer;
-  /** With tag and length. */
+  /** The bytes with tag and length. */
   whole: Buffer;
 }
 

@@ -34,7 +34,7 @@ export class GatheredWrites {
     return waiting.promise;
   }
 
-  /** Like `written`, but without a write when there is nothing new. */
+  /** Works like `written`, but without a write when there is nothing new. */
   settled(): Promise<void> {
     return this.#running || this.#stale ? this.written() : Promise.resolve();
   }

@@ -39,7 +39,7 @@ export class LargeMap<V> {
     for (const part of this.#parts) yield* part.values();
   }
 
-  /** In the order of `values`, without the cost of a generator. */
+  /** Visits in the order of `values`, without the cost of a generator. */
   forEach(visit: (value: V) => void): void {
     for (const part of this.#parts) for (const value of part.values()) visit(value);
   }

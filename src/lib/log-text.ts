@@ -7,7 +7,7 @@ const levels: Record<string, { name: string; colour: number }> = {
   error: { name: 'ERROR', colour: 31 },
 };
 
-/** From one JSON line of the log. What is not one, such as Node's own last words, stays as it is. */
+/** The text for people, from one JSON line of the log. What is not one, such as Node's own last words, stays as it is. */
 export function logText(line: string, colours: boolean): string {
   const entry = parsed(line);
   const level = levels[String(entry?.level)];
@@ -31,7 +31,7 @@ function parsed(line: string): Record<string, unknown> | undefined {
   }
 }
 
-/** In local time, since the reader's clock is on the same wall. */
+/** The time of day in local time, since the reader's clock is on the same wall. */
 function clockTime(time: string): string {
   const date = new Date(time);
   return Number.isNaN(date.getTime()) ? time : `${date.toLocaleDateString('sv')} ${date.toLocaleTimeString('sv')}`;

@@ -13,14 +13,14 @@ const patienceMs = 10_000;
 const lookMs = 10_000;
 const cgroupFolder = '/sys/fs/cgroup';
 
-/** For the thread that calls it, as soon as groups share the processor; what that starts runs as usual. */
+/** Does it for the thread that calls it, as soon as groups share the processor; what that starts runs as usual. */
 export async function runFirst(clock: Clock, signal: AbortSignal, folder = cgroupFolder): Promise<void> {
   const thread = basename(readlinkSync('/proc/thread-self'));
   while (!isShared(folder)) await delay(clock, lookMs, signal);
   await schedule(['--reset-on-fork'], thread);
 }
 
-/** For a process and all that it starts from now on. */
+/** Does it for a process and all that it starts from now on. */
 export async function letRunFirst(pid: number, folder = cgroupFolder): Promise<void> {
   if (!isShared(folder)) throw new KontikiError('Early', 'groups of processes do not share the processor yet');
   await schedule([], String(pid));

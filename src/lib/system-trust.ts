@@ -20,7 +20,7 @@ export function trustSystemAuthorities(): void {
   if (system.length > 0) tls.setDefaultCACertificates([...new Set([...system, ...tls.getCACertificates('extra')])]);
 }
 
-/** In Node.js' codes and in its words. */
+/** An unknown authority, in Node.js' codes and in its words. */
 const unknownAuthority = /SELF[_-]SIGNED[_ ]CERT|UNABLE[_ ]TO[_ ](GET|VERIFY)|CERT(IFICATE)?[_ ]SIGNATURE[_ ]FAILURE/i;
 
 /** True for an error, or its code, that says that an authority has signed a server's certificate that is not among those that were given. */

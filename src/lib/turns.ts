@@ -11,7 +11,7 @@ import type { Clock } from './clock.ts';
  */
 const sliceMs = 1;
 /**
- * With `keepsUp`, waiting callers get this share of the time that the rest of the last round took. On an overloaded thread, one millisecond in
+ * Waiting callers with `keepsUp` get this share of the time that the rest of the last round took. On an overloaded thread, one millisecond in
  * each round would be next to nothing.
  */
 const roundShare = 0.5;
@@ -26,7 +26,7 @@ export class Turns {
   /** When the present slice started; undefined when there is none. */
   #startedMs: number | undefined;
   #looks = 0;
-  /** By lane, the next one first. None is empty. */
+  /** Those who wait, by lane, the next one first. None is empty. */
   readonly #waiting = new Map<string, (() => void)[]>();
   /** A waiting caller was admitted and has not finished its synchronous work, so nobody knows yet how long that takes. */
   #letIn = false;

@@ -24,7 +24,7 @@ export function setDaemonOptions(): void {
   for (const [own] of options) setFlagsFromString(own);
 }
 
-/** By how much a heap of this size may grow. Pure. */
+/** The percentage by which a heap of this size may grow. Pure. */
 export function heapGrowthPercent(heapBytes: number): number {
   return Math.max(growthPercent.least, Math.min(growthPercent.most, Math.round((100 * growthBytes) / heapBytes)));
 }
@@ -35,7 +35,7 @@ export function heapGrowthKeeper(heapBytes = () => getHeapStatistics().used_heap
   return () => {
     const before = percent;
     percent = heapGrowthPercent(heapBytes());
-    // Also when it is the same: a thread that starts sets it back.
+    // It is set also when it is the same: a thread that starts sets it back.
     if (Math.min(before, percent) < growthPercent.most) setFlagsFromString(`--heap-growing-percent=${percent}`);
   };
 }

@@ -6,7 +6,7 @@ export const { version } = manifest;
 /** The release of Kubernetes whose API and behaviour this is: `1.` and this number. docs/contributing/new-kind.md says how to raise it. */
 export const kubernetesMinor = 37;
 
-/** As servers and kubelets tell their version. Tools read its first part. */
+/** The version as servers and kubelets tell their version. Tools read its first part. */
 export const kubernetesVersion = `v1.${kubernetesMinor}.0+kontiki${version}`;
 
 /** The version of Kontiki in such a version; undefined in others'. */

@@ -6,7 +6,7 @@ import type { Clock, Timer } from './clock.ts';
 
 /** Far longer than any piece of work takes, even on an overloaded machine. */
 export const silenceMsMax = 30_000;
-/** Before its first answer the other side loads its program, which takes long on a slow disk or an overloaded machine. */
+/** The other side loads its program before its first answer, which takes long on a slow disk or an overloaded machine. */
 export const loadingMsMax = 120_000;
 const roundMs = 2_000;
 

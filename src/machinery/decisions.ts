@@ -8,7 +8,7 @@ import type { Resource } from './resources.ts';
 /** One reason that keeps a pod off machines, over all machines that it was found on. */
 export interface Refusal {
   filter: string;
-  /** As Kubernetes' events say it: `Insufficient cpu`. */
+  /** The reason as Kubernetes' events say it: `Insufficient cpu`. */
   reason: string;
   /** Missing in records of earlier releases, and for filters with only one reason. */
   cause?: RefusalCause;
@@ -17,7 +17,7 @@ export interface Refusal {
   machines: string[];
   /** What there is too little of: how much the pod asks for, and what the machine with most of it has free, and has at all. */
   short?: { resource: string; wanted: number; free: number; most: number };
-  /** For devices: the machine with most of them. */
+  /** The machine with most devices, if it is these that are missing. */
   devices?: DeviceShortage;
   taint?: { key: string; value: string; effect: string };
   /** The first few who have the pod's host ports. */
@@ -33,7 +33,7 @@ export type RefusalCause =
   | { type: 'spread-too-uneven' }
   | { type: 'affinity-unmet' }
   | { type: 'anti-affinity-unmet' }
-  /** By the anti-affinity of a pod that is there. */
+  /** The pod is kept off by the anti-affinity of a pod that is there. */
   | { type: 'kept-off' }
   | { type: 'driver-missing'; driver: string }
   | { type: 'volumes-at-limit' }
@@ -94,10 +94,13 @@ export interface Evicted {
   how: 'taint' | 'request' | 'machine' | 'clean-up';
   message: string;
   node?: string;
-  /** With `taint`: those that the pod does not tolerate for ever. With `request`: whether the machine is closed for new pods, as in a drain. */
+  /**
+   * The taints that the pod does not tolerate for ever; comes with `taint`. With `request`: whether the machine is closed for new pods, as in a
+   * drain.
+   */
   taints?: string[];
   cordoned?: boolean;
-  /** With `request`: the cluster asked itself, to use a machine that has come. */
+  /** The cluster asked itself, to use a machine that has come; comes with `request`. */
   rebalanced?: boolean;
 }
 

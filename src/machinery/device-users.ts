@@ -3,7 +3,7 @@ import { jsonIn } from './annotation-json.ts';
 import type { Node } from './types.ts';
 
 export const devicesAnnotation = 'kontiki.io/devices';
-/** As JSON. Agents of earlier releases do not write it. */
+/** The states of devices, as JSON. Agents of earlier releases do not write it. */
 export const deviceStatesAnnotation = 'kontiki.io/device-states';
 
 export interface DeviceState {

@@ -26,7 +26,7 @@ const systemAccounts = (...names: string[]): Subjects =>
 const everybody = groups('unauthenticated', 'authenticated');
 const manager = users('kube-controller-manager');
 
-/** In all namespaces. */
+/** Requests in all namespaces. */
 const requests = (verbs: string[], group: string, resources: string[], clusterScope?: true): ResourceRule => ({
   verbs,
   apiGroups: [group],

@@ -9,13 +9,13 @@ import type { KubeObject, Scale } from './types.ts';
 export type Verb = 'create' | 'get' | 'list' | 'watch' | 'update' | 'patch' | 'delete' | 'deletecollection';
 
 export interface KindVersion {
-  /** For example `v1`. */
+  /** The version, for example `v1`. */
   name: string;
   /** Former versions may have had another group. Left out: the kind's own. */
   group?: string;
   /** Name of the schema in the generated set, for example `v1.Pod` or `apps.v1.Deployment`. */
   schema: string;
-  /** For kinds without a generated schema: how fields are owned. Left out: as the schema says. */
+  /** How fields are owned, for kinds without a generated schema. Left out: as the schema says. */
   shape?: StructShape;
   /** Left out: objects have the same form as in the storage version. */
   toStorage?(object: KubeObject): KubeObject;
@@ -26,9 +26,9 @@ export interface KindVersion {
   removedRelease?: string;
   /** False: objects may be stored in this version, but no client sees it. */
   served?: boolean;
-  /** For kinds without a generated schema: the schema as OpenAPI v3. */
+  /** The schema as OpenAPI v3, for kinds without a generated one. */
   openApi?: object;
-  /** For kinds without a generated schema: checks an object from a caller. Removes unknown fields, in place, and returns their names. */
+  /** Checks an object from a caller, for kinds without a generated schema. Removes unknown fields, in place, and returns their names. */
   decode?(object: KubeObject): { unknownFields: string[]; errors: string[] };
 }
 
@@ -116,7 +116,7 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   generationFields?: string[] | 'all';
   /** Left out: objects are stored as they are served. */
   storedForm?: StoredForm;
-  /** For kinds that are defined by an object in the store: its key. */
+  /** The key of the object in the store that defines the kind, if there is one. */
   definitionKey?: string;
 
   /** Sets defaults, in place. Runs on every create and update, so it must be idempotent. */
@@ -144,7 +144,7 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
 
   /** The grace period of a deletion in seconds. 0 or left out: deleted at once. `requested` comes from the caller. */
   gracePeriodSeconds?(object: T, requested: number | undefined): number;
-  /** For callers that name no propagation policy. Left out: Background. Unsupported: these objects own nothing, so nothing waits. */
+  /** The policy for callers that name no propagation policy. Left out: Background. Unsupported: these objects own nothing, so nothing waits. */
   defaultPropagation?: 'Background' | 'Orphan' | 'Unsupported';
   /** What those callers should know. */
   propagationWarning?: string;

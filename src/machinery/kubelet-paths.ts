@@ -7,7 +7,7 @@ const telling = ['configz', 'dns', 'healthz', 'metrics', 'pods', 'runningpods', 
 const logs = ['containerLogs', 'logs', 'system-logs'];
 const harmless = new Set([...telling, ...logs]);
 
-/** As the agent reads it, so that dots cannot lead elsewhere. */
+/** The path as the agent reads it, so that dots cannot lead elsewhere. */
 export const plainPath = (path: string): string => new URL(`http://agent${path}`).pathname;
 
 /** POST is allowed for checkpoints and the content of volumes only; exec and the like have subresources of their own. `path` is plain. */

@@ -85,7 +85,7 @@ function check(value: string, { expression, complaint }: Grammar, lengthMax: num
   return complaints;
 }
 
-/** For namespaces, containers, volumes: lower-case letters, digits and hyphens, at most 63. */
+/** The rule for namespaces, containers, volumes: lower-case letters, digits and hyphens, at most 63. */
 export function isDns1123Label(value: string): string[] {
   const complaints: string[] = [];
   if (value.length > labelLengthMax) complaints.push(tooLong(labelLengthMax));
@@ -95,22 +95,22 @@ export function isDns1123Label(value: string): string[] {
   return complaints;
 }
 
-/** For most objects: labels joined by dots, at most 253 characters. */
+/** The rule for most objects: labels joined by dots, at most 253 characters. */
 export function isDns1123Subdomain(value: string): string[] {
   return check(value, subdomainGrammar, subdomainLengthMax);
 }
 
-/** For search paths of DNS, where the names of services begin with an underscore: `_tcp.example.com`. */
+/** The rule for search paths of DNS, where the names of services begin with an underscore: `_tcp.example.com`. */
 export function isSearchPath(value: string): string[] {
   return check(value, searchPathGrammar, subdomainLengthMax);
 }
 
-/** For services: like a label, but starting with a letter. */
+/** The rule for services: like a label, but starting with a letter. */
 export function isDns1035Label(value: string): string[] {
   return check(value, label1035Grammar, labelLengthMax);
 }
 
-/** For keys of labels, annotations, finalizers, resources: `[subdomain/]name`. */
+/** The rule for keys of labels, annotations, finalizers, resources: `[subdomain/]name`. */
 export function isQualifiedName(value: string): string[] {
   const parts = value.split('/');
   if (parts.length > 2) {
@@ -131,12 +131,12 @@ export function isQualifiedName(value: string): string[] {
   return complaints;
 }
 
-/** For values of labels: empty, or at most 63 characters. */
+/** The rule for values of labels: empty, or at most 63 characters. */
 export function isLabelValue(value: string): string[] {
   return check(value, labelValueGrammar, labelLengthMax);
 }
 
-/** For ports, like IANA service names: at most 15 characters with at least one letter. */
+/** The rule for ports, like IANA service names: at most 15 characters with at least one letter. */
 export function isPortName(value: string): string[] {
   const complaints: string[] = [];
   if (value.length > portNameLengthMax) complaints.push(tooLong(portNameLengthMax));
@@ -147,14 +147,14 @@ export function isPortName(value: string): string[] {
   return complaints;
 }
 
-/** For environment variables: printable ASCII without `=` (the rule since 1.33). */
+/** The rule for environment variables: printable ASCII without `=` (the rule since 1.33). */
 export function isEnvVarName(value: string): string[] {
   if (value === '') return [`environment variable name ${empty}`];
   if (/^[ -<>-~]+$/.test(value)) return [];
   return ["a valid environment variable name must consist only of printable ASCII characters other than '='"];
 }
 
-/** For keys of ConfigMaps and Secrets. They become file names, so `.` and `..` are not allowed. */
+/** The rule for keys of ConfigMaps and Secrets. They become file names, so `.` and `..` are not allowed. */
 export function isConfigMapKey(value: string): string[] {
   const complaints = check(value, configKeyGrammar, subdomainLengthMax);
   if (value === '.') complaints.push("must not be '.'");

@@ -189,7 +189,7 @@ export function addQuantities(a: string, b: string): string {
   return format(combined(amountOf(a), amountOf(b), 1n));
 }
 
-/** Like `addQuantities`, for many: each text is counted as often as its number says. Fast when few of them differ. */
+/** Works like `addQuantities`, for many: each text is counted as often as its number says. Fast when few of them differ. */
 export function sumQuantities(counts: ReadonlyMap<string, number>): string {
   let sum = amountOf('0');
   for (const [text, count] of counts) {
@@ -199,7 +199,7 @@ export function sumQuantities(counts: ReadonlyMap<string, number>): string {
   return format(sum);
 }
 
-/** Like `addQuantities`, for the difference. */
+/** Works like `addQuantities`, for the difference. */
 export function subtractQuantities(a: string, b: string): string {
   return format(combined(amountOf(a), amountOf(b), -1n));
 }

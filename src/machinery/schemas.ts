@@ -35,9 +35,9 @@ export interface FieldSchema {
   /** Name of the schema when type is 'object'. */
   ref?: string;
   required?: true;
-  /** In Go it is a struct and not a pointer, so Kubernetes' objects always have it. */
+  /** The field is a struct in Go and not a pointer, so Kubernetes' objects always have it. */
   embedded?: true;
-  /** In Go it is not a pointer, so Kubernetes cannot distinguish a zero or empty value from a missing one, and leaves it out. */
+  /** The field is not a pointer in Go, so Kubernetes cannot distinguish a zero or empty value from a missing one, and leaves it out. */
   omitEmpty?: true;
   /** The name of its string type in Go, for error messages. */
   go?: string;
@@ -52,7 +52,7 @@ export interface FieldSchema {
 }
 
 export interface Schema {
-  /** For example `apps.v1.Deployment`. */
+  /** The type's name, for example `apps.v1.Deployment`. */
   name: string;
   fields: Record<string, FieldSchema>;
   mapType?: 'atomic';
@@ -82,7 +82,7 @@ export function fieldOf(of: Schema | undefined, name: string): FieldSchema | und
 export interface CheckResult {
   /** Paths such as `spec.template.spec.containers[0].foo`, in the order of the object. */
   unknownFields: string[];
-  /** At most 50 type errors. The first is the one that Kubernetes would report. */
+  /** The type errors, at most 50. The first is the one that Kubernetes would report. */
   errors: string[];
   /** Whether there are nulls, or empty fields that Kubernetes would leave out: then `pruneUnknown` has something to do. */
   hasEmpty: boolean;

@@ -264,7 +264,7 @@ export function parseFieldSelector(text: string): FieldRequirement[] {
   });
 }
 
-/** As in Kubernetes, a missing selector matches nothing and an empty one everything. */
+/** A missing selector matches nothing and an empty one everything, as in Kubernetes. */
 export function labelSelectorMatches(selector: LabelSelector | null | undefined, labels: Labels): boolean {
   if (!selector) return false;
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {

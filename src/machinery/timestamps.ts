@@ -3,14 +3,14 @@
 /** The latest result: each write asks several times within one second. */
 let latest = { second: Number.NaN, text: '' };
 
-/** In whole seconds, as in metadata and conditions. */
+/** A time in whole seconds, as in metadata and conditions. */
 export function timestamp(wallMs: number): string {
   const second = Math.floor(wallMs / 1000);
   if (latest.second !== second) latest = { second, text: `${new Date(wallMs).toISOString().slice(0, 19)}Z` };
   return latest.text;
 }
 
-/** With six decimals, as in leases and the audit log. */
+/** A time with six decimals, as in leases and the audit log. */
 export function microTimestamp(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, -1)}000Z`;
 }

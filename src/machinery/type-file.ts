@@ -55,7 +55,7 @@ export class TypeFile<T> {
     return type;
   }
 
-  /** Like get, but without caching, for types that are read once. */
+  /** Works like get, but without caching, for types that are read once. */
   peek(name: string): T | undefined {
     const bytes = this.#open();
     const place = this.#places.get(name);

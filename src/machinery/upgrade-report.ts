@@ -1,7 +1,7 @@
 /** What the cluster tells of an upgrade, and how commands and the web page say it. Pure. */
 import { listed } from './words.ts';
 
-/** At the API, for those whose role allows it. */
+/** The path at the API, for those whose role allows it. */
 export const upgradePath = '/kontiki/upgrade';
 
 export interface UpgradeTrouble {

@@ -46,7 +46,7 @@ export interface UsagePoint {
 
 export interface UsageHistory extends UsageSubject {
   node: string;
-  /** In order of time. A gap: it did not run, or its machine did not. */
+  /** The points in order of time. A gap: it did not run, or its machine did not. */
   points: UsagePoint[];
 }
 

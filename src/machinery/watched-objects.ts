@@ -9,7 +9,7 @@ export interface WatchedObject {
 }
 
 export const watchedObjectParameter = 'object';
-/** With the longest names, so many still fit into the head of a request. */
+/** The most objects of one watch: so many still fit into the head of a request with the longest names. */
 export const watchedObjectsMax = 32;
 
 export const canBeBundled = ({ group, resource }: { group: string; resource: string }): boolean =>

@@ -14,7 +14,7 @@ export function amountText(resource: string, amount: number): string {
   return `${trimmed(value)} ${binary[unit]}`;
 }
 
-/** At most two digits after the point, rounded down: what is free must not look like enough. */
+/** A number with at most two digits after the point, rounded down: what is free must not look like enough. */
 const trimmed = (value: number) => String(Math.floor(value * 100 + 1e-6) / 100);
 
 export function counted(count: number, one: string, many = `${one}s`): string {
@@ -35,7 +35,7 @@ const units: [seconds: number, name: string][] = [
   [1, 's'],
 ];
 
-/** In the largest unit that has two or more: `90 s`, `5 min`. */
+/** A time in the largest unit that has two or more: `90 s`, `5 min`. */
 export function durationText(seconds: number): string {
   const [size, name] = units.find(([size]) => seconds >= 2 * size) ?? [1, 's'];
   return `${Math.round(seconds / size)} ${name}`;
@@ -49,5 +49,5 @@ export function sinceText(time: string | number | null | undefined, nowMs: numbe
 /** The cure for what the reason before it says. */
 export const solved = 'solve this (it is retried automatically)';
 
-/** Without the point that a sentence of others may end with. */
+/** The text without the point that a sentence of others may end with. */
 export const plain = (text: string) => text.trim().replace(/\.$/, '');

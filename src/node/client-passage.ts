@@ -22,7 +22,7 @@ export class ClientPassage {
   readonly #closeMsMax: number;
   readonly #server: Server;
   readonly #clients = new Set<Socket>();
-  /** Since when each connection is silent, on the monotonic clock. Infinity: its client waits for an answer. */
+  /** The time since which each connection is silent, on the monotonic clock. Infinity: its client waits for an answer. */
   readonly #silent = new Map<Socket, number>();
   readonly #closing = new AbortController();
   #names: readonly string[] = [];

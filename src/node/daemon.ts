@@ -72,7 +72,7 @@ import { WatchedParts } from './watched-parts.ts';
 
 const farewellMs = 2_000;
 const heapLookMs = 3_000;
-/** Without a record a certificate is not handed out; the control loop tries again. */
+/** A certificate is not handed out without a record; the control loop tries again. */
 const recordMsMax = 10_000;
 
 export interface DaemonOptions {
@@ -101,7 +101,7 @@ export interface ControlPlaneOptions extends DaemonOptions {
 export interface Daemon {
   /** Ends the pods before the machine is switched off. Resolves when no pod runs any more, or when their time is over. The daemon runs on. */
   endPods(): Promise<void>;
-  /** With `openly` false the other machines are not told: the caller has already done that. */
+  /** The other machines are not told if `openly` is false: the caller has already done that. */
   stop(openly?: boolean): Promise<void>;
 }
 

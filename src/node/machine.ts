@@ -30,7 +30,7 @@ import { finishStaging } from './recovery/staging.ts';
 import { checkStart } from './start-checks.ts';
 import { startWorker } from './worker-daemon.ts';
 
-/** From here, no other command loads them. */
+/** They are exported from here, so no other command loads them. */
 export { createLogger } from '../lib/logger.ts';
 export { setDaemonOptions } from '../lib/v8-options.ts';
 
@@ -220,7 +220,7 @@ class Machine implements Daemon {
 
   async #dismiss(index: number): Promise<void> {
     const { nodeName, incarnation } = this.#identity();
-    // Through another machine, because this one's consensus reaches nobody any more.
+    // It asks through another machine, because this one's consensus reaches nobody any more.
     const cluster = new ClusterRelay(this.#paths.streamsSocket);
     const announce = () => cluster.announceAway(nodeName, incarnation, AbortSignal.timeout(farewellMs));
     try {

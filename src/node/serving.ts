@@ -120,7 +120,7 @@ export async function openApi(context: {
 }): Promise<void> {
   const { api, agent, config, authority, issuer, paths, clock, logger } = context;
   const tls = { ca: acceptedAuthorities(authority), ...(await servingCertificate(context)) };
-  // For clients that have connected to a worker. The key stays here.
+  // This is for clients that have connected to a worker. The key stays here.
   const certificateFor = async (names: readonly string[]) => ({
     ca: acceptedAuthorities(authority),
     ...(await issueServerCertificate(authority, names, clock)),
@@ -157,7 +157,7 @@ export function certificateRenewal(context: {
   const { servers, frontProxy, config, cluster, isDue = () => false, issuer, paths, clock, logger } = context;
   const { sharedAddress = () => undefined } = context;
   let issuedMs = clock.wallMs();
-  /** In the certificates that were issued here: it may have changed since the start. */
+  /** The address in the certificates that were issued here: it may have changed since the start. */
   let named: string | undefined;
   let signer: string | undefined;
   return new RepeatingTask({

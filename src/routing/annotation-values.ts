@@ -33,7 +33,7 @@ export function listOf(value: string, isGood: (item: string) => boolean): string
   return items.every(isGood) ? items : undefined;
 }
 
-/** As nginx writes sizes: 512, 8k, 20m, 1g. 0 means any size. */
+/** Reads a size as nginx writes it: 512, 8k, 20m, 1g. 0 means any size. */
 export function bytes(value: string): number | undefined {
   const [, number, unit = ''] = /^(\d{1,9})([kmg]?)$/i.exec(value) ?? [];
   if (number === undefined) return undefined;

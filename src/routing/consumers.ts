@@ -24,7 +24,7 @@ export interface ConsumersWish {
   denied?: readonly string[];
 }
 
-/** As `NAMESPACE/NAME`. */
+/** The Secrets, as `NAMESPACE/NAME`. */
 export const secretsOfConsumers = ({ all }: ConsumersWish) =>
   all.flatMap(({ namespace, secrets }) => secrets.map((name) => `${namespace}/${name}`));
 

@@ -17,7 +17,7 @@ type Demand =
   | { what: 'source'; value: string }
   /** A regular expression for the whole path. */
   | { what: 'path'; value: string }
-  /** With `regular` the value is a regular expression for the whole. */
+  /** The value is a regular expression for the whole if `regular` is set. */
   | { what: 'header' | 'query' | 'cookie'; name: string; value: string; regular?: true }
   /** Holds for a random part of the requests. */
   | { what: 'share'; part: number; of: number };
@@ -28,7 +28,7 @@ export interface Route {
   /** A name; `*.NAME` for names with one more label; `**.NAME` with one or more; `*` for all. */
   host: string;
   exact: boolean;
-  /** In the form that clients send. A prefix has no slash at its end. */
+  /** The path in the form that clients send. A prefix has no slash at its end. */
   path: string;
   /** All of them must hold. Of routes with the same host and path, the first one that fits counts. */
   when?: Condition[];
@@ -264,11 +264,11 @@ export interface RoutedCertificate {
 /** A part of the connections that a port gets, by the name that clients ask for by TLS. */
 export interface Stream {
   port: number;
-  /** As in a route. `*` for all, also without TLS. */
+  /** The host, as in a route. `*` for all, also without TLS. */
   host: string;
   /** Ends TLS here. */
   terminates: boolean;
-  /** With their shares; the connection is closed for one without a name. */
+  /** The backends with their shares; the connection is closed for one without a name. */
   backends: { name?: string; weight: number }[];
 }
 
@@ -278,7 +278,7 @@ export interface Datagrams {
   backends: { namespace: string; service: string; port: number; weight: number }[];
 }
 
-/** With `web` it takes requests, with `tls` everything comes by TLS. With neither it takes any connection. */
+/** A port takes requests with `web`, and everything comes by TLS with `tls`. With neither it takes any connection. */
 export interface ListeningPort {
   port: number;
   web: boolean;

@@ -1,6 +1,6 @@
 /** What is wrong with an Ingress or a route: a sentence for people, and its cause for whoever does more than tell it. */
 export interface RoutingProblem {
-  /** As Events name it: `BackendMissing`. */
+  /** The reason as Events name it: `BackendMissing`. */
   reason: string;
   message: string;
   /** Left out: nobody needs it. */

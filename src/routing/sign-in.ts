@@ -9,7 +9,7 @@ export interface QuestionAddress {
   /** Left out: the host of the request. */
   name?: string;
   port: number;
-  /** With the query. */
+  /** The path with the query. */
   path: string;
 }
 

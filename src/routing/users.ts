@@ -8,7 +8,7 @@ import type { Secret } from '../machinery/types.ts';
  */
 export type UsersForm = 'auth-file' | 'auth-map' | 'any';
 
-/** As `htpasswd` and `mkpasswd` write them: bcrypt, SHA-2, yescrypt, MD5 (Apache's and the old one), SHA-1. */
+/** Hashes as `htpasswd` and `mkpasswd` write them: bcrypt, SHA-2, yescrypt, MD5 (Apache's and the old one), SHA-1. */
 const hash = /^(\$(2[aby]|1|5|6|y|apr1)\$[\w./$=,-]+|\{SHA\}[\w+/]+=*)$/;
 export const isUserName = (name: string) => /^[^\s:"'\\\p{Cc}]+$/u.test(name);
 

@@ -24,7 +24,7 @@ export function wholeIn(value: unknown): number | undefined {
 
 const unitSeconds: Record<string, number> = { ms: 0.001, s: 1, m: 60, h: 3600 };
 
-/** As `1m30s`, or a number of seconds. */
+/** Reads a time such as `1m30s`, or a number of seconds. */
 export function secondsIn(value: unknown): number | undefined {
   const text = textIn(value) ?? '';
   if (/^\d{1,9}$/.test(text)) return Number(text);

@@ -30,10 +30,10 @@ export interface NoPreemption {
   waitsFor?: string;
 }
 
-/** At least the budgets that select the pod. */
+/** Gives at least the budgets that select the pod. */
 export type BudgetsOf = (pod: Pod) => readonly PodDisruptionBudget[];
 
-/** After this many candidates the rest of a large cluster is not tried. */
+/** The rest of a large cluster is not tried after this many candidates. */
 const candidatesMin = 100;
 
 export function preempt(

@@ -17,13 +17,13 @@ export interface RebalancerOptions {
   readonly logger: Logger;
   readonly recorder: EventRecorder;
   readonly cache: ClusterCache;
-  /** Between two moves, and before the first. */
+  /** The pause between two moves, and before the first. */
   readonly pauseMs: number;
   /** Whether pods wait for a node: they come first. */
   readonly isBusy: () => boolean;
 }
 
-/** After so many pauses a machine counts as settled. */
+/** A machine counts as settled after so many pauses. */
 const pausesMax = 200;
 
 export class Rebalancer {

@@ -69,7 +69,7 @@ export function nextMove(cluster: Snapshot, { arrived, spared }: RebalancingLimi
   return waits ? 'unsettled' : undefined;
 }
 
-/** By cpu or memory, whichever is fuller. */
+/** The load by cpu or memory, whichever is fuller. */
 function loadOf({ assumed, allocatable }: NodeState): number {
   return Math.max(assumed.cpuMilli / (allocatable.cpuMilli || 1), assumed.memoryBytes / (allocatable.memoryBytes || 1));
 }

@@ -5,7 +5,7 @@ import type { PodNeeds } from './pod-needs.ts';
 import { scores } from './scores/index.ts';
 import type { Decision, Snapshot } from './types.ts';
 
-/** In clusters with more nodes than this, the search ends when enough are suitable. */
+/** The search ends when enough nodes are suitable, in clusters with more than this. */
 const smallMax = 100;
 /** What is enough for a pod that prefers no nodes. */
 const enoughForPlain = 50;

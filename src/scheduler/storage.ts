@@ -10,7 +10,7 @@ import { dataSourceOf, sourceVolume } from '../machinery/volumes/snapshots.ts';
 export interface Storage {
   claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
   volume(name: string): PersistentVolume | undefined;
-  /** At least the free volumes, and those that name the claim or what it is to be a copy of. */
+  /** Gives at least the free volumes, and those that name the claim or what it is to be a copy of. */
   volumes(claim: PersistentVolumeClaim): readonly PersistentVolume[];
   storageClass(name: string): StorageClass | undefined;
   /** How many volumes of a storage driver the node can have; undefined: any number. */
@@ -25,7 +25,7 @@ export interface Storage {
   hasRefused(claim: PersistentVolumeClaim, node: string): boolean;
 }
 
-/** For clusters without volumes. */
+/** The storage for clusters without volumes. */
 export const noStorage: Storage = {
   claim: () => undefined,
   volume: () => undefined,

@@ -23,7 +23,7 @@ export interface Snapshot {
   devices: Devices;
   /** The services to which machines lead this port. */
   servicesAt: (port: Port) => readonly Service[];
-  /** For pods without constraints of their own. */
+  /** The defaults for pods without constraints of their own. */
   defaultSpread: readonly DefaultSpread[];
   /** See `domainsOf`. */
   domains: Map<string, ReadonlySet<string>>;
@@ -82,7 +82,7 @@ export interface Check {
 /** Why a node cannot take a pod. Filters add details. */
 export interface Failure {
   filter: string;
-  /** In the words of Kubernetes' events: `Insufficient cpu`. Each is counted separately. */
+  /** The reasons in the words of Kubernetes' events: `Insufficient cpu`. Each is counted separately. */
   reasons: readonly string[];
   /** The same for programs, where the filter has several reasons. */
   cause?: RefusalCause;
@@ -121,7 +121,7 @@ export interface Decision {
   refusal?: Failure;
   /** The victims, or the reason why there are none. */
   preemption?: { node: string; victims: readonly string[] } | string;
-  /** In a large cluster the search ends when enough nodes are suitable. */
+  /** The nodes that were looked at: in a large cluster the search ends when enough are suitable. */
   nodes: NodeVerdict[];
   /** Points before weighting, for the suitable nodes in their order. Scores that are equal for all nodes are left out. */
   scores?: Partial<Record<ScoreName, readonly number[]>>;

@@ -28,7 +28,7 @@ export class VolumeBinder implements Storage {
   readonly #drivers: DriverStorage;
   /** The end of each refusal, by claim uid and node. Removed with the claim, or when it is bound. */
   readonly #refusals = new Map<string, Map<string, number>>();
-  /** By the key of the claim. */
+  /** Those who wait, by the key of the claim. */
   readonly #waiting = new SetMap<() => void>();
   /** Free volumes as they are being written for a claim, by name. Without them, pods that come together would all choose the same one. */
   readonly #taken = new Map<string, PersistentVolume>();

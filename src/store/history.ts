@@ -120,7 +120,7 @@ export class History {
   }
 
   /**
-   * For each key with `prefix` that changed after `revision`: its record as of that revision, or undefined if it did not exist.
+   * The record as of `revision` of each key with `prefix` that changed after it, or undefined if it did not exist.
    */
   recordsAt(revision: number, prefix: string): Map<string, StoreRecord | undefined> {
     const records = new Map<string, StoreRecord | undefined>();

@@ -8,7 +8,7 @@ const slabBytes = 16 * 1024;
 const sharingBytesMax = slabBytes / 4;
 /** Collections with a slab that has room. Beyond it all begin a new one. */
 const collectionsMax = 256;
-/** Up to three folders of a key, as in /registry/core/pods/. */
+/** Matches up to three folders of a key, as in /registry/core/pods/. */
 const collection = /^(?:\/[^/]*(?=\/)){0,3}/;
 
 const slabs = new Map<string, { memory: Buffer; used: number }>();

@@ -10,7 +10,7 @@ import type { StoreRecord } from './types.ts';
 const chunkLengthMax = 512;
 const chunkLengthMin = 128;
 
-/** From surrogates on, the order of UTF-16 code units differs from that of UTF-8 bytes. */
+/** The order of UTF-16 code units differs from that of UTF-8 bytes from surrogates on. */
 const wideCharacter = /[\ud800-\uffff]/;
 
 /** Compares two well-formed strings in the byte order of their UTF-8 forms. */

@@ -26,7 +26,7 @@ export class RequestWindow {
   readonly hash = new SetHash();
   readonly #capacity: number;
   readonly #results = new Map<string, TransactionResult>();
-  /** In order of arrival. The one at index i has the sequence number #base + i. */
+  /** The requests in order of arrival. The one at index i has the sequence number #base + i. */
   #recorded: RecordedRequest[] = [];
   #base: number;
   #head = 0;

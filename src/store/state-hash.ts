@@ -15,7 +15,7 @@ export class SetHash {
     this.toggle(`${key.length} ${key} ${createRevision} ${modRevision} `, value);
   }
 
-  /** Like toggleRecord, for a member given as text and bytes. */
+  /** Works like toggleRecord, for a member given as text and bytes. */
   toggle(text: string, bytes?: Uint8Array): void {
     const head = crc32(text);
     this.#heads ^= scattered(head);

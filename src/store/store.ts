@@ -219,7 +219,7 @@ export class Store implements StoreReader {
     this.#watches.endAll('restored');
   }
 
-  /** From now on `recorder` gets every change. There is one at most. */
+  /** `recorder` gets every change from now on. There is one at most. */
   record(recorder: StoreRecorder): void {
     this.#recorder = recorder;
   }
@@ -327,7 +327,7 @@ export class Store implements StoreReader {
     return new State(applied, records, requests);
   }
 
-  /** After an error the disk may have either state. Only a restart can tell which. */
+  /** The disk may have either state after an error. Only a restart can tell which. */
   async #commit(generation: NewGeneration | undefined, state: State): Promise<void> {
     const { applied, requests } = state;
     try {
@@ -368,7 +368,7 @@ export class Store implements StoreReader {
     }
   }
 
-  /** After a disk failure nothing more is applied, and `onFailure` is called once. */
+  /** Nothing more is applied after a disk failure, and `onFailure` is called once. */
   #fail(cause: unknown): StoreError {
     if (this.#failure) return this.#failure;
     const error =

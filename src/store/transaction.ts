@@ -30,7 +30,7 @@ function checkKey(key: unknown): asserts key is string {
   }
 }
 
-/** Up to this many keys are compared with each other without a set. Nearly all writes have fewer. */
+/** The most keys that are compared with each other without a set. Nearly all writes have fewer. */
 const fewKeys = 8;
 
 function checkUnique(items: readonly { key: string }[], what: string): void {

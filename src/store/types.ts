@@ -12,7 +12,7 @@ export interface StoreRecord {
   readonly modRevision: number;
 }
 
-/** With `modRevision` 0 the key must not exist. Otherwise, its last change must have that revision. */
+/** The key must not exist if `modRevision` is 0. Otherwise, its last change must have that revision. */
 export interface Condition {
   key: string;
   modRevision: number;
@@ -33,7 +33,7 @@ export interface Origin {
   /** Wall time of the machine that took the request. */
   atMs: number;
   user: string;
-  /** For example `kubectl`. */
+  /** The program, for example `kubectl`. */
   program: string;
 }
 
@@ -51,7 +51,7 @@ export type TransactionResult =
 
 export interface StoreEvent {
   type: 'put' | 'delete';
-  /** For 'delete', the last record. */
+  /** The record; for 'delete' the last one. */
   record: StoreRecord;
   /** The previous record; undefined when the key was created. */
   previous: StoreRecord | undefined;

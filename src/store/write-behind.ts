@@ -11,7 +11,7 @@ import type { RequestWindow } from './request-window.ts';
 import type { AppliedState } from './state.ts';
 import type { StoreRecord } from './types.ts';
 
-/** With this many bytes waiting, the next batch starts at once. */
+/** The next batch starts at once when this many bytes wait. */
 const hurryBytes = 4 * 1024 * 1024;
 /** `settled` waits while more bytes than this are not on disk. */
 export const pendingBytesMax = 32 * 1024 * 1024;

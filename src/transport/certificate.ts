@@ -15,7 +15,7 @@ const { integer, bits, octets, sequence } = derTag;
 const ecdsaWithSha256 = Buffer.from('06082a8648ce3d040302', 'hex');
 const identityExtension = Buffer.from('060a2b0601040183a25a0101', 'hex');
 const isTrue = Buffer.from('0101ff', 'hex');
-/** From 1970 to 2200: the first as UTCTime, the second as GeneralizedTime. */
+/** A validity from 1970 to 2200: the first as UTCTime, the second as GeneralizedTime. */
 const always = der(sequence, der(0x17, Buffer.from('700101000000Z')), der(0x18, Buffer.from('22000101000000Z')));
 /** Parts of a certificate's body that have a number instead of a type. */
 const numbered = { version: 0xa0, extensions: 0xa3 };
@@ -56,7 +56,7 @@ export async function peerOfCertificate(raw: Uint8Array): Promise<PeerId> {
     if (certificate.issuer !== certificate.subject || !certificate.verify(certificate.publicKey))
       throw new Error('it is not signed by its own key');
     const [identity, signature] = proofIn(raw);
-    // As OpenSSL reads it, which has checked by it that the other side holds the key.
+    // The key is taken as OpenSSL reads it, which has checked by it that the other side holds the key.
     const key = certificate.publicKey.export({ type: 'spki', format: 'der' });
     if (!identity || !signature) throw new Error('it proves no identity');
     const publicKey = publicKeyFromProtobuf(identity.content);

@@ -18,11 +18,11 @@ const sendBytesMax = 512 * 1024;
  * leave room for two heartbeats. Otherwise it takes the place of the next one's, and from then on all go alone.
  */
 const signIntervalMs = { along: 400, alone: 900, patient: 1_900 } as const;
-/** After this many ticks without a frame, the writer sends an empty one. Where heartbeats come once for each tick, a tick may lie between two. */
+/** The writer sends an empty frame after this many ticks without one. Where heartbeats come once for each tick, a tick may lie between two. */
 const quietTicksMax = { usual: 1, patient: 2 } as const;
 /**
- * After this many silent ticks, the other side counts as dead. Among hundreds of machines it gets longer: when a busy one is late, all would connect to it
- * anew, which costs far more than what it was late with.
+ * The other side counts as dead after this many silent ticks. Among hundreds of machines it gets longer: when a busy one is late, all would
+ * connect to it anew, which costs far more than what it was late with.
  */
 const silentTicksMax = { usual: 2, patient: 5 } as const;
 
@@ -127,7 +127,7 @@ export class FrameWriter {
     }
   }
 
-  /** As many frames as fit into one send, but at least one. */
+  /** Takes as many frames as fit into one send, but at least one. */
   #take(): Buffer {
     let count = 0;
     let bytes = 0;

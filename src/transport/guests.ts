@@ -20,7 +20,7 @@ export interface GuestsOptions {
 
 export class Guests {
   readonly #options: GuestsOptions;
-  /** In the order of their introduction. */
+  /** The guests in the order of their introduction. */
   readonly #known = new Map<PeerId, { addresses: string[]; untilMs: number }>();
   readonly #dials = new Map<PeerId, Promise<Connection>>();
 

@@ -6,7 +6,7 @@ import type { PeerId } from './types.ts';
 
 export interface Identity {
   id: PeerId;
-  /** In libp2p's protobuf form. Secret. */
+  /** The key in libp2p's protobuf form. Secret. */
   privateKey: Uint8Array;
 }
 

@@ -38,7 +38,7 @@ export class SecuredStream extends AbstractMessageStream {
     const socket = this.#socket;
     if (socket.writableCorked === 0) {
       socket.cork();
-      // After all microtasks of this callback.
+      // This runs after all microtasks of this callback.
       queueMicrotask(() => process.nextTick(() => socket.uncork()));
     }
     const sentBytes = pieces.byteLength;

@@ -19,7 +19,7 @@ const bytesPerMs = 125_000;
 interface WindowedStream extends Stream {
   recvWindow: number;
   recvWindowCapacity: number;
-  /** In milliseconds, as the last ping of the connection took; -1 before the first. */
+  /** The milliseconds that the last ping of the connection took; -1 before the first. */
   getRTT(): number;
   sendWindowUpdate(): void;
 }

@@ -222,7 +222,7 @@ export class Transport {
   }
 
   /**
-   * For some minutes, this peer and that one may use services of each other that are open to guests, although neither needs to know the other as a
+   * This peer and that one may use services of each other that are open to guests for some minutes, although neither needs to know the other as a
    * member.
    */
   introduce(peer: PeerAddress): void {

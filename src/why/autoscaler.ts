@@ -8,7 +8,7 @@ const measurable = 'give every container of its pods a request for that resource
 const served =
   'install an adapter that serves this metric, such as prometheus-adapter or KEDA, or correct the name of the metric';
 
-/** By the reason of the condition that is false. */
+/** The cures, by the reason of the condition that is false. */
 const curesByReason: Readonly<Record<string, string>> = {
   ScalingDisabled: 'give its target a pod',
   FailedGetScale: 'create its target, or correct spec.scaleTargetRef',

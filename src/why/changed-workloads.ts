@@ -17,7 +17,7 @@ export interface Replacement {
   coming: PlannedPod[];
   /** How many of `ending` may be down at a time until others have replaced them. */
   down: number;
-  /** With none down: how many are created before the first one ends. */
+  /** How many are created before the first one ends, when none may be down. */
   surge?: number;
 }
 
@@ -63,7 +63,7 @@ function ofDeployment(deployment: Deployment, { pods, sets }: Around): Replaceme
   return { ending, coming, down, ...(replaced > 0 && down === 0 && { surge }) };
 }
 
-/** As the controller makes it, with a uid of its own. */
+/** The next ReplicaSet as the controller makes it, with a uid of its own. */
 function nextSet({ metadata, spec, status }: Deployment): ReplicaSet {
   const template = spec?.template ?? ({} as PodTemplateSpec);
   const hash = templateHash(template, status?.collisionCount);

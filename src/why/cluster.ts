@@ -9,7 +9,7 @@ import { explainedKind } from './question.ts';
 import type { Sources } from './sources.ts';
 
 export interface Trouble extends Explanation {
-  /** As in `kubectl get RESOURCE`. */
+  /** The resource, as in `kubectl get RESOURCE`. */
   resource: string;
   kind: string;
   namespace?: string;
@@ -99,7 +99,7 @@ function sickMachine(object: Node): Found[] {
   return bad ? [{ resource: r.nodes, object, sinceMs: timeMs(bad.lastTransitionTime) }] : [];
 }
 
-/** Since when a pod is broken, and not just starting or ending. Undefined: it is not. */
+/** The time since which a pod is broken, and not just starting or ending. Undefined: it is not. */
 export function sickSinceMs(pod: Pod, nowMs: number): number | undefined {
   const { metadata, spec, status } = pod;
   if (isFinished(pod) || metadata.deletionTimestamp) return undefined;

@@ -72,7 +72,7 @@ export function stuckContainer(
   }
 }
 
-/** As machines list their images. A name that is none is on no list. */
+/** The name as machines list their images. A name that is none is on no list. */
 function fullName(image: string): string {
   try {
     return formatReference(parseReference(image));

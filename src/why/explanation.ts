@@ -1,6 +1,6 @@
 /** What is told of an object besides its recorded decisions. */
 export interface Explanation {
-  /** In a few words, such as `Pending`. */
+  /** The state in a few words, such as `Pending`. */
   state: string;
   /** The most important first. */
   why: string[];

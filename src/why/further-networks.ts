@@ -12,7 +12,7 @@ interface Caller {
   node?: string;
 }
 
-/** Between these devices and the network card below them the kernel forwards nothing. */
+/** The kernel forwards nothing between these devices and the network card below them. */
 const separated = ['macvlan', 'ipvlan'];
 
 const furtherOf = (pod: Pod) => readNetworkStatus(pod).filter((network) => !network.default);

@@ -16,7 +16,7 @@ import { silentPorts } from './service.ts';
 import type { Sources } from './sources.ts';
 
 export interface IngressExplanation extends Explanation {
-  /** As far as the caller may know. */
+  /** Whether it is served, as far as the caller may know. */
   isServed: boolean;
   ofServices?: OfServices;
 }

@@ -11,7 +11,7 @@ import type { Sources } from './sources.ts';
 /** Pods whose reasons are looked for; the others are counted. */
 const lookedAtMax = 4;
 
-/** For workloads that lack pods and whose status does not say why: events tell that the last one could not be made. */
+/** Events tell that the last pod could not be made, for workloads that lack pods and whose status does not say why. */
 export async function whyNotMade(owner: KubeObject, sources: Sources, what = 'pods'): Promise<string | undefined> {
   const last = (await sources.events(owner)).find(({ reason }) => reason === 'FailedCreate' || reason === 'SuccessfulCreate');
   if (last?.reason !== 'FailedCreate') return undefined;

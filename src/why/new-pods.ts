@@ -46,7 +46,7 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
   let admitted: Pod;
   const specs: PersistentVolumeClaim['spec'][] = [];
   try {
-    // Under generated names, since claims stay when their pods go.
+    // They are tried under generated names, since claims stay when their pods go.
     for (const { spec, metadata } of claimsFor(first, nameOf(first.pod, from), uidOf(from))) {
       const { name: _, ownerReferences: __, ...rest } = metadata;
       const claim = { metadata: { ...rest, generateName: 'what-if-' }, ...(spec && { spec }) };

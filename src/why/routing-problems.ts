@@ -10,7 +10,7 @@ import type { Sources } from './sources.ts';
 
 export interface ReadSecrets {
   find: FindSecret;
-  /** As `NAMESPACE/NAME`. The caller may not even know whether they exist. */
+  /** The Secrets, as `NAMESPACE/NAME`. The caller may not even know whether they exist. */
   unread: ReadonlySet<string>;
 }
 
@@ -30,7 +30,7 @@ export async function readSecrets(keys: readonly string[], sources: Sources): Pr
   return { find: (namespace, name) => found.get(`${namespace}/${name}`), unread };
 }
 
-/** By service: those reasons that are about its clients alone. */
+/** The reasons that are about a service's clients alone, by service. */
 export type OfServices = Record<string, string[]>;
 
 export interface KnownProblems extends Pick<Explanation, 'why' | 'cures'> {

@@ -145,7 +145,7 @@ export class Sources {
     return withoutMachines(decision);
   }
 
-  /** Without the names of those in other namespaces that the caller may not read. */
+  /** The refusal without the names of those in other namespaces that the caller may not read. */
   async #withKnownHolders(refusal: Refusal, own: string | undefined): Promise<Refusal> {
     if (!refusal.holders) return refusal;
     const holders = await Promise.all(

@@ -41,7 +41,7 @@ export interface TriedManifest extends AppliedObject {
 
 export interface Trial {
   copy: Copy;
-  /** For objects that name none. */
+  /** The namespace for objects that name none. */
   namespace: string;
   /** `kubectl`: as `kubectl apply` does it. */
   fieldManager: string;

@@ -14,9 +14,9 @@ import { groupedByService, type OfServices } from './routing-problems.ts';
 import type { Sources } from './sources.ts';
 
 export interface Way {
-  /** As in a browser, such as `https://shop.example.com/cart`. The host `*` is any name that leads to the machines. */
+  /** The address as in a browser, such as `https://shop.example.com/cart`. The host `*` is any name that leads to the machines. */
   address: string;
-  /** In the namespace of the entrance, unless this says otherwise. */
+  /** The namespace, which may be another than that of the entrance. */
   namespace: string;
   service: string;
   port: string;
@@ -26,14 +26,14 @@ export interface Way {
 
 /** An object that lets clients in. */
 export interface Entrance {
-  /** As in `kubectl get RESOURCE`. */
+  /** The resource, as in `kubectl get RESOURCE`. */
   resource: string;
   kind: string;
   namespace: string;
   name: string;
   ways: Way[];
   problems: string[];
-  /** By service: those of the problems that are about the ways to it alone. */
+  /** The problems that are about the ways to one service alone, by service. */
   problemsOf?: OfServices;
 }
 

@@ -9,7 +9,7 @@ import { namesOf } from './machine-effects.ts';
 
 /** What becomes of a pod. Names of new ones are made up. */
 export interface PodFate {
-  /** With its namespace. */
+  /** The pod's name with its namespace. */
   pod: string;
   /** The machine that it is on now. */
   from?: string;

@@ -25,7 +25,7 @@ export interface AppliedAnswer extends WhatIfAnswer {
 
 interface Question {
   manifests: readonly Manifest[];
-  /** For objects that name none. */
+  /** The namespace for objects that name none. */
   namespace: string;
   copy: (signal: AbortSignal) => Promise<Copy>;
   signal: AbortSignal;
@@ -179,7 +179,7 @@ class Attempt {
     return { made: all, refusals };
   }
 
-  /** As control loops do it: until the API refuses one. `dryRun`: not even the copy has them then. */
+  /** Creates pods as control loops do: until the API refuses one. `dryRun`: not even the copy has them then. */
   async #create({ after }: Rolled, coming: readonly PlannedPod[], dryRun = false): Promise<{ made: Pod[]; refusal?: string }> {
     const { system } = this.#copy;
     const of = { namespace: after.metadata.namespace ?? '', dryRun, signal: this.#signal };

@@ -104,7 +104,7 @@ async function scaling(
   return { ...found, text: textOf(found, outcome, () => 0) };
 }
 
-/** Until a machine that has failed is given up, and the pod with it. */
+/** The time until a machine that has failed is given up, and the pod with it. */
 function secondsUntilReplaced(pod: Pod, { deadAfterMs, fencedAfterMs }: WhatIfOptions): number {
   const toleratedMs = (toleratedSeconds(pod.spec?.tolerations, unreachableTaint) ?? 0) * 1_000;
   return Math.ceil((deadAfterMs + Math.max(toleratedMs, needsLease(pod) ? fencedAfterMs : 0)) / 1_000);

@@ -41,7 +41,10 @@ export interface FurtherNetworksOptions {
   podRanges?: readonly string[];
 }
 
-/** On a NetworkAttachmentDefinition, as Multus reads it: the resource of a device plugin, whose devices the network's plugins need. */
+/**
+ * The annotation of a NetworkAttachmentDefinition, as Multus reads it, that names the resource of a device plugin whose devices the network's
+ * plugins need.
+ */
 const resourceAnnotation = 'k8s.v1.cni.cncf.io/resourceName';
 /** The name that pods show for the network of all pods. */
 const defaultName = 'kontiki';
@@ -235,7 +238,7 @@ class FurtherNetworks {
     return { ...attachment, ...(defaultRoute && { defaultRoute }) };
   }
 
-  /** With the resource whose devices its plugins need. */
+  /** The network's definition, with the resource whose devices its plugins need. */
   async #definition({ namespace, name }: SelectedNetwork, signal?: AbortSignal): Promise<NetworkList & { resource?: string }> {
     const { client, networks } = this.#options;
     const shown = `NetworkAttachmentDefinition ${namespace}/${name}`;

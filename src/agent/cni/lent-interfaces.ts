@@ -52,9 +52,9 @@ export function withLentInterfaces(options: LentInterfacesOptions): MachineNetwo
 }
 
 interface Loan {
-  /** On the machine. */
+  /** The interface's name on the machine. */
   name: string;
-  /** In the pod, as the device asks. */
+  /** The interface's name in the pod, as the device asks. */
   podName: string;
   podUid: string;
   /** NAMESPACE/NAME. */

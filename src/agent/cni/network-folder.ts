@@ -64,7 +64,7 @@ export class NetworkFolder {
     return { ...list, plugins };
   }
 
-  /** Since version 1.1.0 other programs can add plugins, each in a file of the folder that has the network's name. */
+  /** Other programs can add plugins since version 1.1.0, each in a file of the folder that has the network's name. */
   async #furtherPlugins(name: string) {
     const folder = join(this.path, name);
     const files = (await entries(folder)).filter((file) => file.endsWith('.conf')).map((file) => join(folder, file));

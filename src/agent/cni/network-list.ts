@@ -88,7 +88,7 @@ function listOf(config: Record<string, unknown>, refuse: Refusal, name: string |
   };
 }
 
-/** In the field both forms are found. */
+/** Both forms are found in the field. */
 const isSet = (value: unknown) => value === true || value === 'true';
 
 function versionsOf({ cniVersion, cniVersions: listed }: Record<string, unknown>, refuse: Refusal): CniVersion[] {

@@ -28,7 +28,7 @@ export function networkStatus(networks: readonly ShownNetwork[]): string {
   return JSON.stringify(entries, null, 4);
 }
 
-/** As Multus writes it, too. What cannot be read counts as none. */
+/** Reads the status also as Multus writes it. What cannot be read counts as none. */
 export function readNetworkStatus({ metadata }: Pick<Pod, 'metadata'>): { name: string; ips?: string[]; default?: boolean }[] {
   try {
     const networks: unknown = JSON.parse(metadata.annotations?.[statusAnnotation] ?? '[]');

@@ -1,11 +1,11 @@
 /** What a plugin has made, from its result of any version: section 5 of the specification. Pure. */
 
 export interface PodInterface {
-  /** As the pod sees it. */
+  /** The name as the pod sees it. */
   name: string;
   mac?: string;
   mtu?: number;
-  /** Without the length of the network's prefix. */
+  /** The addresses, without the length of the network's prefix. */
   ips: readonly string[];
   gateways: readonly string[];
   dns: { nameservers?: string[]; domain?: string; search?: string[]; options?: string[] };
@@ -20,7 +20,7 @@ interface AddressConfig {
 interface Result {
   interfaces?: { name?: string; mac?: string; mtu?: number; sandbox?: string }[];
   ips?: AddressConfig[];
-  /** Up to version 0.2.0. */
+  /** The form of results up to version 0.2.0. */
   ip4?: { ip?: string; gateway?: string };
   ip6?: { ip?: string; gateway?: string };
   dns?: PodInterface['dns'];

@@ -19,7 +19,7 @@ export interface SelectedNetwork {
   /** The name that the pod sees. */
   interface: string;
   capabilities: CapabilityArguments;
-  /** For plugins that take further arguments; left out: none. */
+  /** Values for plugins that take further arguments; left out: none. */
   cniArgs?: Record<string, unknown>;
   /** The pod's default routes lead there; left out: they stay as they are. */
   defaultRoute?: readonly string[];

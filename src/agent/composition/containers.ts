@@ -13,7 +13,7 @@ export interface ContainerParts {
   runtime: PodRuntime;
   sandboxes: Sandboxes;
   sessions: Sessions;
-  /** As the Node tells it. */
+  /** The runtime's version as the Node tells it. */
   version: () => string;
   /** The error that keeps pods from starting; undefined when they can start. */
   problem: () => unknown;

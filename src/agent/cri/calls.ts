@@ -188,7 +188,7 @@ const service = 'runtime.v1';
 export const calls = { ...runtimeCalls, ...imageCalls };
 export type CallName = keyof typeof calls;
 
-/** As in the path of the HTTP request. */
+/** The name of a call as in the path of the HTTP request. */
 export const pathOf = (name: CallName): string => `${service}.${name in imageCalls ? 'ImageService' : 'RuntimeService'}/${name}`;
 
 export type RequestOf<Name extends CallName> = MessageOf<(typeof calls)[Name][0]>;

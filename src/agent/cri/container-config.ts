@@ -129,7 +129,7 @@ function deviceOf(device: HostDevice, { devices = [] }: OciResources, bundle: st
   return { containerPath: path, hostPath: deviceFile(bundle, device), permissions: rule?.access ?? 'rwm' };
 }
 
-/** Without a user of the pod, the runtime takes the image's, which it can look up in the image. */
+/** The runtime takes the image's user if the pod names none, and can look it up in the image. */
 function usersOf({ pod, container, spec, image }: CreateOptions) {
   const [own = {}, shared = {}] = [container.securityContext, pod.spec?.securityContext];
   const runAsUser = own.runAsUser ?? shared.runAsUser;

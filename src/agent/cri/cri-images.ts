@@ -28,7 +28,7 @@ export interface CriImagesOptions {
   logger: Logger;
 }
 
-/** As long as the kubelet's own limit for a pull without progress would let a slow one last. */
+/** A pull may last as long as the kubelet's own limit for one without progress would let a slow one last. */
 const pullMs = 24 * 3_600_000;
 
 export class CriImages implements ImageStore {
@@ -61,7 +61,7 @@ export class CriImages implements ImageStore {
     return diskUsage(imageFilesystems[0]?.fsId?.mountpoint ?? dataDir);
   }
 
-  /** As last known when the runtime does not answer: the Node tells both. */
+  /** The images; those last known when the runtime does not answer, since the Node tells both. */
   async list(): Promise<Image[]> {
     await this.#images.refresh().catch((error: unknown) => {
       if (!isAgentError(error, 'RuntimeAway')) throw error;

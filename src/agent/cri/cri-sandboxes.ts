@@ -25,7 +25,7 @@ const fileOf = (paths: PodPaths) => join(dirname(paths.netns), 'sandbox.json');
 export class CriSandboxes implements Sandboxes {
   readonly #client: CriClient;
   readonly #dataDir: string;
-  /** For the sandboxes that are being made, by the pod's uid: the error whose words the runtime repeats. */
+  /** The error whose words the runtime repeats, for each sandbox that is being made, by the pod's uid. */
   readonly #notConnected = new Map<string, unknown>();
 
   constructor(client: CriClient, dataDir: string) {
@@ -70,7 +70,7 @@ export class CriSandboxes implements Sandboxes {
     return this.removeAll(pod.metadata.uid!);
   }
 
-  /** With the containers in them. */
+  /** Removes the pod's sandboxes with the containers in them. */
   async removeAll(podUid: string): Promise<void> {
     for (const { id = '' } of await this.#list(podUid)) {
       await this.#client.call('StopPodSandbox', { podSandboxId: id });

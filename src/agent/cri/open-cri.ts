@@ -11,7 +11,7 @@ import { RuntimeWatch } from './runtime-watch.ts';
 import { WritableLayers } from './writable-layers.ts';
 
 export interface CriOptions {
-  /** For example unix:///run/containerd/containerd.sock. */
+  /** The runtime's socket, for example unix:///run/containerd/containerd.sock. */
   endpoint: string;
   dataDir: string;
   agentSocket: string;

@@ -43,7 +43,7 @@ export class RuntimeWatch {
     this.#task = new RepeatingTask({ clock, intervalMs: lookMs, run: () => this.#look(), onError });
   }
 
-  /** For example `containerd`. */
+  /** The runtime's name, for example `containerd`. */
   get name(): string {
     return this.#name;
   }

@@ -6,7 +6,7 @@ import { sysctlsOf } from '../runtime/spec.ts';
 import type { SandboxRequest } from '../runtime/types.ts';
 import { namespaceModes, type namespaceOptions, profileTypes, type SandboxConfig } from './calls.ts';
 
-/** On sandboxes and containers: the labels that other programs for CRI runtimes know, too. */
+/** The labels of sandboxes and containers that other programs for CRI runtimes know, too. */
 export const podUidLabel = 'io.kubernetes.pod.uid';
 
 export function labelsOf({ metadata }: Pod): Record<string, string> {

@@ -32,7 +32,7 @@ export async function answerEdits(answer: DeviceAnswer, onMachine: (path: string
   };
 }
 
-/** As container engines do, a missing source becomes a folder. */
+/** A missing source becomes a folder, as with container engines. */
 async function ensure(path: string): Promise<void> {
   const isMissing = await stat(path).then(
     () => false,

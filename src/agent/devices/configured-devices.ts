@@ -38,7 +38,7 @@ export interface ConfiguredDevicesOptions {
 interface Known {
   paths: DevicePath[];
   cdiDevices: string[];
-  /** As identityOf tells; undefined: not there. */
+  /** What identityOf tells of the device; undefined: it is not there. */
   identity?: string;
   /** Why it is not there. */
   problem?: string;

@@ -107,7 +107,7 @@ export class DeviceManager {
     }
   }
 
-  /** From now on pods hear of their devices. */
+  /** Pods hear of their devices from now on. */
   follow(users: DeviceUsers): void {
     this.#users = users;
     for (const resource of this.stock.resources) this.#examine(resource);

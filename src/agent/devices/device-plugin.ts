@@ -11,7 +11,7 @@ import type { Device } from './stock.ts';
 
 export interface DevicePluginOptions {
   resource: string;
-  /** On this machine. */
+  /** The plugin's socket on this machine. */
   socket: string;
   /** Left out: the plugin is asked for them. */
   options?: PluginOptions | undefined;

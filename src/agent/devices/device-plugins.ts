@@ -27,7 +27,7 @@ export interface DevicePluginsOptions {
 
 /** Plugins tell their devices at once, and one that restarts is back by then: nobody need know. */
 const restartMs = 10_000;
-/** As with kubelets, a plugin that stays away longer is not expected back. */
+/** A plugin that stays away longer is not expected back, as with kubelets. */
 const goneMs = 5 * 60_000;
 const retryMs = 2_000;
 

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import type { Clock, Timer } from '../../lib/clock.ts';
 
 /**
- * Between an event and the look. Old kernels report every write to /dev/null as an event of /dev, so the watch also rests that long.
+ * The pause between an event and the look. Old kernels report every write to /dev/null as an event of /dev, so the watch also rests that long.
  */
 const restMs = 200;
 /** The pause between looks on a machine without free watches, and for changes that reach no folder. */

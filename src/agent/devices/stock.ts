@@ -48,7 +48,7 @@ export class Stock {
     return [...this.#devices.keys()].sort();
   }
 
-  /** From now on the pod has what its record says. */
+  /** The pod has what its record says from now on. */
   hold(podUid: string, holder: DeviceHolder): void {
     this.#holders.set(podUid, holder);
   }

@@ -23,7 +23,7 @@ import { Zone } from './zone.ts';
 
 export interface DnsOptions {
   apiSocket: string;
-  /** At most one of each family. */
+  /** The addresses to answer at, at most one of each family. */
   addresses: readonly string[];
   domain: string;
   /** The machine's resolver file. */

@@ -1,7 +1,7 @@
 /** Parses DNS messages (RFC 1035) as far as forwarding needs it. Pure. */
 
 export interface Question {
-  /** In lower case, without a trailing dot. */
+  /** The name in lower case, without a trailing dot. */
   name: string;
   type: number;
   /** The offset after the question. */

@@ -48,7 +48,7 @@ export class DnsMetrics {
     ].join('');
   }
 
-  /** On a port that is free, unless one is given. */
+  /** Serves the metrics on a port that is free, unless one is given. */
   async serve(host: string, port = 0): Promise<Server> {
     const server = createServer((request, response) => {
       if (request.method !== 'GET' || request.url !== '/metrics') response.writeHead(404).end();

@@ -22,7 +22,7 @@ export class OwnAnswers {
     return answer;
   }
 
-  /** After `get` with the same revision. */
+  /** Keeps an answer, after `get` with the same revision. */
   put(query: Buffer, answer: Buffer): void {
     if (query.length > queryBytesMax) return;
     if (this.#answers.size >= entriesMax) this.#answers.clear();

@@ -31,7 +31,7 @@ export function diskSignals(name: 'nodefs' | 'imagefs', { bavail, blocks, bsize,
   };
 }
 
-/** From /proc/meminfo: the memory available without swapping. */
+/** The memory available without swapping, from /proc/meminfo. */
 export function memoryOf(meminfo: string): Observation | undefined {
   const kibibytes = (name: string) => /\d+/.exec(new RegExp(`^${name}:.*$`, 'm').exec(meminfo)?.[0] ?? '')?.[0];
   const [available, total] = [kibibytes('MemAvailable'), kibibytes('MemTotal')];
@@ -46,7 +46,7 @@ async function readPids(): Promise<Observation | undefined> {
   return pidsOf(pidMax!, threadsMax!, load!);
 }
 
-/** From pid_max, threads-max and loadavg, whose fourth field is `running/all`. */
+/** The process ids that are left, from pid_max, threads-max and loadavg, whose fourth field is `running/all`. */
 export function pidsOf(pidMax: string, threadsMax: string, load: string): Observation | undefined {
   const capacity = Math.min(Number(pidMax), Number(threadsMax));
   const used = Number(load.trim().split(/\s+/)[3]?.split('/')[1]);

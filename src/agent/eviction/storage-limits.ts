@@ -5,7 +5,7 @@ import type { PodSpec } from '../../machinery/types.ts';
 
 export interface NamedLimit {
   name: string;
-  /** As written in the spec. */
+  /** The limit as written in the spec. */
   limit: string;
 }
 

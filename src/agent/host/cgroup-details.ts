@@ -11,7 +11,7 @@ export interface DeviceIo {
 
 /** What the kernel does not tell is 0 or left out. */
 export interface CgroupDetails {
-  /** Below the root of the hierarchies. */
+  /** The path below the root of the hierarchies. */
   path: string;
   userNanos: number;
   systemNanos: number;
@@ -24,7 +24,7 @@ export interface CgroupDetails {
   /** How often the memory's limit was met. */
   limitHits: number;
   memoryKills: number;
-  /** Without those in cgroups below; 0 for a whole pod. */
+  /** The number of processes, without those in cgroups below; 0 for a whole pod. */
   processes: number;
   /** The most processes and threads together. Left out: no limit. */
   threadsMax?: number;

@@ -33,7 +33,7 @@ import { readKernelFile } from './kernel-file.ts';
 import type { CgroupLimits, CgroupReading } from './types.ts';
 
 export interface CgroupsOptions {
-  /** For example `kontiki` or `kontiki-lab/peer-1`; below each hierarchy's mount point. */
+  /** Our own cgroup, for example `kontiki` or `kontiki-lab/peer-1`; below each hierarchy's mount point. */
   root: string;
   clock?: Clock;
 }

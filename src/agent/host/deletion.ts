@@ -11,8 +11,8 @@ const timeoutMs = 10 * 60_000;
 
 /** Nothing may be mounted below `path`: of another file system there nothing is deleted, and this fails. AgentError 'CommandFailed'. */
 export async function deleteAll(executor: Pick<Executor, 'check'>, path: string): Promise<void> {
-  // Not synchronously: what was mounted on a folder, and still is for other processes, ends with it. A mirrored volume then writes its last
-  // changes, and may need this process for that.
+  // The removal is not synchronous: what was mounted on a folder, and still is for other processes, ends with it. A mirrored volume then writes
+  // its last changes, and may need this process for that.
   if (isSmall(path)) await rm(path, { recursive: true, force: true });
   else await executor.check('rm', ['-rf', '--one-file-system', path], { timeoutMs });
 }

@@ -46,7 +46,7 @@ const timeoutMsDefault = 60_000;
 /** The shortest time between two starts of an executor that keeps dying. */
 const restartIntervalMs = 1_000;
 
-/** Beside this file in the sources, beside the bundle in a build. */
+/** The program is beside this file in the sources, beside the bundle in a build. */
 const program = fileURLToPath(new URL('./executor.pl', import.meta.url));
 
 export interface WatchedExecutor extends Executor {

@@ -18,7 +18,7 @@ export interface MachineOptions {
 export interface MachineUsage {
   /** The average since the previous call, or since boot. */
   cpuMilli: number;
-  /** Without caches that the kernel can reclaim. */
+  /** The memory in use, without caches that the kernel can reclaim. */
   memoryBytes: number;
   /** Available to unprivileged users on the data folder's file system. */
   ephemeralStorageFreeBytes: number;
@@ -29,7 +29,7 @@ export interface Machine {
   readonly capacity: { cpuMilli: number; memoryBytes: number; ephemeralStorageBytes: number; pods: number };
   /** Bytes by resource, for example `hugepages-2Mi`; included in the memory. */
   readonly hugePages: Readonly<Record<string, number>>;
-  /** As `uname -r`. */
+  /** The kernel's version, as `uname -r` prints it. */
   readonly kernelVersion: string;
   /** PRETTY_NAME of os-release. */
   readonly osImage: string;

@@ -28,7 +28,7 @@ export function mountPointsBelow(mountinfo: string, dir: string): string[] {
 
 function mountsIn(mountinfo: string, dir: string): { point: string; type: string }[] {
   const found: { point: string; type: string }[] = [];
-  // Up to the first character that the table may write in another way. Most lines are of other pods.
+  // The path up to the first character that the table may write in another way. Most lines are of other pods.
   const literal = /^[^\s\\]*/.exec(dir)![0];
   for (const line of mountinfo.split('\n')) {
     if (!line.includes(literal)) continue;

@@ -29,7 +29,7 @@ export async function readProcessors(usable: string, folder = system): Promise<P
   );
 }
 
-/** From the kernel's form of a list of numbers: `0-3,6`. */
+/** Reads the kernel's form of a list of numbers: `0-3,6`. */
 export function parseList(text: string): number[] {
   const parts = text.trim().split(',').filter(Boolean);
   return parts.flatMap((part) => {

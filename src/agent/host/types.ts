@@ -6,7 +6,7 @@ export interface CommandResult {
   exitCode: number;
   /** The signal that ended it, if one did. */
   signal: string | undefined;
-  /** At most 1 MiB each; the rest is dropped. */
+  /** The outputs, at most 1 MiB each; the rest is dropped. */
   stdout: string;
   stderr: string;
 }
@@ -24,7 +24,7 @@ export interface CommandOptions {
 export interface Executor {
   /** Resolves for every exit code; rejects with AgentError 'CommandFailed' only when the command cannot start or times out. */
   run(command: string, args: readonly string[], options?: CommandOptions): Promise<CommandResult>;
-  /** Like `run`, but rejects with AgentError 'CommandFailed' (command, exit code, stderr) on a non-zero exit code. Returns stdout. */
+  /** Works like `run`, but rejects with AgentError 'CommandFailed' (command, exit code, stderr) on a non-zero exit code. Returns stdout. */
   check(command: string, args: readonly string[], options?: CommandOptions): Promise<string>;
   /**
    * Starts a process that outlives the agent (conmon), with its own session and standard streams on /dev/null. With `syncPipe` an

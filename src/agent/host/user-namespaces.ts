@@ -23,7 +23,7 @@ export interface NewNamespaces {
   /** Existing files to which the new namespaces are bound. The other namespaces belong to the user namespace. */
   files: { user: string } & Partial<Record<'net' | 'ipc' | 'uts', string>>;
   firstId: number;
-  /** For the new UTS namespace. */
+  /** The name for the new UTS namespace. */
   hostname?: string;
 }
 

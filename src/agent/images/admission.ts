@@ -16,7 +16,7 @@ export interface AdmissionOptions {
 }
 
 export interface NewNames {
-  /** With a tag. */
+  /** The names, each with a tag. */
   references: readonly string[];
   /** What a registry calls it. */
   proven?: ProvenDigest;

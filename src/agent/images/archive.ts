@@ -230,7 +230,7 @@ function nameOf({ annotations }: Descriptor): string | undefined {
 }
 
 /**
- * Among images with the same name the best one for this machine, and all those without a platform. An entry for the unknown platform is not
+ * The best image for this machine among those with the same name, and all those without a platform. An entry for the unknown platform is not
  * an image but describes one, for example a signature.
  */
 function entriesForUs(entries: readonly Descriptor[]): Descriptor[] {

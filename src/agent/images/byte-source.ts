@@ -10,7 +10,7 @@ export class ByteSource {
     this.#cutOff = cutOff;
   }
 
-  /** Between 1 and `lengthMax` bytes; undefined at the end. */
+  /** The next bytes, between 1 and `lengthMax` bytes; undefined at the end. */
   async some(lengthMax: number): Promise<Buffer | undefined> {
     while (this.#rest.length === 0) {
       const next = await this.#chunks.next();

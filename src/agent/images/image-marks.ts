@@ -84,7 +84,7 @@ export class ImageMarks {
     return !holders || holders.includes(everybody) || asking.some((one) => holders.includes(one));
   }
 
-  /** Of those who may use the image. Undefined: everybody, since it was imported, or pulled before this was stored. */
+  /** The marks of those who may use the image. Undefined: everybody, since it was imported, or pulled before this was stored. */
   marksOf(id: string): readonly string[] | undefined {
     return this.#marks.holders?.[id];
   }

@@ -46,7 +46,7 @@ export interface FoundImage {
 export type Found = ({ present: ImageRecord; marks?: readonly string[] } | FoundImage) & { away?: string };
 
 export interface ImageSearchOptions {
-  /** By a normalized name. */
+  /** Finds an image by a normalized name. */
   present: (name: string) => ImageRecord | undefined;
   /** Whether those with these marks may use an image that is present, and when it was added. */
   isOpenTo: (id: string, marks: readonly string[]) => boolean;

@@ -44,7 +44,7 @@ export interface ImageStoreOptions {
   insecureRegistries: readonly string[];
   /** Left out: none. */
   registryMirrors?: RegistryMirrors;
-  /** From which images are taken, too; left out: none. */
+  /** The machines from which images are taken, too; left out: none. */
   machines?: OtherMachines;
   logger: Logger;
   clock: Clock;

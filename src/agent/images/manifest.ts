@@ -36,7 +36,7 @@ export type Refuse = (why: string) => AgentError;
 
 export const manifestBytesMax = 4 * 1024 * 1024;
 export const configBytesMax = 8 * 1024 * 1024;
-/** As many as fit into the mount options with short names. */
+/** The most layers: as many as fit into the mount options with short names. */
 export const layersMax = 150;
 
 export const manifestTypes = [

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { ownOf } from '../../lib/own.ts';
 
-/** In the usual notation: linux/amd64, linux/arm/v7. */
+/** A platform in the usual notation: linux/amd64, linux/arm/v7. */
 export type Platform = string;
 
 /** Entries in an index that are not images, such as signatures and provenance. */
@@ -23,7 +23,7 @@ const synonyms: Record<string, string> = {
   arm: 'arm/v7',
 };
 
-/** From the fields of indexes and image configs; undefined when they are missing. */
+/** The platform, from the fields of indexes and image configs; undefined when they are missing. */
 export function platformOf({ os, architecture, variant }: Record<string, unknown>): Platform | undefined {
   if (typeof os !== 'string' || typeof architecture !== 'string' || !os || !architecture) return undefined;
   const whole = typeof variant === 'string' && variant ? `${architecture}/${variant.replace(/^\d/, 'v$&')}` : architecture;

@@ -129,7 +129,7 @@ export class Pulls {
     }
 
     const { config, known } = found;
-    // Before the image is there: after a crash it would count as imported.
+    // The mark comes before the image is there: after a crash it would count as imported.
     if (found.marks) await marks.pulledBy(config.id, found.marks, records.get(config.id) === undefined);
     const references = reference.tag === undefined || reference.digest !== undefined ? [] : [name];
     const proven = known && { name: `${repositoryName(reference)}@${known.digest}`, documents: known.documents };

@@ -7,7 +7,7 @@ import { AgentError } from '../errors.ts';
 export interface Reference {
   /** host[:port], for example docker.io. */
   domain: string;
-  /** For example library/nginx. */
+  /** The repository, for example library/nginx. */
   path: string;
   tag: string | undefined;
   /** sha256:<64 hex digits>. */

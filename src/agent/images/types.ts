@@ -100,7 +100,7 @@ export interface RootOptions {
 
 export interface ImageStore {
   list(): Promise<Image[]>;
-  /** By a reference in any form that users write (nginx, nginx:1.25, registry/x@sha256:…) or by id. */
+  /** Finds an image by a reference in any form that users write (nginx, nginx:1.25, registry/x@sha256:…) or by id. */
   find(reference: string): Promise<Image | undefined>;
   /**
    * Pulls from other machines, and over HTTPS, or HTTP for registries configured as insecure. Concurrent pulls of a reference share the work.

@@ -71,7 +71,7 @@ function requestLines(
     ...(hosts ? [`http-request deny deny_status 403 unless { req.hdr(host),host_only,lower -m str ${hosts.join(' ')} }`] : []),
     ...limitLines(treatment),
     ...redirectLines(treatment.redirects ?? []),
-    // Before the login, since browsers ask without a password whether they may send one.
+    // These come before the login, since browsers ask without a password whether they may send one.
     ...(cors ? corsLines(cors) : []),
     ...(login ? loginLines(login, folder) : []),
     ...(key ? keyLines(key, folder) : []),

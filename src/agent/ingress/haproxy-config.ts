@@ -156,7 +156,7 @@ interface Parts {
  * who ask for them: with these a connection whose other end is slow holds 0.2 MB, with the largest 1 MB. Idle ones have none.
  */
 const headerBytesLeast = 64 * 1024;
-/** As much as Traefik takes. Wishes for more have the effect of this one. */
+/** Headers may be as large as Traefik takes them. Wishes for more have the effect of this one. */
 const headerBytesMost = 1024 * 1024;
 /** Room for the headers that the rules here add. */
 const addedBytes = 4 * 1024;

@@ -32,7 +32,7 @@ frontend metrics
 ${binds.length > 0 ? requestsText(binds.join(''), proxies, lookups, accessLog, here) : ''}${streamsText(ports, streams, { inner, common, tlsOptions: tlsOf, ipv6: settings.ipv6 })}`;
 }
 
-/** As many programs know it from nginx, with the backend, the pod and the milliseconds until the answer had ended. */
+/** The format that many programs know from nginx, with the backend, the pod and the milliseconds until the answer had ended. */
 const accessLogLines = `  log stdout format raw local0
   log-format "%ci - - [%trl] %{+Q,+E}r %ST %B %{+Q,+E}[var(txn.name)] %b %s %Ta"
 `;

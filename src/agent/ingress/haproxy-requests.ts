@@ -35,7 +35,7 @@ export function limitLines({ rate, underWayMax }: Treatment): string[] {
   ];
 }
 
-/** Within the quotes of an argument everything but a quote stands for itself. */
+/** Everything but a quote stands for itself within the quotes of an argument. */
 const quoted = (text: string) => `'${text.replaceAll("'", '\\x27')}'`;
 export const replaced = (sample: string, match: string, to: string) =>
   word(`${sample},regsub(${quoted(bounded(match))},${quoted(to)})`);

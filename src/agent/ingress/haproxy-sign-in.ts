@@ -163,7 +163,7 @@ export function signInsText(backends: readonly RoutedBackend[]): string {
 }
 
 const setOf = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, true]));
-/** As sign-in.lua compares names. */
+/** The names in the form in which sign-in.lua compares them. */
 const namesIn = (names: readonly string[]) => setOf(names.map((name) => name.toLowerCase().replace(/[^a-z\d]/g, '-')));
 
 type LuaValue = string | true | { [key: string]: LuaValue };

@@ -40,7 +40,7 @@ const answerPatienceMs = 5_000;
 /** Where no package has made a user for haproxy. Neither distributions nor systemd give it to anybody else. */
 const ownUid = 65_521;
 
-/** As the machine's configuration says. */
+/** The settings that come from the machine's configuration. */
 export type TrafficSettings = Pick<HaproxySettings, 'balancers' | 'accessLog'>;
 
 export interface HaproxyOptions {
@@ -66,7 +66,7 @@ export class Haproxy {
   /** The spare backends of those that haproxy gets with the next reload. */
   readonly #lent = new Map<string, string>();
   #reloadedMs = Number.NEGATIVE_INFINITY;
-  /** With thousands of certificates a reload takes seconds; then half of the time is left to others. */
+  /** A reload takes seconds with thousands of certificates; then half of the time is left to others. */
   #reloadTookMs = 0;
 
   constructor(options: HaproxyOptions) {
@@ -123,7 +123,7 @@ export class Haproxy {
     return this.#process.pid();
   }
 
-  /** In Prometheus' format; empty while haproxy does not run. */
+  /** The metrics in Prometheus' format; empty while haproxy does not run. */
   async metrics(): Promise<string> {
     if (!(await this.#process.isAlive())) return '';
     const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerPatienceMs });

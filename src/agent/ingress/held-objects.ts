@@ -23,7 +23,7 @@ export interface HeldObjectsOptions<T extends KubeObject> {
 }
 
 interface Entry<T extends KubeObject> {
-  /** As last read; undefined when there is none. */
+  /** The object as last read; undefined when there is none. */
   object: T | undefined;
   /** Set while it is watched. */
   held?: Held<T> | undefined;

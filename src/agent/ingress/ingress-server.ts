@@ -45,7 +45,7 @@ import { HeldObjects } from './held-objects.ts';
 export interface IngressServerOptions {
   client: Client;
   services: Informer<Service>;
-  /** With the index `sliceIndex`. */
+  /** The slices, with the index `sliceIndex`. */
   slices: Informer<EndpointSlice>;
   objects: Objects;
   place: () => Place;
@@ -95,7 +95,7 @@ export class IngressServer {
   readonly #onChange = () => this.#touch('routes');
   /** Most changes are of pods, for which the routes need not be computed again. */
   #changed: 'routes' | 'pods' | undefined = 'routes';
-  /** As last computed. Without a state, haproxy has nothing to serve. */
+  /** The routes as last computed. Without a state, haproxy has nothing to serve. */
   #routed: { routing: Routing; state?: HaproxyState } | undefined;
   /** The keys of the services that the routes were computed from, also of missing ones. Changes of others do not matter. */
   readonly #needed = new Set<string>();
@@ -281,7 +281,7 @@ export class IngressServer {
     };
   }
 
-  /** Without ports that a program of the machine or a pod has. */
+  /** The ports, without ports that a program of the machine or a pod has. */
   async #usable(ports: readonly ListeningPort[]): Promise<ListeningPort[]> {
     const { usable, taken } = await this.#options.ports.claim(ports.map(({ port }) => port));
     // Requests do not wait for this, which needs the API.
@@ -327,7 +327,7 @@ export class IngressServer {
   readonly #requestedPods = (backend: RoutedBackend): ServiceBackend[] =>
     this.#podsOf(backend, 'TCP').reduce((most, others) => (others.length > most.length ? others : most), []);
 
-  /** By family. */
+  /** The pods, by family. */
   #podsOf(
     { namespace, service: name, port }: Pick<RoutedBackend, 'namespace' | 'service' | 'port'>,
     wanted: 'TCP' | 'UDP',

@@ -117,7 +117,7 @@ export class KubeletPort {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = 'GET' } = request;
     try {
-      // Without dots, so that the permission is for what is answered.
+      // The path is taken without dots, so that the permission is for what is answered.
       const url = URL.parse(`http://agent${request.url}`);
       if (!url) return void tell(response, 400, 'Bad Request');
       const user = await this.#userOf(request);

@@ -9,7 +9,7 @@ import type { Right } from './rights.ts';
 
 export type ReviewedUser = NonNullable<NonNullable<TokenReview['status']>['user']>;
 
-/** As long as a kubelet trusts a token. Scrapes go on for that time without the API. */
+/** A review is kept as long as a kubelet trusts a token. Scrapes go on for that time without the API. */
 const keptMs = 120_000;
 /** Whoever gets a right that was missing need not wait long for it. */
 const refusalKeptMs = 10_000;

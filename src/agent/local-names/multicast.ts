@@ -20,7 +20,7 @@ interface Network {
 
 export class MulticastPublisher implements Publisher {
   readonly #options: { clock: Clock; random: Random; logger: Logger };
-  /** By device and addresses: a device with other ones needs other sockets. */
+  /** The networks, by device and addresses: a device with other ones needs other sockets. */
   readonly #networks = new Map<string, Promise<Network>>();
 
   constructor(options: { clock: Clock; random: Random; logger: Logger }) {

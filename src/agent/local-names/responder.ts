@@ -36,7 +36,7 @@ export interface Endpoint {
 }
 
 export interface ResponderOptions {
-  /** Without `to`: to everybody in the network. */
+  /** Sends to everybody in the network unless `to` is given. */
   send: (packet: Packet, to?: Endpoint) => void;
   clock: Clock;
   random: Random;
@@ -145,7 +145,7 @@ export class Responder {
     }
   }
 
-  /** Of two that ask for the same name at once, the one with the later records has it. */
+  /** The machine with the later records has a name for which two ask at once. */
   #compare(entry: Entry, proposed: readonly Answer[]): void {
     const theirs = proposed
       .filter((one) => one.name.toLowerCase() === entry.name)
@@ -169,7 +169,7 @@ export class Responder {
 const isAddress = (record: Answer): record is StringAnswer => record.type === 'A' || record.type === 'AAAA';
 const isSame = (one: string, other: string) => canonical(one) === canonical(other);
 
-/** With the statement which types the name has, so that nobody waits for others. */
+/** The records of a name, with the statement which types the name has, so that nobody waits for others. */
 function recordsOf(name: string, addresses: readonly string[]): Answer[] {
   const found = addresses.map((data): Answer => {
     const type = familyOf(data) === 'IPv4' ? 'A' : 'AAAA';
@@ -185,7 +185,7 @@ function answersTo({ type }: Question, records: readonly Answer[]): Answer[] {
   return asked.length > 0 ? asked : records.filter((record) => record.type === 'NSEC');
 }
 
-/** For programs that know only plain DNS. */
+/** The answer for programs that know only plain DNS. */
 const plainAnswer = (id: number | undefined, question: Question, found: readonly Answer[]): Packet => ({
   type: 'response',
   id: id ?? 0,

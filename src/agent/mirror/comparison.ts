@@ -7,7 +7,7 @@ import type { RangeLocks } from './range-locks.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
 export interface Progress {
-  /** In pieces. */
+  /** What is done, in pieces. */
   done: number;
   all: number;
 }

@@ -30,7 +30,7 @@ export class CopyFiles implements VolumeCopy {
   readonly #marks: FileHandle;
   /** Those under way. */
   readonly #syncs = new Set<Promise<void>>();
-  /** Of the last sync that failed. */
+  /** The error of the last sync that failed. */
   #failure: unknown;
   #size: number;
 

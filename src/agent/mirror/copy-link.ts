@@ -21,7 +21,7 @@ export class CopyLink {
   readonly #channel: CopyChannel;
   readonly #clock: Clock;
   readonly #answers = new Map<number, { resolve(answer: Answer): void; reject(error: Error): void }>();
-  /** Since when the copy owes something, in the order in which it was asked: answers, and room for more. */
+  /** The times since which the copy owes something, in the order in which it was asked: answers, and room for more. */
   readonly #owed = new Map<unknown, number>();
   readonly #welcome = deferred<Welcome>();
   #heardMs: number;

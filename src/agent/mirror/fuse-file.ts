@@ -28,7 +28,7 @@ export class FuseFile {
   readonly #logger: Logger;
   readonly #device: number;
   readonly #path: string;
-  /** For the next request. Each has its memory for itself while it is under way. */
+  /** The buffer for the next request. Each has its memory for itself while it is under way. */
   #spare: Buffer | undefined;
 
   private constructor(path: string, file: ServedFile, logger: Logger) {

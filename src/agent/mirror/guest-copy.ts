@@ -12,7 +12,7 @@ export interface Disk {
   isUnfit(why: Error): void;
 }
 
-/** After so many bytes is looked what the disk has left. */
+/** What the disk has left is looked at after so many bytes. */
 const lookBytes = 8 << 20;
 
 export class GuestCopy implements VolumeCopy {

@@ -80,7 +80,7 @@ class Volumes implements ProcessCalls {
     return volumes.flatMap((volume) => volume?.served ?? []);
   }
 
-  /** From a machine that may write in this term. */
+  /** Takes a connection from a machine that may write in this term. */
   async accept(file: string, channel: Channel<FromCopy, ToCopy>): Promise<void> {
     // The first connection makes the copy.
     const volume = await this.#volume(file, { term: 0, line: 0, common: 0 });

@@ -15,7 +15,7 @@ export type ToCopy =
   | { type: 'digest'; id: number; at: number; length: number }
   /** Changes are noted with this mark from now on. */
   | { type: 'mark'; mark: number }
-  /** At the beginning of this mark both were the same. */
+  /** Both copies were the same at the beginning of this mark. */
   | { type: 'common'; mark: number };
 
 export type FromCopy =

@@ -20,7 +20,7 @@ import { keyFor } from './secure-channel.ts';
 
 export interface MirrorProcessOptions {
   machine: string;
-  /** By which other machines reach this one. */
+  /** The address by which other machines reach this one. */
   address: string;
   port: number;
   /** The agent's folder. */
@@ -56,7 +56,7 @@ const prelude = `
   if (open(my $score, '>', '/proc/self/oom_score_adj')) { print $score -999; close $score }
   exec @ARGV or die "$ARGV[0]: $!\\n"`;
 
-/** Beside this file in the sources; a bundle of its own in a build. */
+/** The program is beside this file in the sources; a bundle of its own in a build. */
 const program = () => {
   const built = fileURLToPath(new URL('./mirror.js', import.meta.url));
   return existsSync(built) ? built : fileURLToPath(new URL('./main.ts', import.meta.url));
@@ -173,7 +173,7 @@ export class MirrorProcess {
     return join(this.#options.dataDir, 'mirror.sock');
   }
 
-  /** From which the keys of connections are made. Only this machine has it. */
+  /** The secret from which the keys of connections are made. Only this machine has it. */
   async #secret(): Promise<string> {
     const file = join(this.#options.dataDir, 'mirror-secret');
     const known = await readOptional(file);

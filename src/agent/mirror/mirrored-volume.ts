@@ -20,7 +20,7 @@ export interface MirroredVolumeOptions {
   machine: string;
   file: string;
   copy: CopyFiles;
-  /** Of the disk that the copy is on. */
+  /** The bytes that stay free of the disk that the copy is on. */
   keepFree: number;
   /** Where volumes are put. */
   folder: string;
@@ -66,7 +66,10 @@ export class MirroredVolume {
     });
   }
 
-  /** For a term that this machine has begun. AgentError 'Volume' when its copy cannot be the one that the record speaks of. */
+  /**
+   * Puts the volume in its place for a term that this machine has begun. AgentError 'Volume' when its copy cannot be the one that the record
+   * speaks of.
+   */
   serve(copies: Copies): Promise<void> {
     return this.#turns.run('place', async () => {
       const { file, folder, copy, machine, connect } = this.#options;

@@ -141,7 +141,7 @@ export class Mirrors {
     const volume = this.#mirrored(handle);
     if (!volume) return undefined;
     const { process } = this.#options;
-    // Not while the one becomes the other.
+    // Nothing else happens to the volume while the one becomes the other.
     return this.#turns.run(handle, async () => {
       if (await this.#hasFile(handle)) return true;
       const state = process.hasCopies ? await process.call('look', volumeFileName(handle)) : undefined;
@@ -271,7 +271,7 @@ export class Mirrors {
     if (writer === nodeName) {
       await this.#turns.run(handle, async () => {
         const served = process.hasCopies ? await process.call('served', undefined) : [];
-        // As after a restart of the machine.
+        // A term may go on although nobody serves the volume here, as after a restart of the machine.
         if (served.some((each) => each.file === file)) return;
         await this.#change(name, { type: 'end', term, equal: false });
         this.onLost?.(volume, 'process');

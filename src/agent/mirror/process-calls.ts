@@ -20,7 +20,7 @@ export interface ProcessCalls {
   fail(file: string): Promise<void>;
   /** This machine has no copy any more. */
   forget(file: string): Promise<void>;
-  /** Of the program, and where other machines connect. */
+  /** The version of the program, and the port at which other machines connect. */
   about(_?: undefined): Promise<{ version: string; port: number }>;
   /** The volumes that this machine writes. */
   served(_?: undefined): Promise<ServedVolume[]>;
@@ -62,7 +62,7 @@ export interface Way {
 
 /** What the agent has at hand of its process. */
 export interface ProcessOptions {
-  /** Of the program. */
+  /** The version of the program. */
   version: string;
   machine: string;
   /** Where the copies are. */
@@ -71,9 +71,9 @@ export interface ProcessOptions {
   volumes: string;
   /** The Unix socket on which the process listens. */
   socket: string;
-  /** From which the keys of connections are made, in hex. */
+  /** The secret from which the keys of connections are made, in hex. */
   secret: string;
-  /** For other machines. Another port is taken when this one is not free. */
+  /** The address for other machines. Another port is taken when this one is not free. */
   address: string;
   port: number;
   bytesPerSecond: number;

@@ -6,7 +6,7 @@ export interface RecordAccess {
   read(): Promise<Copies>;
   /** Whether the record was still `before`. Rejects when nobody can tell whether it was replaced. */
   replace(before: Copies, after: Copies): Promise<boolean>;
-  /** Before another attempt. Rejects when there shall be none. */
+  /** Waits before another attempt. Rejects when there shall be none. */
   pause(): Promise<void>;
 }
 

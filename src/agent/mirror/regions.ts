@@ -23,14 +23,14 @@ export interface RegionStore {
   writeMarks(first: number, marks: Uint32Array): Promise<void>;
 }
 
-/** So many notes are written at once: they are on one page of the file. */
+/** The number of notes that are written at once: they are on one page of the file. */
 const notesAtOnce = 1_024;
 
 export class Regions {
   /** The size of each. */
   readonly bytes: number;
   readonly #store: RegionStore;
-  /** For each region the mark in which it was changed last. 0: never, so it holds zeros. */
+  /** The mark in which each region was changed last. 0: never, so it holds zeros. */
   #marks: Uint32Array;
   #mark: number;
   #hasNews = false;
@@ -85,7 +85,7 @@ export class Regions {
     return written;
   }
 
-  /** Before a part of the volume changes. Resolves when its note is on the disk; undefined when it is there already. */
+  /** Called before a part of the volume changes. Resolves when its note is on the disk; undefined when it is there already. */
   note(at: number, length: number): Promise<void> | undefined {
     const [first, last] = [Math.floor(at / this.bytes), Math.floor((at + length - 1) / this.bytes)];
     if (last >= this.#marks.length) this.#extend(last + 1);

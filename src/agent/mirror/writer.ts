@@ -27,7 +27,7 @@ export interface WriterOptions {
    * change that might still come would be forgotten.
    */
   change(change: CopiesChange): Promise<Copies>;
-  /** To a process that may have this volume's copy. */
+  /** Connects to a process that may have this volume's copy. */
   connect(machine: string, signal: AbortSignal): Promise<CopyChannel>;
   /** How fast copies that are behind are brought up to date. */
   bytesPerSecond: number;
@@ -80,7 +80,7 @@ export class Writer {
   #waiting: Waiting[] = [];
   /** Counts the changes; the first are those of the terms before, which may not be on the disks. */
   #made = 1;
-  /** So many of them are on the disks of all copies without which nothing is answered. */
+  /** The number of changes that are on the disks of all copies without which nothing is answered. */
   #safe = 0;
   #hasFailed = false;
   #look: { atMs: number; timer: Timer } | undefined;
@@ -401,7 +401,7 @@ export class Writer {
     const { signal } = this.#stopping;
     const link = new CopyLink(await connect(machine, signal), clock);
     try {
-      // Also after a strike that was on its way.
+      // This holds also after a strike that was on its way.
       const behind = await this.#changes.run('strike', async () => this.#copies.behind[machine]);
       if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine });
       signal.throwIfAborted();

@@ -3,7 +3,7 @@ import { type Address, bitsOf, bytesOf, firstOf, lastOf, parseAddress, plus } fr
 import { AgentError } from '../errors.ts';
 
 export interface PodRange {
-  /** For example 10.42.1.0/24 or fd42::/64. */
+  /** The range, for example 10.42.1.0/24 or fd42::/64. */
   cidr: string;
   first: Address;
   last: Address;

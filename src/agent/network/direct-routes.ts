@@ -12,7 +12,7 @@ import type { Peer } from './tunnel.ts';
 
 /** Marks our routes and the packets that ask, and names the routing table for these. */
 const number = 242;
-/** Behind the tunnel's routes, so that neither has to go before the other has come. */
+/** The metric puts these behind the tunnel's routes, so that neither has to go before the other has come. */
 const metric = 2_000;
 /** A neighbour that does not answer in this time gets its packets through the tunnel until the next check. */
 const answerSeconds = 1;
@@ -133,7 +133,7 @@ export class DirectRoutes {
   }
 }
 
-/** As through the tunnel, pods see this machine by its address in the pod network. */
+/** Pods see this machine by its address in the pod network, as they do through the tunnel. */
 const sourceOf = ({ podCidr }: Pick<Peer, 'podCidr'>) => formatAddress(gatewayOf(parseRange(podCidr)));
 const kindOf = (source: string) => `src ${source} metric ${metric} proto ${number}`;
 const tunnelAddress = ({ podCidr }: Peer) => formatAddress(parseRange(podCidr).first);

@@ -20,7 +20,7 @@ export function dnsRules(place: DnsPlace | undefined): string[] {
   const chains = {
     dns_in: 'prerouting priority raw',
     dns_out: 'output priority raw',
-    // After the machine's own firewall, which knows the usual ports.
+    // This comes after the machine's own firewall, which knows the usual ports.
     dns_asked: 'input priority 10',
   };
   return [

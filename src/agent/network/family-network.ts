@@ -121,7 +121,7 @@ export class FamilyNetwork {
     const own = this.range;
     this.#peers = peers.filter(({ podCidr }) => podCidr !== own.cidr);
     this.#otherMachines = [...new Set(addresses)];
-    // Before the tunnel brings packets from them.
+    // This comes before the tunnel brings packets from them.
     await this.#table.replace(this.#masquerade(this.#podRanges()), otherMachines(this.#otherMachines, this.#gateways()));
     if (this.#pluginRanges) return;
     await this.#route(this.#peers.filter((peer) => peer.device || (this.#findsDirect && this.#directRoutes.has(peer))));

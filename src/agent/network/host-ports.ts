@@ -19,7 +19,7 @@ export function hostPortPart(forwards: readonly HostPortForward[]): Part {
     `add map ${table} host_ports { type inet_proto . inet_service : ipv4_addr . inet_service; }`,
     `add map ${table} host_ports_of { type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }`,
     `add set ${table} host_ports_self { type ipv4_addr . ipv4_addr; }`,
-    // Before the services' chain, since a pod's host port has precedence over them.
+    // This chain comes before the services' chain, since a pod's host port has precedence over them.
     `add chain ${table} host_ports_in { type nat hook prerouting priority -105; }`,
     `add chain ${table} host_ports_out { type nat hook output priority -105; }`,
     // A pod that connects to itself through the machine would drop packets from its own address.

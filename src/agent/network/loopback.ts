@@ -9,7 +9,7 @@ import { table } from './elements.ts';
 /** Loopback addresses that lead to no pod: they belong to programs, such as the stub of systemd-resolved. For IPv6 all do. */
 export const programsOnly = '127.0.0.2-127.255.255.255';
 
-/** To be in force before the setting is. */
+/** These rules must be in force before the setting is. */
 export const loopbackRules: readonly string[] = [
   `add chain ${table} loopback { type filter hook prerouting priority raw; }`,
   `flush chain ${table} loopback`,

@@ -13,5 +13,5 @@ export function distrusting(device: string): string[] {
   ];
 }
 
-/** For IPv4 one of the two settings is enough to accept them (ip-sysctl). */
+/** One of the two settings is enough for IPv4 to accept them (ip-sysctl). */
 export const podSettings = [...distrusting('eth0'), '/proc/sys/net/ipv4/conf/all/accept_redirects'];

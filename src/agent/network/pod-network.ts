@@ -310,7 +310,7 @@ class NodePodNetwork implements PodNetwork {
     const addresses = used.map(({ range }, index) => ({ ip: parseAddress(ips[index]!) ?? 0, gateway: gatewayOf(range) }));
     const link = { device, mac: macOf(addresses[0]!.ip), mtu: this.#mtu, addresses };
     await changeNetwork(this.#executor, insideMessages(link), netnsFile);
-    // Before the other end is up: nobody has been heard yet.
+    // This comes before the other end is up: nobody has been heard yet.
     await setInNetwork(this.#executor, netnsFile, '0', podSettings);
     await changeNetwork(this.#executor, outsideMessages(device, this.#bridge.index));
   }

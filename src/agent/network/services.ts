@@ -15,7 +15,7 @@ import type { ServiceBackend, ServiceFrontend } from './types.ts';
 const masqueradeMark = 0x4000;
 
 const service = 'ip daddr . meta l4proto . th dport';
-/** For a set of ranges: nft 1.0.6 turns the bytes of `meta l4proto` there, of which it has one, and kernels since 7 refuse that. */
+/** The key of a set of ranges: nft 1.0.6 turns the bytes of `meta l4proto` there, of which it has one, and kernels since 7 refuse that. */
 const serviceOfClient = 'ip daddr . ip protocol . th dport . ip saddr';
 const nodePort = 'meta l4proto . th dport';
 /**
@@ -37,7 +37,7 @@ const declarations = [
   `add map ${table} service_slots_outside { ${slots} : ${target}; }`,
   `add map ${table} node_slots { ${nodeSlots} : ${target}; }`,
   `add map ${table} node_slots_outside { ${nodeSlots} : ${target}; }`,
-  // By client and service, not by port: all ports of a service lead to the same pod.
+  // The map goes by client and service, not by port: all ports of a service lead to the same pod.
   `add map ${table} sticky { type ipv4_addr . ipv4_addr : mark; flags dynamic,timeout; size 65536; timeout 3h; }`,
   `add map ${table} sticky_slots { ${slots} : mark; }`,
   `add map ${table} sticky_targets { ${slots} : ${target}; }`,

@@ -14,7 +14,7 @@ export interface HostPortForward {
 }
 
 export interface PodNetworkSetup {
-  /** For example 10.42.1.7: of the cluster's first family. */
+  /** The pod's address of the cluster's first family, for example 10.42.1.7. */
   ip: string;
   /** One of each family that the pod has. */
   ips: readonly string[];
@@ -110,7 +110,7 @@ export interface Allowance {
 /** An interface of the machine that a container needs, as `netDevices` of a CDI specification says it. */
 export interface NetDevice {
   hostInterfaceName: string;
-  /** In the pod. */
+  /** The interface's name in the pod. */
   name: string;
   /** The device and the file that ask for it, for messages. */
   definedBy: string;

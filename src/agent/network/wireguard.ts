@@ -64,7 +64,8 @@ export class WireGuard {
     if (!(await this.#ip.link(this.device))) await this.#create();
     const publicKey = await this.#ownKey();
     await this.#wg(['private-key', this.#keyFile, 'listen-port', String(wireguardPort)]);
-    // As on the tunnel's device. Clients from outside are masqueraded by it; the kernel would take any other, to which nobody answers.
+    // The addresses are as on the tunnel's device. Clients from outside are masqueraded by it; the kernel would take any other, to which nobody
+    // answers.
     const own = ranges.map(({ first }) => `${formatAddress(first)}/${bitsOf(first)}`);
     const present = (await this.#ip.link(this.device))?.addr_info?.map(({ local, prefixlen }) => `${local}/${prefixlen}`) ?? [];
     await this.#ip.batch([

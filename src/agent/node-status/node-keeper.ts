@@ -53,7 +53,7 @@ export interface NodeFacts {
   switchedOff: () => boolean;
   /** 0 when it is closed. Call `refresh` after a change. */
   kubeletPort: () => number;
-  /** By resource. Call `refresh` after a change. */
+  /** The amounts of devices, by resource. Call `refresh` after a change. */
   devices: () => DeviceAmounts;
   /** Who has which device, for people; undefined: nobody has any. Call `refresh` after a change. */
   deviceStates: () => readonly DeviceState[];

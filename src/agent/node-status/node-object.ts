@@ -31,7 +31,7 @@ export interface NodeFacts {
     | 'architecture'
     | 'inUserNamespace'
   >;
-  /** For example `kontiki://0.1.0`, as shown in Node.status. */
+  /** The runtime's version, for example `kontiki://0.1.0`, as shown in Node.status. */
   runtimeVersion: string;
   kubeletVersion: string;
   images: readonly Image[];

@@ -11,7 +11,7 @@ export interface Capacity extends Measures {
 }
 
 export interface Shortage {
-  /** As in `OutOfcpu`. */
+  /** The resource's name, as in `OutOfcpu`. */
   resource: string;
   requested: number;
   used: number;

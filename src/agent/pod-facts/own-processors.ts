@@ -16,7 +16,7 @@ export class ProcessorLedger {
   readonly #reserved: ReadonlySet<number>;
   readonly #held = new Map<string, OwnProcessors>();
 
-  /** At least one processor stays for the system and for all that share. */
+  /** One processor at least stays for the system and for all that share. */
   constructor(usable: readonly Processor[], reservedMilli: number) {
     this.#usable = usable;
     this.#reserved = new Set(choose(usable, wholeProcessors(reservedMilli)));

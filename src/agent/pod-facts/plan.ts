@@ -35,7 +35,7 @@ export function isSidecar(container: Container): boolean {
 
 export interface PlanInput {
   record: Pick<PodRecord, 'containers' | 'failed' | 'restartsAll'>;
-  /** For the message of CrashLoopBackOff: NAME_NAMESPACE(UID). */
+  /** The pod's name for the message of CrashLoopBackOff: NAME_NAMESPACE(UID). */
   podLabel: string;
   nowMs: number;
   /** False for a sidecar until its startup probe has succeeded. */

@@ -15,7 +15,7 @@ export interface PodContext {
   address(): string | undefined;
   /** One of each family that the pod has, that one first. */
   addresses(): readonly string[];
-  /** For the downward API. */
+  /** The values for the downward API. */
   values(): FieldValues;
   /** Writes the record to disk. */
   save(): Promise<void>;

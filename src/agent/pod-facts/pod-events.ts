@@ -1,7 +1,7 @@
 import type { Finding } from '../../machinery/findings.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
-/** Like the EventRecorder of src/machinery: never throws, never waits. */
+/** Works like the EventRecorder of src/machinery: never throws, never waits. */
 export interface PodEvents {
   record(
     about: KubeObject,

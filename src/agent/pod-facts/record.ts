@@ -80,7 +80,7 @@ export interface ContainerRecord {
 export interface PodRecord {
   readonly version: 1;
   readonly pod: Pod;
-  /** From the machine's folder; the API has at most a mirror. */
+  /** The pod is from the machine's folder; the API has at most a mirror. */
   readonly static?: boolean;
   /** Set once, when the pod was accepted. */
   readonly startTime: string;
@@ -98,7 +98,7 @@ export interface PodRecord {
   readonly ip?: string;
   /** All its addresses, that one first; left out: that one. */
   readonly ips?: string[];
-  /** For a pod with its own user ids: the machine's id that is 0 in the pod. */
+  /** The machine's id that is 0 in a pod with its own user ids. */
   readonly firstUserId?: number;
   /** The processors that single containers have for themselves. */
   readonly ownProcessors?: OwnProcessors;

@@ -112,7 +112,7 @@ export interface MemoryDecrease {
 }
 
 /**
- * Below the present usage the kernel would kill the container (cgroup v2) or refuse the limit (v1). Undefined: the limits can be lowered.
+ * A limit below the present usage would make the kernel kill the container (cgroup v2) or refuse it (v1). Undefined: the limits can be lowered.
  */
 export function memoryDecreaseRefusal(decreases: readonly MemoryDecrease[]): string | undefined {
   const reasons = decreases

@@ -14,7 +14,7 @@ import { type ResizeState, resizeConditions, resizeConditionsOf } from './resize
 import type { ProcessUser } from './user.ts';
 
 export interface StatusInput {
-  /** As last seen in the API, or from the record. */
+  /** The pod as last seen in the API, or from the record. */
   pod: Pod;
   record: PodRecord;
   /** The machine's addresses, one of each family of the cluster. */
@@ -27,7 +27,7 @@ export interface StatusInput {
   blocked?: { reason: string; message: string } | undefined;
   /** Left out: no resize in progress. */
   resize?: ResizeState;
-  /** From probes. Without probes true once the container runs. */
+  /** Whether the container is ready, by its probes. Without probes true once the container runs. */
   ready: (container: string) => boolean;
   deviceHealth?: (container: Container) => NonNullable<ContainerStatus['allocatedResourcesStatus']>;
   started: (container: string) => boolean;

@@ -45,7 +45,7 @@ const killedCode = 137;
 interface StopRequest {
   /** The caller has recorded the reason. */
   quiet?: boolean;
-  /** Instead of the pod's grace period. 0: killed at once, without a signal before. */
+  /** The seconds that count instead of the pod's grace period. 0: killed at once, without a signal before. */
   graceSeconds?: number | undefined;
   /** Each container waits for this between its preStop hook and its stop signal. */
   before?: Promise<unknown>;
@@ -421,7 +421,7 @@ export class ContainerRuns {
     });
   }
 
-  /** Within the pod's grace period, which a deletion can shorten. */
+  /** Stops a container within the pod's grace period, which a deletion can shorten. */
   async #stop(container: Container, run: ContainerRun, request: StopRequest = {}): Promise<void> {
     const parts = this.#parts;
     const { quiet = false, graceSeconds, before } = request;

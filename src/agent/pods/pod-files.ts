@@ -26,7 +26,7 @@ function hostnameOf(pod: Pod, nodeName: string): string {
   return (spec.hostname || pod.metadata.name).slice(0, 63).replace(/[-.]+$/, '');
 }
 
-/** With its domain, if the pod has a subdomain. An overridden name is complete. */
+/** The pod's host name with its domain, if the pod has a subdomain. An overridden name is complete. */
 function fullNameOf(pod: Pod, nodeName: string): string {
   const { subdomain, hostNetwork, hostnameOverride } = pod.spec!;
   const domain =

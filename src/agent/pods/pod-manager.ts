@@ -63,7 +63,7 @@ export class PodManager {
   /** Adopts the pods on disk, removes those without a usable record, then follows the API. Resolves when the adopted workers run. */
   async start(): Promise<void> {
     const unusable = await this.#adoptAll();
-    // Before the API is read: otherwise a new pod could find its own remains, or be mistaken for some.
+    // This comes before the API is read: otherwise a new pod could find its own remains, or be mistaken for some.
     const orphans = (await this.#parts.cgroups.list()).filter((uid) => !this.#workers.has(uid));
     for (const uid of new Set([...unusable, ...orphans])) await this.#removeLeftover(uid);
     this.#informer.onChange(({ type, object, previous }) => {
@@ -102,7 +102,7 @@ export class PodManager {
     return [...this.#workers.values()].filter(({ record }) => !record.ended).map(imageUserOf);
   }
 
-  /** In order of arrival. */
+  /** The workers in order of arrival. */
   all(): PodWorker[] {
     return [...this.#workers.values()];
   }

@@ -327,7 +327,7 @@ export class PodSetup {
     const { options, network } = parts;
     const { nodeName } = options;
     record.runtimeHandler = await runtimeHandler(pod, parts, signal);
-    // On disk before the first mount, so that the next agent finds what a crash leaves behind.
+    // The record is on disk before the first mount, so that the next agent finds what a crash leaves behind.
     record.hadSandbox = true;
     record.ip = undefined;
     record.ips = undefined;

@@ -42,7 +42,7 @@ export interface StopOptions {
 
 /** The least time after the stop signal, however short the grace period or long the hook was. */
 const leastGraceMs = 2_000;
-/** After SIGKILL a process that waits for a disk may take a while to end. */
+/** A process that waits for a disk may take a while to end after SIGKILL. */
 const killedWaitMs = 10_000;
 const lookMs = 200;
 

@@ -21,7 +21,7 @@ export interface SwitchOffParts {
   logger: Logger;
 }
 
-/** After the last SIGKILL: for mounts, addresses and the last status. */
+/** The time after the last SIGKILL: for mounts, addresses and the last status. */
 const releaseMs = 3_000;
 /** A pod that the API has not let go by then ends here, and moves later. */
 const apiMs = 3_000;

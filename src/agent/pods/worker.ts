@@ -60,9 +60,9 @@ export type PodWorkerParts = SetupParts &
 
 export interface PodWorkerOptions {
   pod: Pod;
-  /** From disk: the pod ran before this agent started. */
+  /** The record from disk: the pod ran before this agent started. */
   record?: PodRecord;
-  /** From the machine's folder, if there is no record yet. */
+  /** The pod is from the machine's folder, if there is no record yet. */
   static?: boolean;
   /** Nothing of the pod starts before this has resolved. */
   after?: Promise<unknown>;
@@ -324,7 +324,7 @@ export class PodWorker implements PodContext, EvictablePod {
     if (gate.over && this.#setup.needsLease && !this.record.failed) return this.#stopForLease();
     if (this.#restSeconds !== undefined && !this.record.failed) return this.#stopForSwitchOff(this.#restSeconds);
     const lookAtMs = await this.#runs.observeAll();
-    // From a wrong clock: the deadline counts from now.
+    // The time is from a wrong clock: the deadline counts from now.
     if (isInFuture(Date.parse(this.record.startTime), clock.wallMs())) this.#own.startTime = timestamp(clock.wallMs());
     if (clock.wallMs() >= this.#deadlineMs()) await this.#passDeadline();
     await this.#resize();

@@ -27,7 +27,7 @@ export interface PlacedPod {
 export interface PolicyView {
   policies: readonly NetworkPolicy[];
   namespaces: readonly Namespace[];
-  /** At least those of `peerNamespacesOf`. */
+  /** The pods, at least those of `peerNamespacesOf`. */
   pods: readonly PlacedPod[];
 }
 

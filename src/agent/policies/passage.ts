@@ -5,7 +5,7 @@ import type { Allowance, PodIsolation } from '../network/types.ts';
 
 export interface Packet {
   protocol: 'tcp' | 'udp' | 'sctp';
-  /** At the pod, behind any service. */
+  /** The port at the pod, behind any service. */
   port: number;
 }
 

@@ -14,7 +14,7 @@ export interface PeerPodsOptions extends Pick<InformerOptions<Pod>, 'client' | '
   onChange: (change: Change<Pod>) => void;
 }
 
-/** With more namespaces, one watch of all pods takes the place of theirs. */
+/** One watch of all pods takes the place of those of more namespaces. */
 export const namespacesMax = 8;
 /** A namespace is still followed for this long when no policy needs it. The pods of a CronJob then cause no list each. */
 export const lingerMs = 600_000;
@@ -28,7 +28,7 @@ interface Followed {
 
 export class PeerPods {
   readonly #options: PeerPodsOptions;
-  /** By namespace. Undefined stands for all. */
+  /** The watches, by namespace. Undefined stands for all. */
   readonly #followed = new Map<string | undefined, Followed>();
   readonly #running = new Set<Promise<void>>();
 

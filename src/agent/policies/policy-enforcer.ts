@@ -45,7 +45,7 @@ export class PolicyEnforcer {
   readonly #writes: GatheredWrites;
   /** This machine's pods, by uid. Their addresses are known here before the API has them. */
   readonly #own = new Map<string, { pod: Pod; ips: readonly string[] }>();
-  /** As of the last write. What changes the answer causes another write. */
+  /** Tells which pods may be peers, as of the last write. What changes the answer causes another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
   /** Set with the first policy that may select a pod of this machine. */

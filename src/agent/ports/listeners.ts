@@ -1,4 +1,4 @@
-/** At which ports programs of this machine accept connections and datagrams. */
+/** The ports at which programs of this machine accept connections and datagrams. */
 import { canonical } from '../../lib/addresses.ts';
 import type { Executor } from '../host/types.ts';
 

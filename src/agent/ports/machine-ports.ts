@@ -131,7 +131,7 @@ export class MachinePorts {
     return undefined;
   }
 
-  /** Without those of the machine's server for Ingresses and Gateways. */
+  /** The listeners, without those of the machine's server for Ingresses and Gateways. */
   async #foreign(listeners: readonly Listener[]): Promise<Listener[]> {
     const server = await this.#options.serverPid();
     const isServer = (pid: number) => server !== undefined && (pid === server || parentOf(pid) === server);

@@ -1,7 +1,7 @@
 /** Linux capabilities of a container: the usual defaults with the pod's changes, limited to what this machine can grant. */
 import { readFile } from 'node:fs/promises';
 
-/** In the order of the kernel's numbers (include/uapi/linux/capability.h). */
+/** The capabilities in the order of the kernel's numbers (include/uapi/linux/capability.h). */
 const all = [
   'CHOWN',
   'DAC_OVERRIDE',

@@ -11,9 +11,9 @@ import { type HostDevice, hookStages, type OciHooks, type OciMount, type OciSpec
 export interface DeviceNode extends Pick<HostDevice, 'major' | 'minor'> {
   /** A character device, a block device or a pipe. */
   type: 'c' | 'b' | 'p';
-  /** In the container. */
+  /** The path in the container. */
   path: string;
-  /** On the machine. Pods with their own user ids get a mount of it, since nobody may make device files there. */
+  /** The path on the machine. Pods with their own user ids get a mount of it, since nobody may make device files there. */
   hostPath: string;
   /** What the container's cgroup allows: `r`, `w`, `m` (make the file). */
   permissions: string;
@@ -35,7 +35,7 @@ export interface ContainerEdits {
   additionalGids?: readonly number[];
   /** `linux.intelRdt` of the configuration: cache and memory bandwidth. */
   intelRdt?: Readonly<Record<string, unknown>>;
-  /** Not part of the configuration: the agent moves them into the pod before the container starts (../cni/lent-interfaces.ts). */
+  /** These are no part of the configuration: the agent moves them into the pod before the container starts (../cni/lent-interfaces.ts). */
   netDevices?: readonly NetDevice[];
   /** Annotations for the runtime and its hooks. */
   annotations?: Readonly<Record<string, string>>;

@@ -41,7 +41,7 @@ export interface ContainerRuntimeOptions extends InstalledRuntimesOptions {
 /** A created process of runc waits until its output is read, for which we allow this many seconds; one of crun waits for input. */
 const startCalls: Record<RuntimeName, [command: string, ...args: string[]]> = { runc: ['+take', '5'], crun: ['+give'] };
 
-/** In a container's state folder: written last by `create`, and the pipe at which its process waits, removed by `start`. */
+/** The files in a container's state folder: one written last by `create`, and the pipe at which its process waits, removed by `start`. */
 const stateFiles: Record<RuntimeName, string> = { runc: 'state.json', crun: 'status' };
 const startPipe = 'exec.fifo';
 

@@ -34,7 +34,7 @@ export interface EnvInput {
 }
 
 export interface Environment {
-  /** In order of first appearance. */
+  /** The variables in order of first appearance. */
   variables: Map<string, string>;
   /** Keys of envFrom sources that are not valid variable names: skipped, and reported in an event. */
   skipped: string[];

@@ -29,11 +29,11 @@ export interface PauseOptions {
   namespaceFile: string;
   /** The files of the pod's other namespaces. */
   namespaces: { net?: string; ipc?: string; uts?: string; user?: string };
-  /** With a user namespace: the machine's id that is 0 inside. */
+  /** The machine's id that is 0 inside the pod's user namespace, if it has one. */
   firstUserId?: number;
 }
 
-/** Not root, and unlikely to be used in an image. */
+/** The id is not root's, and unlikely to be used in an image. */
 const nobody = 65_535;
 
 /** Starts the process and binds its namespace to the file. AgentError 'Sandbox'; then nothing is left running. */

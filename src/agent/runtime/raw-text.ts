@@ -7,7 +7,7 @@ import { isUtf8 } from 'node:buffer';
 import { AgentError } from '../errors.ts';
 import { bindMount, type OciProcess, type OciSpec } from './spec.ts';
 
-/** In the container. There is a file system in memory, so nothing is written into the image. */
+/** The path in the container. There is a file system in memory, so nothing is written into the image. */
 const starter = '/dev/kontiki-start';
 
 const firstHalf = 0xdc00;

@@ -13,7 +13,7 @@ import { toolData } from '../host/tools.ts';
 
 export const defaultProfileFile = toolData('seccomp.json', '/usr/share/containers/seccomp.json');
 
-/** As in `linux.seccomp` of config.json. */
+/** A filter, as in `linux.seccomp` of config.json. */
 export interface OciSeccomp {
   defaultAction: string;
   defaultErrnoRet?: number;
@@ -99,7 +99,7 @@ export function translateProfile(profile: SeccompProfile, target: SeccompTarget)
   };
 }
 
-/** With `include` all conditions must hold, otherwise none may. */
+/** All conditions must hold with `include`, and none without. */
 function applies(condition: Condition | undefined, include: boolean, { capabilities }: SeccompTarget, arch: string): boolean {
   const { caps = [], arches = [], minKernel } = condition ?? {};
   // Profiles only name kernel versions that are older than this agent supports.

@@ -81,7 +81,7 @@ export interface SpecInput {
   user: ProcessUser;
   /** Files of the pod's namespaces; a missing one means the host's namespace. */
   namespaces: { net?: string; ipc?: string; uts?: string; pid?: string; user?: string };
-  /** With a user namespace: the machine's id that is 0 inside. */
+  /** The machine's id that is 0 inside the pod's user namespace, if it has one. */
   firstUserId?: number;
   /** The pod's mounts (/dev/shm, /etc/hosts and the like), then the container's volumes. A later mount can cover an earlier one. */
   mounts: OciMount[];
@@ -251,7 +251,7 @@ function namespaces({ namespaces: held, pod }: SpecInput): { type: string; path?
 const tunnels = { allow: true, type: 'c', major: 10, minor: 200, access: 'rwm' };
 
 /**
- * With cgroup v2 the kernel kills all processes of a container that runs out of memory, as the kubelet configures it, so that no process
+ * The kernel kills all processes of a container that runs out of memory with cgroup v2, as the kubelet configures it, so that no process
  * continues without its children.
  */
 function resources(input: SpecInput, privileged: boolean): Record<string, unknown> {
@@ -290,7 +290,7 @@ export function limitResources(limits: CgroupLimits): Record<string, unknown> {
   };
 }
 
-/** In a pod's own network all users may bind low ports. The pod's sysctls come last. */
+/** All users may bind low ports in a pod's own network. The pod's sysctls come last. */
 export function sysctlsOf(pod: Pod): Record<string, string> {
   const out: Record<string, string> = pod.spec?.hostNetwork ? {} : { 'net.ipv4.ip_unprivileged_port_start': '0' };
   for (const { name, value } of pod.spec?.securityContext?.sysctls ?? []) out[sysctlName(name)] = value;

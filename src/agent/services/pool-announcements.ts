@@ -18,7 +18,7 @@ export interface PoolAnnouncementsOptions {
   pool: AddressPool;
   nodeName: string;
   services: Informer<Service>;
-  /** With the index `sliceIndex`. */
+  /** The slices, with the index `sliceIndex`. */
   slices: Informer<EndpointSlice>;
   nodes: Informer<Node>;
   announcer: Pick<AddressAnnouncer, 'set'>;
@@ -81,7 +81,7 @@ export class PoolAnnouncements {
 
   async #write(): Promise<void> {
     const wanted = this.#wanted();
-    // Before it has happened, so that a change back meanwhile counts as one.
+    // It is noted before it has happened, so that a change back meanwhile counts as one.
     this.#told = wanted.join();
     await this.#options.announcer.set(wanted);
   }

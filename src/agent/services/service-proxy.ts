@@ -20,7 +20,7 @@ import { HealthChecks } from './health-checks.ts';
 
 export interface ServiceProxyOptions {
   services: Informer<Service>;
-  /** Not shared, since an index is added. */
+  /** The informer is not shared, since an index is added. */
   slices: Informer<EndpointSlice>;
   network: Pick<PodNetwork, 'setServices'>;
   nodeName: string;

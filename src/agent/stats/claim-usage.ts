@@ -83,7 +83,7 @@ const metrics: [metric: Metric, value: keyof ClaimFsStats][] = [
   [kubeletMetrics.kubelet_volume_stats_inodes_used, 'inodesUsed'],
 ];
 
-/** In Prometheus' text format, under the names that dashboards and alerts for kubelets look for. Pure. */
+/** The usage in Prometheus' text format, under the names that dashboards and alerts for kubelets look for. Pure. */
 export function claimMetrics(usages: readonly ClaimUsage[]): string {
   // Pods that share a claim see the same volume.
   const byClaim = new Map(

@@ -85,7 +85,7 @@ export class DiskStats {
     const unknown = folders.some((folder) => !this.#counts.has(folder));
     const restMs = Math.max(this.#tookMs * restPerCount, unknown ? 0 : countedMs);
     if (this.#options.clock.monotonicMs() - this.#endedMs < restMs) return;
-    // Not in the count itself: without folders that ends before this line does.
+    // This cannot be in the count itself: without folders that ends before this line does.
     this.#counting ??= this.#count(folders).finally(() => {
       this.#counting = undefined;
     });

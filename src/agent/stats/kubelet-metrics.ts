@@ -7,7 +7,7 @@ import { type StatsPod, volumeFolder } from './sample.ts';
 
 export interface KubeletFacts {
   nodeName: string;
-  /** As the Node tells it: `v1.33.0+…`. */
+  /** The version as the Node tells it: `v1.33.0+…`. */
   version: string;
   /** All that have not ended. */
   pods: readonly StatsPod[];

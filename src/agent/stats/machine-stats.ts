@@ -77,7 +77,7 @@ function numberAfter(text: string, word: string): number {
   return 0;
 }
 
-/** Like the kubelet, loopback and container interfaces do not count as the machine's traffic. */
+/** Loopback and container interfaces do not count as the machine's traffic, as with the kubelet. */
 const internal = new RegExp(`^(lo$|veth|docker|nerdctl|${devicePrefix})`);
 
 /** Parses /proc/net/dev. */

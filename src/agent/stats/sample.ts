@@ -20,7 +20,7 @@ export const volumeFolder = ({ paths }: StatsPod, volume: string): string => `${
 export interface ContainerSample {
   name: string;
   id: string;
-  /** As the pod's spec names it. */
+  /** The image as the pod's spec names it. */
   image: string;
   startedAtMs: number;
   usage: CgroupReading | undefined;

@@ -90,12 +90,12 @@ export class UsageStats {
     return { sample, summary: summaryOf({ nodeName, sample, rates, windowMs, disk, writableLayer }) };
   }
 
-  /** In Prometheus' format. Rejects when the agent stops. */
+  /** The usage in Prometheus' format. Rejects when the agent stops. */
   async metrics(): Promise<string> {
     return resourceMetrics((await this.#take()).now);
   }
 
-  /** As cAdvisor tells it, in Prometheus' format. Rejects when the agent stops. */
+  /** The usage of containers as cAdvisor tells it, in Prometheus' format. Rejects when the agent stops. */
   async containerMetrics(): Promise<string> {
     const { dataDir, images, machine } = this.#options;
     const sample = await this.#look();

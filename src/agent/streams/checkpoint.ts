@@ -54,7 +54,7 @@ async function write(options: CheckpointOptions, address: ContainerAddress, time
   const archives = join(dataDir, 'checkpoints');
   // The files contain whatever secrets the processes have in memory.
   await mkdir(archives, { recursive: true, mode: 0o700 });
-  // In the bundle, so that remains of a crash are removed with the container.
+  // The folder is in the bundle, so that remains of a crash are removed with the container.
   const folder = await mkdtemp(join(target.bundle, 'checkpoint-'));
   try {
     await runtime.checkpoint({ id: run.id, pid: run.pid!, folder, writableLayer: images.writableLayer(run.id), timeoutMs });

@@ -60,7 +60,7 @@ export function previousRun({ current, last }: ContainerRecord, status: Containe
   return [current, last].find((run) => run && containerIdShown(run) === shown) ?? last;
 }
 
-/** Before a restarted container has begun, its log is still that of the run before. */
+/** A restarted container's log is that of the run before, until it has begun. */
 export function presentRun({ current, last }: ContainerRecord): ContainerRun | undefined {
   return current?.state === 'creating' && last ? last : current;
 }

@@ -10,7 +10,7 @@ export interface MovedTagsOptions {
   images: Pick<ImageStore, 'find'>;
 }
 
-/** Without imported images, of which no registry knows. StatusError 404 when the pod is not here. */
+/** The tags that have moved, without imported images, of which no registry knows. StatusError 404 when the pod is not here. */
 export async function movedTags({ manager, images }: MovedTagsOptions, address: PodAddress, signal: AbortSignal) {
   const worker = findPod(manager, address);
   const moved = new Map<string, MovedTag>();

@@ -4,7 +4,7 @@ import type { UsageValues } from '../../machinery/usage.ts';
 import type { FsStats, InterfaceStats, Summary } from '../host/usage-types.ts';
 import type { UsageEntry } from './frames.ts';
 
-/** In percent of the last minute; left out where the kernel does not tell. */
+/** Pressure in percent of the last minute; left out where the kernel does not tell. */
 export type Pressure = Pick<UsageValues, 'cpuPressure' | 'memoryPressure' | 'ioPressure'>;
 
 export interface Measured {

@@ -21,7 +21,7 @@ const headBytes = 8;
 /** A subject of a file: frames name it by its place in the list of all. */
 interface Known {
   subject: UsageSubject;
-  /** In units; 0: not known, so all others are one higher. */
+  /** The last values in units; 0: not known, so all others are one higher. */
   last: number[];
   /** Somebody reads it. */
   wanted: boolean;

@@ -55,7 +55,7 @@ export class UsageLog {
     this.#open = { ...file, bytes: file.bytes + bytes.length };
   }
 
-  /** In the order in which they were written. */
+  /** The frames in the order in which they were written. */
   async read(fromMs: number, wanted?: Wanted): Promise<UsageFrame[]> {
     const files = (await this.#files()).filter(({ endsMs }) => endsMs >= fromMs);
     const frames: UsageFrame[] = [];

@@ -18,7 +18,7 @@ import type { Held, Objects } from '../pod-facts/objects.ts';
 
 type Source = NonNullable<NonNullable<NonNullable<Volume['projected']>['sources']>[number]['podCertificate']>;
 
-/** In PEM. Empty if the volume has no file for it. */
+/** A key and its certificates, in PEM. Empty if the volume has no file for it. */
 export interface Credentials {
   key: string;
   chain: string;

@@ -40,7 +40,7 @@ export class SessionUsers {
     }
   }
 
-  /** Not with the signal of one request, since others wait, too. */
+  /** The renewal does not take the signal of one request, since others wait, too. */
   async #renew(secret: string, token: string, refreshToken: string, provider: OpenIdFlow): Promise<string> {
     const signal = AbortSignal.timeout(renewalMsMax);
     try {

@@ -34,7 +34,7 @@ export interface PolicyVerdict {
 const messageBytesMax = 5 * 1024;
 const outOfBudget = 'validation failed due to running out of cost budget, no further validation rules will be run';
 
-/** With failurePolicy Ignore, errors are ignored. */
+/** Errors are ignored with failurePolicy Ignore. */
 export function evaluatePolicy({ spec, expressions, values, namespace, params }: PolicyInput): PolicyVerdict {
   const verdict: PolicyVerdict = { denials: [], auditAnnotations: [] };
   const fail = (message: string, of: Partial<Denial> = {}) => {

@@ -12,7 +12,7 @@ import { objectType } from './object-types.ts';
 import { findByKind } from './parameters.ts';
 
 export interface ExpressionWarning {
-  /** For example `spec.validations[0].expression`. */
+  /** The field, for example `spec.validations[0].expression`. */
   fieldRef: string;
   warning: string;
 }

@@ -89,7 +89,7 @@ function growth({ object, oldObject }: AdmissionRequest, quota: ResourceQuota, o
   return Object.fromEntries(more.filter(([, amount]) => compareQuantities(amount, '0') > 0));
 }
 
-/** From the quota's status, or counted here while the status of a new or changed quota is incomplete. */
+/** The usage, from the quota's status, or counted here while the status of a new or changed quota is incomplete. */
 function usedOf({ store, table, clock }: AdmissionContext, quota: ResourceQuota): Amounts {
   const hard = quota.spec?.hard ?? {};
   const used = quota.status?.used;

@@ -35,7 +35,7 @@ export interface AdmissionRequest {
   options: Partial<WriteOptions> | DeletionOptions;
   /** Texts for Warning headers; plugins add to it. */
   warnings: string[];
-  /** For the audit log. */
+  /** Notes for the audit log. */
   notes: AdmissionNotes;
   /** Set by a plugin after a change that the other plugins should see. The chain then runs once more. */
   again?: boolean;

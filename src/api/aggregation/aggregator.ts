@@ -143,7 +143,7 @@ export class Aggregator {
         try {
           end();
         } catch (error) {
-          // For example a policy or webhook refused. The other services are checked all the same.
+          // A policy or webhook may have refused, for example. The other services are checked all the same.
           logger.warn({ error }, 'some API services could not be checked, trying again');
           soon = true;
         }

@@ -29,7 +29,7 @@ export class ApiServices {
     return found?.spec?.service ? (found as RemoteService) : undefined;
   }
 
-  /** By group, highest priority first, and the versions of each group likewise. */
+  /** The services by group, highest priority first, and the versions of each group likewise. */
   remotes(): RemoteService[] {
     const all = [...this.#byName.values()].filter(({ spec }) => spec?.service) as RemoteService[];
     return all.sort(

@@ -14,7 +14,7 @@ export const apiServices: Resource<ApiService> = {
 };
 
 const managedLabel = 'kube-aggregator.kubernetes.io/automanaged';
-/** In kube-apiserver's order, a hundred apart, after the core group. */
+/** The groups in kube-apiserver's order, a hundred apart, after the core group. */
 const order = [
   ...['apps', 'events.k8s.io', 'authentication.k8s.io', 'authorization.k8s.io', 'autoscaling', 'batch'],
   ...['certificates.k8s.io', 'networking.k8s.io', 'policy', 'rbac.authorization.k8s.io', 'storage.k8s.io'],

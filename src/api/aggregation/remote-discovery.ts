@@ -32,7 +32,7 @@ interface Known {
   uid: string;
   askedMs: number;
   fresh: boolean;
-  /** As in aggregated discovery. */
+  /** The resources, as in aggregated discovery. */
   resources: object[];
   /** The path of the OpenAPI v3 document, if the server has one. */
   openApi: string | undefined;

@@ -254,7 +254,7 @@ function reference({ group, version, resource, subresource, namespace, name }: A
   };
 }
 
-/** In the format of metav1.MicroTime, though the clock has milliseconds. */
+/** A time in the format of metav1.MicroTime, though the clock has milliseconds. */
 const microTime = (ms: number) => microTimestamp(ms);
 
 function withoutManagedFields(value: unknown): unknown {

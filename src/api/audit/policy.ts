@@ -11,7 +11,7 @@ export type AuditLevel = (typeof levels)[number];
 export const stages = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const;
 export type AuditStage = (typeof stages)[number];
 
-/** With more rules the daemon does not start. This also limits the cost of each request. */
+/** The daemon does not start with more rules. This also limits the cost of each request. */
 const rulesMax = 500;
 
 export interface AuditRule {

@@ -27,7 +27,7 @@ const ownManager = 'kontiki';
 export type CreateOptions = ClientWriteOptions & { name?: string };
 
 export interface InternalRequestsOptions {
-  /** For the history. Left out: our own. */
+  /** The program's name, for the history. Left out: our own. */
   program?: string | undefined;
   /** Nobody else needs this thread, so the requests do not take turns: their writes share fewer entries of the log. */
   atOnce?: boolean;

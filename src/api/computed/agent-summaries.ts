@@ -22,7 +22,7 @@ type ContainerUsed = Used & { name: string };
 
 export interface Summary {
   node: Used;
-  /** By `NAMESPACE/NAME`. */
+  /** The pods, by `NAMESPACE/NAME`. */
   pods: ReadonlyMap<string, readonly ContainerUsed[]>;
   /** The period over which CPU usage was measured. */
   windowMs: number;

@@ -7,7 +7,7 @@ import { serviceUnavailable } from '../../machinery/status.ts';
 import type { StoreEvent, StoreReader } from '../../store/types.ts';
 import type { User } from '../requests/user.ts';
 
-/** Between two answers to one question. */
+/** The least time between two answers to one question. */
 const gapMs = 250;
 /** Some answers change without a write, for example when a pod takes too long to start. */
 const lookMs = 5_000;

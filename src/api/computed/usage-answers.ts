@@ -16,7 +16,7 @@ import type { Upstreams } from '../upstream/upstream.ts';
 
 const resources: Record<UsageKind, string> = { nodes: 'nodes', pods: 'pods', volumes: 'persistentvolumeclaims' };
 const daySeconds = 86_400;
-/** As long as agents keep it. */
+/** Questions reach back as long as agents keep the usage. */
 const sinceSecondsMax = 31 * daySeconds;
 /** Points of a chart: a wide one for one object, small ones for a list. */
 const points = { one: 360, each: 60, max: 2_000 };

@@ -33,7 +33,7 @@ import { compileRules, type RuleCheck } from './rules.ts';
 import { validateCustom } from './value-validation.ts';
 
 const anything: JsonSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
-/** With one of these errors, rules cannot rely on the object's types. */
+/** Rules cannot rely on the object's types after one of these errors. */
 const blocking = new Set<FieldError['type']>(['NotSupported', 'Required', 'TooLong', 'TooMany', 'TypeInvalid']);
 const unchecked: FieldError = {
   type: 'Invalid',

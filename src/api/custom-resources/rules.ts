@@ -111,7 +111,7 @@ export function typed(part: JsonSchema, outer: JsonSchema): JsonSchema {
   return { ...inherited, properties: merged };
 }
 
-/** Without the rules inside, which belong to the outer schema. */
+/** The properties without the rules inside, which belong to the outer schema. */
 function bare(properties: Record<string, JsonSchema> | undefined): Record<string, JsonSchema> | undefined {
   if (!properties) return undefined;
   return Object.fromEntries(Object.entries(properties).map(([name, property]) => [name, withoutRules(property)]));

@@ -133,7 +133,7 @@ function rootErrors(schema: JsonSchema, path: string): FieldError[] {
 
 interface Place {
   root?: boolean;
-  /** Within the apiVersion, kind or metadata of a resource. */
+  /** The place is within the apiVersion, kind or metadata of a resource. */
   meta?: boolean;
   /** Why defaults are not allowed here. */
   noDefault?: string;

@@ -108,7 +108,7 @@ function metadataErrors(schema: JsonSchema, level: Level, path: string): FieldEr
 
 interface Skipped {
   anyOf?: boolean;
-  /** Within the `anyOf` of the first element of allOf. */
+  /** The check is skipped within the `anyOf` of the first element of allOf. */
   allOf?: boolean;
 }
 

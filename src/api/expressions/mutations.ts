@@ -8,7 +8,7 @@ import { PolicyCompiler } from './policy-compiler.ts';
 export type MutationSpec = NonNullable<MutatingAdmissionPolicy['spec']>;
 
 export interface MutationExpressions extends Pick<PolicyCompiler, 'matchConditions' | 'variables'> {
-  /** In the order of the spec; fewer when there are errors. */
+  /** The programs in the order of the spec; fewer when there are errors. */
   mutations: CelProgram[];
   /** Compilation errors; if there are any, nothing may be evaluated. */
   errors: readonly FieldError[];

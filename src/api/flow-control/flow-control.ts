@@ -51,7 +51,7 @@ export class FlowControl {
   readonly #wide: Deadlines;
   readonly #levels = new Map<string, Level>();
   readonly #agents = new Level('agents', agentLimits);
-  /** In the order of matching; undefined when the objects have changed. */
+  /** The rules in the order of matching; undefined when the objects have changed. */
   #rules: readonly Rule[] | undefined;
   #series: readonly FlowSeries[] = [];
   #watch: Watch | undefined;

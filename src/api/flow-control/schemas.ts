@@ -4,7 +4,7 @@ import type { User } from '../requests/user.ts';
 
 export interface FlowRequest {
   user: User;
-  /** For a path, the method in lower case. */
+  /** The verb; for a path, the method in lower case. */
   verb: string;
   path: string;
   /** The requested resource; undefined for other paths. */
@@ -47,7 +47,7 @@ export class Schema {
   }
 }
 
-/** In the order in which they are asked. */
+/** The schemas in the order in which they are asked. */
 export function inOrder(schemas: readonly Schema[]): Schema[] {
   return schemas.toSorted((a, b) => a.precedence - b.precedence || (a.name < b.name ? -1 : 1));
 }

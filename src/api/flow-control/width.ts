@@ -8,7 +8,7 @@ export interface ListSize {
   stored: number;
   /** The most that the caller wants; undefined: all. */
   limit: number | undefined;
-  /** With a selector, objects are looked at until enough match. */
+  /** The list has a selector, so objects are looked at until enough match. */
   selects: boolean;
 }
 

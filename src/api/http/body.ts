@@ -46,7 +46,7 @@ function refuse(exchange: Exchange, length: number): StatusError {
   return failure(413, 'RequestEntityTooLarge', `Request entity too large: limit is ${bodyBytesMax}`);
 }
 
-/** In lower case, without parameters. */
+/** The media type in lower case, without parameters. */
 export function mediaType(header: string): string {
   return (header.split(';')[0] ?? '').trim().toLowerCase();
 }

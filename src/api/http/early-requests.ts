@@ -18,7 +18,7 @@ export function mendEarlyRequests(server: Server): void {
 }
 
 /**
- * After a long answer the connection is paused, and its parser, too. TLS still hands over what it has decrypted, and a paused parser calls that
+ * The connection is paused after a long answer, and its parser, too. TLS still hands over what it has decrypted, and a paused parser calls that
  * an error, which ends the connection. The pause of the connection is enough against floods.
  */
 function keepParsing(socket: Socket & { parser?: { pause(): void } | null }): void {

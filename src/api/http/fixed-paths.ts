@@ -50,7 +50,7 @@ export class FixedPaths {
   readonly #parts: () => readonly WatchedPart[];
   readonly #flowControl: FlowControl;
   readonly #health = new HealthSeries('readyz');
-  /** For the current kinds. */
+  /** The paths for the current kinds. */
   #openApiPaths: OpenApiIndex['paths'] = {};
   #generation = -1;
 
@@ -93,7 +93,7 @@ export class FixedPaths {
         await sendJson(exchange, 200, { paths: this.#paths() });
         return true;
       case '/version':
-        // For people who use `kubectl get --raw`.
+        // It is laid out for people who use `kubectl get --raw`.
         await exchange.send(200, 'application/json', encode(versionInfo, { encoding: 'json', pretty: true }));
         return true;
       case '/metrics':
@@ -229,7 +229,7 @@ function isKnown(exchange: Exchange, hash: string): boolean {
   exchange.setHeader('etag', tag);
   const kept = exchange.header('if-none-match').split(',');
   if (!kept.some((one) => ['*', tag].includes(one.trim().replace(/^W\//, '')))) return false;
-  // Without a Content-Length, which clients would take for that of the cached document.
+  // The answer goes without a Content-Length, which clients would take for that of the cached document.
   exchange.relay(304, {});
   exchange.end();
   return true;

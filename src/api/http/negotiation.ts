@@ -31,7 +31,7 @@ export interface MediaRange {
 
 const views = new Set(['Table', 'PartialObjectMetadata', 'PartialObjectMetadataList']);
 
-/** By preference: q, then order. */
+/** The ranges by preference: q, then order. */
 export function parseAccept(header: string): MediaRange[] {
   const ranges = header.split(',').flatMap((part) => {
     const [type = '', ...rest] = part.split(';').map((piece) => piece.trim());
@@ -111,7 +111,7 @@ function formOf(encoding: Form['encoding'], view: View, pretty: boolean): Form {
   return { view, encoding, pretty, contentType: `application/${encoding}` };
 }
 
-/** Like Go's ParseBool, but a parameter without a value counts as true. */
+/** Works like Go's ParseBool, but a parameter without a value counts as true. */
 export function isTrue(value: string | null): boolean {
   return value !== null && ['', '1', 't', 'true'].includes(value.toLowerCase());
 }

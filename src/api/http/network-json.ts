@@ -10,7 +10,7 @@ import { objectAt, objectOf } from '../objects/stored-objects.ts';
 import type { Entry } from '../reads/read.ts';
 import type { ObjectNotice } from '../reads/watch.ts';
 
-/** On the record itself: see `parsed` in stored-objects.ts. */
+/** The texts are kept on the record itself: see `parsed` in stored-objects.ts. */
 const encoded = { network: Symbol('network'), names: Symbol('names') };
 
 export function networkJson(entry: Entry, namesOnly: boolean): string {

@@ -96,7 +96,7 @@ interface DeletionBody {
 
 const policies = ['Foreground', 'Background', 'Orphan'];
 
-/** From the body, otherwise from the query. A negative grace period counts as one second. StatusError 400 or 422. */
+/** The options from the body, otherwise from the query. A negative grace period counts as one second. StatusError 400 or 422. */
 export async function deleteOptions(exchange: Exchange): Promise<DeleteOptions & { dryRun: boolean }> {
   const bytes = await readBody(exchange);
   const body = bytes.length === 0 ? fromQuery(exchange) : fromBody(bytes, exchange.header('content-type'));

@@ -68,7 +68,7 @@ export class ResourceHandler {
   readonly #encoded = new EncodedEvents();
   readonly #crowds = new Crowds();
   readonly #bundles: BundledWatches;
-  /** For events of watches and long lists. */
+  /** The turns for events of watches and long lists. */
   readonly #turns: Turns;
 
   constructor(options: {

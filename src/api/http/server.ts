@@ -27,7 +27,7 @@ const keepAliveTimeoutMs = 180_000;
 const headersTimeoutMs = 60_000;
 /** A client that has connected must have finished the TLS handshake by then. */
 const usualHandshakeMs = 30_000;
-/** With HTTP/2. Go clients keep a connection that they did not need after all for 90 s. */
+/** The time for the first request with HTTP/2. Go clients keep a connection that they did not need after all for 90 s. */
 const firstRequestMs = 95_000;
 /** Every watch of a client is a stream on its one connection. */
 const concurrentStreamsMax = 1_000;

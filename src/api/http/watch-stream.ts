@@ -30,7 +30,7 @@ const writeBytes = 64 * 1024;
 /** Watches end after this time, or up to twice as long, unless the client asks for another. Clients then continue with a new one. */
 const timeoutMinMs = 30 * 60_000;
 
-/** Without `timeoutSeconds`: 30 to 60 minutes, so that a restarted peer's clients do not all reconnect at once. */
+/** A watch without `timeoutSeconds` lasts 30 to 60 minutes, so that a restarted peer's clients do not all reconnect at once. */
 export function watchTimeoutMs(asked: number | undefined, random: Random): number {
   if (asked !== undefined && asked > 0) return Math.min(asked, 2 ** 31 / 1000 - 1) * 1000;
   return timeoutMinMs + Math.floor(random.float() * timeoutMinMs);

@@ -9,7 +9,7 @@ const mapped = 'must not be an IPv4-mapped IPv6 address';
 const paddedRange = 'must not have leading 0s in IP or prefix length';
 const mappedRange = 'must not have an IPv4-mapped IPv6 address';
 const longRange = 'must not have bits set beyond the prefix length';
-/** Not part of `cidr` in the sense of NetworkPolicies. */
+/** The complaint about a range that is not part of `cidr` in the sense of NetworkPolicies. */
 export const notWithin = 'must be a strict subset of `cidr`';
 
 interface Found {

@@ -12,7 +12,7 @@ export function invalidObject(kind: KindDefinition, name: string, errors: readon
 /** More would make answers that no client can take: each error may repeat a long value. */
 const errorsMax = 1_000;
 
-/** Without duplicates, since the registry and a kind may report the same error. */
+/** The errors without duplicates, since the registry and a kind may report the same error. */
 export function uniqueErrors(...lists: (readonly FieldError[])[]): FieldError[] {
   if (lists.every((list) => list.length === 0)) return [];
   const seen = new Map<string, FieldError>();

@@ -85,7 +85,7 @@ function readable(store: StoreReader, key: string): KubeObject | undefined {
   }
 }
 
-/** By the part of a key that names the group and resource. */
+/** The kinds, by the part of a key that names the group and resource. */
 function resources(table: KindTable): Map<string, ResolvedKind> {
   const kinds = table.kinds.filter(({ versions }) => versions.length > 0);
   return new Map(kinds.map((kind) => [`${kind.group || 'core'}/${kind.plural}`, { kind, version: kind.versions[0]! }]));

@@ -20,7 +20,7 @@ export function fieldChanges(before: KubeObject | undefined, after: KubeObject |
   return changes.slice(0, changesMax);
 }
 
-/** Without the server's own fields and, unless asked for, the status. Values of Secrets are replaced by how they differ. */
+/** The object without the server's own fields and, unless asked for, the status. Values of Secrets are replaced by how they differ. */
 function plain(object: KubeObject, withStatus: boolean): JsonObject {
   const { metadata, status, ...rest } = object as KubeObject & { status?: unknown };
   const annotations = without((metadata.annotations ?? {}) as JsonObject, ownAnnotations);

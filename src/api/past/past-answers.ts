@@ -13,7 +13,7 @@ import { RecentChanges } from './recent-changes.ts';
 const deletedMax = 200;
 const lately = 86_400_000;
 
-/** By path. All of them are for GET; see docs/user/history.md. */
+/** The answers, by path. All of them are for GET; see docs/user/history.md. */
 export function pastAnswers(context: PastContext): OwnPaths {
   const { source, table, store, authorizer, clock } = context;
   const recent = new RecentChanges(context);

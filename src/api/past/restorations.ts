@@ -197,7 +197,7 @@ export class Restorations {
     }
   }
 
-  /** Without the record the restoration goes on; it will count as interrupted. */
+  /** The restoration goes on if its record cannot be written; it will count as interrupted. */
   async #write(run: Stored, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     await store.write({ conditions: [], operations: [put(run)] }, signal).catch((error: unknown) => {
@@ -205,7 +205,7 @@ export class Restorations {
     });
   }
 
-  /** For further requests of whoever has sent the first one. */
+  /** The client for further requests of whoever has sent the first one. */
   #clientOf({ request, caller }: Exchange, user: User, id: string, signal: AbortSignal) {
     const { serve, isRevoked } = this.#options;
     const asker = caller ?? user;

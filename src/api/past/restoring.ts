@@ -183,7 +183,7 @@ class Restoring {
   }
 }
 
-/** Without its namespace no other object can be tried. */
+/** No other object can be tried without its namespace. */
 const makesNamespace = ([first]: readonly RestoreStep[]) => first?.verb === 'create' && first.object.kind === 'Namespace';
 
 const accountName = (pod: KubeObject) => (pod as Pod).spec?.serviceAccountName || 'default';

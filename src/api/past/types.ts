@@ -4,7 +4,7 @@ import type { KeyChange, Wanted } from '../../store/past/latest.ts';
 import type { Moment, Version } from '../../store/past/reader.ts';
 import type { ClusterStore } from '../../store/types.ts';
 
-/** With its value decrypted. */
+/** A version with its value decrypted. */
 export interface ObjectVersion extends Version {
   /** It was encrypted with a key that is gone. */
   isLost?: boolean;

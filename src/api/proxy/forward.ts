@@ -25,7 +25,7 @@ const decoders = new Map<string, () => Duplex[]>([
 
 export interface Forwarding {
   server: Server;
-  /** With its query. */
+  /** The path with its query. */
   path: string;
   /** Added to the request's headers, or replacing them. */
   headers: OutgoingHttpHeaders;

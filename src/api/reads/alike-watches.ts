@@ -10,7 +10,7 @@ export interface AlikeListener extends WatchListener {
 }
 
 interface Group {
-  /** With the revision up to which each has got everything. */
+  /** The listeners, with the revision up to which each has got everything. */
   readonly listeners: Map<AlikeListener, number>;
   readonly watch: Watch;
 }
@@ -23,7 +23,7 @@ export class AlikeWatches {
     this.#store = store;
   }
 
-  /** Like the store's `watch`, but events of which nothing would be told may be left out. */
+  /** Works like the store's `watch`, but events of which nothing would be told may be left out. */
   watch(view: string, prefix: string, afterRevision: number, listener: AlikeListener): Watch {
     // Past events come synchronously, so nothing happens between them and the next ones.
     this.#store.watch(prefix, afterRevision, listener).cancel();

@@ -26,7 +26,7 @@ interface Asked {
 export class LabelIndexes {
   readonly #store: StoreReader;
   readonly #clock: Clock;
-  /** By the prefix of the collection and the name of the label. */
+  /** The indexes, by the prefix of the collection and the name of the label. */
   readonly #asked = new Map<string, Asked>();
 
   constructor(store: StoreReader, clock: Clock) {

@@ -18,7 +18,7 @@ export interface PodChange {
 
 interface Follower {
   readonly listener: WatchListener;
-  /** Of the keys. */
+  /** The prefix of the keys. */
   readonly prefix: string;
   /** Everything up to this revision was delivered. */
   readonly revision: number;
@@ -59,12 +59,12 @@ export class PodsByNode {
     this.#watch?.cancel();
   }
 
-  /** In the order of the store. */
+  /** The keys in the order of the store. */
   keysOf(node: string): string[] {
     return [...this.#keys.get(node)].sort();
   }
 
-  /** Like the store's `watch`, but what concerns other nodes only may be left out. */
+  /** Works like the store's `watch`, but what concerns other nodes only may be left out. */
   watch(store: StoreReader, node: string, prefix: string, afterRevision: number, listener: WatchListener): Watch {
     // Most machines that come back have missed nothing, and need not look at the past of all other pods.
     const isCurrent = (this.#changedAt.get(node) ?? this.#notedAfter) <= afterRevision;

@@ -66,7 +66,7 @@ export class Entry {
     return new Entry(undefined, object);
   }
 
-  /** In the storage version; shared. */
+  /** The object in the storage version; shared. */
   get object(): KubeObject {
     return this.made ?? objectOf(this.record as StoreRecord);
   }
@@ -223,7 +223,7 @@ export async function reach(context: ReadContext, target: Target, resourceVersio
   if (context.store.revision < revision) throw tooLarge(revision, context.store.revision);
 }
 
-/** As `reach`, but accepts a version that the cluster does not have. */
+/** Works like `reach`, but accepts a version that the cluster does not have. */
 export async function approach(context: ReadContext, target: Target, resourceVersion: string): Promise<void> {
   if (resourceVersion === '0') return;
   if (resourceVersion === '') return context.store.barrier(target.signal);

@@ -54,7 +54,7 @@ export interface BookmarkNotice {
 
 export interface WatchSink {
   onNotice(notice: ObjectNotice | BookmarkNotice): void;
-  /** Without an error: the time is up. No call follows. */
+  /** An end without an error means that the time is up. No call follows. */
   onEnd(error: StatusError | undefined): void;
   /** Resolves when the reader has caught up, so that many initial objects need not wait in memory. Left out: it always has. */
   room?(): Promise<void> | undefined;
@@ -189,7 +189,7 @@ class WatchSession {
     const check = () => {
       if (table.findStored(group, versions[0].name, plural)?.kind !== this.#kind) this.#end(undefined);
     };
-    // After all other listeners, including the table of kinds.
+    // The check comes after all other listeners, including the table of kinds.
     const onEvents = () => queueMicrotask(check);
     this.#watches.push(store.watch(definitionKey, store.revision, { onEvents, onEnd: () => undefined }));
   }
@@ -199,7 +199,7 @@ class WatchSession {
     if (errorCode(error) === 'Compacted') {
       return expired(`too old resource version: ${wanted} (${store.compactedRevision})`);
     }
-    // Not 504 as for lists: many clients try that again for ever, and list after 410.
+    // The answer is not 504 as for lists: many clients try that again for ever, and list after 410.
     if (errorCode(error) === 'FutureRevision') return expired(`too large resource version: ${wanted} (${store.revision})`);
     throw error;
   }

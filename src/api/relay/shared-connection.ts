@@ -12,7 +12,7 @@ const answerBytesMax = 1024 * 1024;
 const allBytesMax = 256 * answerBytesMax;
 /** How long a machine is not asked again whether it speaks HTTP/2. It may have been upgraded by then. */
 const refusedMs = 60_000;
-/** For a new connection, and then for the first sign that it speaks HTTP/2. */
+/** The time for a new connection, and then for the first sign that it speaks HTTP/2. */
 const openMs = 20_000;
 
 /** What is used of an answer, by whichever HTTP it comes. */

@@ -205,7 +205,10 @@ export class Exchange implements RequestLine {
     return this.over || this.#response.write(chunk);
   }
 
-  /** With HTTP/1.1, `write` holds bytes back until all promise callbacks have run. These answer the very requests that have caused a watch's events. */
+  /**
+   * `write` holds bytes back with HTTP/1.1, until all promise callbacks have run. These answer the very requests that have caused a watch's
+   * events.
+   */
   writeAtOnce(chunk: Buffer): void {
     const isHeldBack = this.request.httpVersionMajor < 2 && !this.over;
     if (isHeldBack) this.#response.cork();

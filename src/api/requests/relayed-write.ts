@@ -11,7 +11,7 @@ export const relayedWriteHeader = 'kontiki-write';
 export interface RelayedWrite {
   /** Unique; of 1 to 64 characters. */
   id: string;
-  /** From 1. Above that, the result of the earlier attempts is unknown. */
+  /** The attempt's number, from 1. Above that, the result of the earlier attempts is unknown. */
   attempt: number;
   /** A revision from before the first attempt: the store must remember requests since then. */
   since: number;

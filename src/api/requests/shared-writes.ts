@@ -58,7 +58,7 @@ export class SharedWrites {
     this.#store = store;
   }
 
-  /** Like the store's write. Also rejects with the signal's reason; the write may then still take effect. */
+  /** Works like the store's write. Also rejects with the signal's reason; the write may then still take effect. */
   async write(write: SharedWrite, signal?: AbortSignal, ids?: WriteIds): Promise<SharedResult> {
     signal?.throwIfAborted();
     if (ids) return await this.#writeAlone(write, ids, signal);

@@ -68,7 +68,7 @@ export interface Change {
 
 /** The result of a write to the store. */
 export interface Written {
-  /** As stored; after a deletion the last state. It may be shared with readers: never change it. */
+  /** The object as stored; after a deletion the last state. It may be shared with readers: never change it. */
   readonly object: KubeObject;
   value: Uint8Array;
   revision: number;

@@ -20,7 +20,7 @@ export interface AgentConnector {
 export interface AgentTarget {
   agents: AgentConnector;
   nodeName: string;
-  /** With its query, for example `/logs/default/web/app?follow=true`. */
+  /** The path with its query, for example `/logs/default/web/app?follow=true`. */
   path: string;
   /** Ends the connection at any time. */
   signal: AbortSignal;
@@ -111,7 +111,7 @@ export function parseStatus(text: string): Status | undefined {
     const value = JSON.parse(text) as Partial<Status> | null;
     return value?.kind === 'Status' && (value.status === 'Success' || value.status === 'Failure') ? (value as Status) : undefined;
   } catch {
-    // Not JSON, so not a Status.
+    // What is no JSON is no Status.
     return undefined;
   }
 }

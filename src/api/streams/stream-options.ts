@@ -42,7 +42,7 @@ export function chooseContainer(pod: Pod, asked: string | null): string {
   throw badRequest(`a container name must be specified for pod ${name}${choice}${initChoice}`);
 }
 
-/** Like Kubernetes, everything but `false` and `0` is true. */
+/** Everything but `false` and `0` is true, as in Kubernetes. */
 export function flag(query: URLSearchParams, name: string): boolean {
   const value = query.get(name);
   return value !== null && value.toLowerCase() !== 'false' && value !== '0';

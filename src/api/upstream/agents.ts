@@ -9,7 +9,7 @@ const answerBytesMax = 16 * 1024 * 1024;
 export interface AgentQuestion {
   nodeName: string;
   path: string;
-  /** With a body it is a POST. */
+  /** A question with a body is a POST. */
   body?: Uint8Array;
   timeoutMs: number;
 }

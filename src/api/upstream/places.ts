@@ -17,7 +17,7 @@ export interface AddressPlace {
 }
 
 export type Place =
-  /** Through the agent of its node, since not every peer can reach the pod network. */
+  /** A pod is reached through the agent of its node, since not every peer can reach the pod network. */
   | { type: 'pod'; nodeName: string; namespace: string; pod: string; port: number }
   | AddressPlace
   /** The HTTP server of a node's agent. */
@@ -55,7 +55,7 @@ export function podOfService({ store, random }: Surroundings, service: ServiceAd
   throw serviceUnavailable(`no endpoints available for service "${service.name}": the proxy leads only to pods of its namespace`);
 }
 
-/** On the machine that the pod itself names. */
+/** The place on the machine that the pod itself names. */
 function runningPlace(store: StoreReader, place: PodPlace): PodPlace | undefined {
   const record = store.get(`/registry/core/pods/${place.namespace}/${place.pod}`);
   const nodeName = record && (objectOf(record) as Pod).spec?.nodeName;

@@ -49,7 +49,7 @@ export interface Server {
 
 export interface Asked {
   method: string;
-  /** With its query. */
+  /** The path with its query. */
   path: string;
   headers: http.OutgoingHttpHeaders;
   signal: AbortSignal;
@@ -151,7 +151,7 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
     // Server Name Indication does not support addresses (RFC 6066, 3), but certificates do.
     ...(isIP(serverName) ? { host: serverName } : { servername: serverName, host: serverName }),
     rejectUnauthorized: !insecure,
-    // Like Go: a trusted intermediate certificate suffices.
+    // A trusted intermediate certificate suffices, as in Go.
     allowPartialTrustChain: true,
     ALPNProtocols: ['http/1.1'],
     minVersion: 'TLSv1.2',

@@ -38,7 +38,7 @@ export interface HookCallerOptions {
 export interface Question {
   /** The version in which it wants the object. */
   version: KindVersion;
-  /** With the objects as `requestIn` has them in that version. */
+  /** The request, with the objects as `requestIn` has them in that version. */
   request: AdmissionRequest;
 }
 

@@ -17,7 +17,7 @@ export class HookIndex {
     this.#follow();
   }
 
-  /** By the name of their configuration, then in its order. */
+  /** The webhooks by the name of their configuration, then in its order. */
   get hooks(): readonly Hook[] {
     return this.#hooks;
   }

@@ -75,7 +75,7 @@ export function mutatingWebhooks({ index, caller }: Parts): AdmissionPlugin {
 }
 
 interface Round {
-  /** With their positions among all webhooks. */
+  /** The webhooks, with their positions among all webhooks. */
   hooks: readonly [number, Hook][];
   round: 0 | 1;
   request: AdmissionRequest;

@@ -74,7 +74,7 @@ export function applyPatch(
   }
 }
 
-/** Like the reference server, we do not say why a patch does not apply. */
+/** The error does not say why a patch does not apply, like that of the reference server. */
 function applyOperations(object: KubeObject, operations: unknown): object {
   try {
     return applyJsonPatch(object, operations);

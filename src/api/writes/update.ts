@@ -150,7 +150,7 @@ async function planStatus(
   return withAdmitted(finished(context, kind, next) ?? { next }, request);
 }
 
-/** For most kinds a status update can also change labels, annotations and the like. */
+/** A status update of most kinds can also change labels, annotations and the like. */
 function takeMetadata(based: KubeObject, { metadata }: KubeObject, { statusKeeps = [] }: KindDefinition): void {
   if (statusKeeps === 'all') return;
   const kept = Object.fromEntries(statusKeeps.map((name) => [name, based.metadata[name]]));

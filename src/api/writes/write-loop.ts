@@ -47,7 +47,7 @@ export interface Plan {
   next: KubeObject | undefined;
   /** What the caller gets to see of an object that is removed. Left out: how it was before. */
   last?: KubeObject;
-  /** In addition to the condition and operation for the object's own key. */
+  /** Conditions in addition to the condition and operation for the object's own key. */
   conditions?: Condition[];
   operations?: Operation[];
   /** Changes to records that other writes change, too. */
@@ -155,7 +155,7 @@ class WrittenBytes implements Written {
   readonly #record: StoreRecord | undefined;
   #parsed: KubeObject | undefined;
 
-  /** With the `record` that has these bytes, the object is shared with its readers. */
+  /** The object is shared with its readers if the `record` with these bytes is given. */
   constructor(value: Uint8Array, revision: number, removed: boolean, record?: StoreRecord) {
     this.value = value;
     this.revision = revision;

@@ -62,7 +62,7 @@ const scanSecond: Cost = (args) => scan(sizeAt(args, 1));
 const scanTwice: Cost = (args) => scan(sizeAt(args, 0), 2);
 const traverseFirst: Cost = (args) => traversal(argument(args, 0));
 const product: Cost = (args) => 1 + sizeAt(args, 0) * sizeAt(args, 1);
-/** Up to the length of the shorter one. */
+/** A comparison costs up to the length of the shorter one. */
 const compared: Cost = (args) => (argument(args, 0) instanceof CelOpaque ? 1 : scan(Math.min(sizeAt(args, 0), sizeAt(args, 1))));
 const allocated: Cost = (args) => costs.list + 1 + sizeAt(args, 0);
 

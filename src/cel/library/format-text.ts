@@ -96,7 +96,7 @@ function floating(value: CelValue, clause: string, write: (number: number) => st
   return write(value);
 }
 
-/** As people write it in English: `1.5 × 10⁰³`, with narrow spaces. */
+/** A number as people write it in English: `1.5 × 10⁰³`, with narrow spaces. */
 function scientific(text: string): string {
   const [digits = '', exponent = ''] = text.split('e');
   const raised = [...exponent.slice(1).padStart(2, '0')].map((digit) => '⁰¹²³⁴⁵⁶⁷⁸⁹'[Number(digit)]).join('');

@@ -28,7 +28,7 @@ function nonZero(divisor: bigint, word: 'division' | 'modulus'): bigint {
 /** The longest list that concatenation can create. */
 const listSizeMax = 1_000_000;
 
-/** In lists of type set and map, a later element replaces an equal one. */
+/** A later element replaces an equal one in lists of type set and map. */
 export function joined(a: CelList, b: CelList): CelList {
   if (a.size + b.size > listSizeMax) throw new CelError('CallCost', costExceeded);
   if (a.semantics.kind === 'atomic') return CelList.of([...a.items, ...b.items]);

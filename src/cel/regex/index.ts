@@ -58,7 +58,7 @@ export function find(text: string, pattern: string): string {
   return match ? textOf(points, match.start, match.end) : '';
 }
 
-/** At most `most` matches without overlap; all if it is negative. */
+/** Finds at most `most` matches without overlap; all if it is negative. */
 export function findAll(text: string, pattern: string, most: number): string[] {
   const points = pointsOf(text);
   const machine = machineFor(pattern, 'Illegal regex: ');

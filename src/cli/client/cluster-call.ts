@@ -12,7 +12,7 @@ import { callDaemon, streamFromDaemon } from './control-client.ts';
 
 const controlPath = '/kontiki/control';
 
-/** Like `callDaemon`. */
+/** Works like `callDaemon`. */
 export async function callCluster<T>(
   options: AccessOptions,
   method: string,
@@ -28,7 +28,7 @@ export async function callCluster<T>(
   );
 }
 
-/** Like `streamFromDaemon`. */
+/** Works like `streamFromDaemon`. */
 export async function streamFromCluster(
   options: AccessOptions,
   method: string,

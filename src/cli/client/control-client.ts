@@ -38,7 +38,7 @@ export async function callDaemon<T>(
   return (await json(await streamFromDaemon(socketPath, method, path, timeoutMs, body))) as T;
 }
 
-/** Like callDaemon, for an answer of bytes. Throws when the daemon breaks the stream off. */
+/** Works like callDaemon, for an answer of bytes. Throws when the daemon breaks the stream off. */
 export function streamFromDaemon(
   socketPath: string,
   method: string,

@@ -100,7 +100,7 @@ const pollMs = 1_000;
 /** A pod of the former version may be stuck until its successor has replaced it. */
 const stuckMsMin = 10_000;
 
-/** Until all are ready, one cannot become so, or the time is over. */
+/** Waits until all are ready, one cannot become so, or the time is over. */
 async function waitReady(api: Api, project: string, limitMs: number, shown: (now: Progress[]) => Progress[]): Promise<void> {
   const of = { namespace: api.namespace, labelSelector: `${projectLabel}=${project}` };
   const end = performance.now() + limitMs;

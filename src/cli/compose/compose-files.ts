@@ -16,7 +16,7 @@ export const sourcesHere: Sources = {
   },
 };
 
-/** In the order in which Compose looks for them. */
+/** The names in the order in which Compose looks for them. */
 const usual = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 const overriding = [
   'compose.override.yaml',

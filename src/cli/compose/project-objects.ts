@@ -39,7 +39,7 @@ function resourceOf({ kind }: KubeObject): r.Resource {
   return found;
 }
 
-/** Also what other commands than `kontiki compose` have labelled so. */
+/** The objects with the project's label, also those that other commands than `kontiki compose` have labelled so. */
 async function labelled({ client, namespace }: Api, project: string): Promise<Made[]> {
   const found = kinds.map(async (resource) => {
     const { items } = await client.list(resource, { namespace, labelSelector: `${projectLabel}=${project}` });

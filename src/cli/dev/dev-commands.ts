@@ -31,7 +31,7 @@ interface DirOption {
 }
 
 export function addDevCommands(program: Command): void {
-  // For "shell"; the groups below inherit it.
+  // This is for "shell"; the groups below inherit it.
   program.enablePositionalOptions();
   const dev = program.command('dev').description('a local cluster of several peers on this machine');
   const command = (usage: string, description: string) =>

@@ -29,7 +29,7 @@ export function formatImages(images: readonly ListedImage[]): string {
   return textTable([['REPOSITORY', 'TAG', 'IMAGE ID', 'SIZE', 'PINNED', 'USED BY'], ...rows]);
 }
 
-/** For example 1.23 MB: decimal, three digits, as registries show sizes. */
+/** A size such as 1.23 MB: decimal, three digits, as registries show sizes. */
 export function readableBytes(bytes: number): string {
   const units = ['B', 'kB', 'MB', 'GB', 'TB'];
   let value = bytes;

@@ -137,7 +137,7 @@ export interface Joined {
   witness?: boolean | undefined;
 }
 
-/** Of `kontiki up`. */
+/** The options of `kontiki up`. */
 export const optionsOf = ({ address, witness }: Joined) => `${witness ? '--witness ' : ''}--join ${address}`;
 
 /** What the file of the environment says. The token stands in no list of processes there. */

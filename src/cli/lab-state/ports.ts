@@ -17,7 +17,7 @@ export interface ServedPort {
 }
 
 export interface OpenPort extends ServedPort {
-  /** On 127.0.0.1. */
+  /** The port on 127.0.0.1. */
   localPort: number;
 }
 

@@ -13,7 +13,7 @@ export interface LabPeer {
   pidFile: string;
   /** The port on 127.0.0.1 that leads to this peer's API. */
   localPort: number;
-  /** Since `kontiki dev move`. */
+  /** The address that it has since `kontiki dev move`. */
   address?: string;
   /** It only votes, and has no node. */
   isWitness?: true;

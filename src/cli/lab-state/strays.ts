@@ -19,7 +19,7 @@ const range = new BlockList();
 range.addSubnet(base, bits);
 export const isOfCluster = (address: string) => isIPv4(address) && range.check(address);
 
-/** Before the main table (32766), and behind those that VPNs such as Tailscale put first. */
+/** The rules stand before the main table (32766), and behind those that VPNs such as Tailscale put first. */
 const [ownRoutes, refusal] = [30_000, 30_001];
 /** Two commands at the same time must not add a rule twice, nor remove what the other has just found. */
 const lock = '/run/kontiki-dev.lock';

@@ -4,7 +4,7 @@ import { readKubeconfig } from '../client/kubeconfig/file.ts';
 import { partsOf, serverOf } from '../client/kubeconfig/login.ts';
 import { kubeconfigOf, type LabState } from '../lab-state/state.ts';
 
-/** By the kubeconfig that `dev up` has written. */
+/** Access by the kubeconfig that `dev up` has written. */
 export function labAccess(state: LabState) {
   const { cluster, user } = partsOf(readKubeconfig(kubeconfigOf(state)), {});
   const { ca, cert, key } = serverOf(cluster, user);

@@ -7,7 +7,7 @@ import { CliError } from '../terminal/errors.ts';
 import { isMounted } from './disk.ts';
 
 export interface LabPeerNetwork {
-  /** For `nsenter --net=FILE`. */
+  /** The file for `nsenter --net=FILE`. */
   netnsFile: string;
   address: string;
 }
@@ -98,7 +98,7 @@ export class LabNetwork {
     );
   }
 
-  /** With `oneWay`, only `right` no longer hears `left`. */
+  /** `right` alone no longer hears `left` if `oneWay` is set. */
   async cutPair(left: number, right: number, oneWay = false): Promise<void> {
     await this.#drop([[left, right]], oneWay);
   }

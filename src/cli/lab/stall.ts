@@ -10,7 +10,7 @@ import { CliError } from '../terminal/errors.ts';
 const inspectorPort = 9229;
 const openPatienceMs = 60_000;
 const pollMs = 50;
-/** In addition to the stall itself, because a busy machine is slow to start it. */
+/** The time to wait in addition to the stall itself, because a busy machine is slow to start it. */
 const answerPatienceMs = 30_000;
 
 /** Must be called in the network namespace of the daemon `pid`. Resolves when the stall is over or the daemon has died. */

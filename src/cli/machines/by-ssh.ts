@@ -75,7 +75,7 @@ async function addOne(remote: Remote, { program, isOwn, joining, access }: Work)
   const root = user === '0' ? '' : 'sudo -n ';
   const receive = 'folder=$(mktemp -d) && cat >"$folder/kontiki" && echo "$folder"';
   const folder = (await remote.run(receive, createReadStream(program))).trim();
-  // By name of the shell: programs may not run there.
+  // The shell is named, since programs may not run there.
   const kontiki = `${root}sh ${folder}/kontiki`;
   try {
     const words = `install ${joining.witness ? '--witness ' : ''}--join ${joining.address} --token-file -`;

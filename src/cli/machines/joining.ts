@@ -1,4 +1,4 @@
-/** By which cluster a machine is to be admitted, as the options and the environment of `kontiki up` say. Pure. */
+/** The cluster by which a machine is to be admitted, as the options and the environment of `kontiki up` say. Pure. */
 import { tokenVariable } from '../../node/members/entering/given-token.ts';
 import type { Joining } from '../../node/members/entering/own-membership.ts';
 import { CliError } from '../terminal/errors.ts';

@@ -117,7 +117,7 @@ async function up(options: UpOptions): Promise<void> {
     return (await import('../../node/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
-  // After the changes of the environment, of which a thread gets a copy.
+  // This comes after the changes of the environment, of which a thread gets a copy.
   const peerThread = loadAhead();
   const { createLogger, setDaemonOptions, startDaemon } = await import('../../node/machine.ts');
   setDaemonOptions();
@@ -189,7 +189,7 @@ async function lossesOf(socket: string): Promise<MachineStatus['losses']> {
   }
 }
 
-/** Of two machines without a witness: whose failure would stop all changes. Pure. */
+/** The one of two machines without a witness whose failure would stop all changes. Pure. */
 export function neededOfTwo(members: readonly Pick<MemberView, 'name' | 'role' | 'witness' | 'wanted'>[]): string[] {
   const staying = members.filter(({ wanted }) => wanted !== 'gone');
   if (staying.length !== 2 || staying.some(({ witness }) => witness)) return [];

@@ -135,7 +135,10 @@ export function addMemberCommands(program: Command): void {
   });
 }
 
-/** As one line for any shell. Standard input, as the environment, is not in the list of processes, and neither is what the shell itself says. */
+/**
+ * The command as one line for any shell. Standard input, as the environment, is not in the list of processes, and neither is what the shell
+ * itself says.
+ */
 export const joinCommand = ({ address, token }: { address: string; token: string }, witness = false) =>
   `echo ${token} | kontiki install ${witness ? '--witness ' : ''}--join ${address} --token-file -\n`;
 

@@ -23,7 +23,7 @@ export interface MachineStatus {
   removed?: boolean;
   disk?: { state: string };
   notServing?: string;
-  /** Between addresses of the cluster and of this machine. */
+  /** Overlaps between addresses of the cluster and of this machine. */
   overlaps?: string[];
   servedBy?: string | null;
   consensus?: { role: string; term: number };

@@ -14,7 +14,7 @@ import { withProgress } from '../terminal/progress.ts';
 import { orderedText, upgradeState, upgradeText } from './upgrade-text.ts';
 
 const partBytes = 2 ** 20;
-/** Of the checks on the other side. */
+/** The time for the checks on the other side. */
 const orderMs = 60_000;
 
 interface Options {

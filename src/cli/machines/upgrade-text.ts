@@ -27,7 +27,7 @@ interface Versions {
   versions: { version: string | null; machines: string[] }[];
 }
 
-/** For `kontiki upgrade status`. */
+/** The state of an upgrade, for `kontiki upgrade status`. */
 export function upgradeState(members: readonly Pick<MemberView, 'name' | 'version'>[]): Versions {
   const byVersion = new Map<string | null, string[]>();
   for (const { name, version: runs } of members) byVersion.set(runs ?? null, [...(byVersion.get(runs ?? null) ?? []), name]);

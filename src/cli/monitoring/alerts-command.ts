@@ -36,7 +36,7 @@ function receiverLines({ receivers, by }: AlertBook): string[] {
   return [`told: ${receivers.map(({ name }) => name).join(', ')}`, ...problems];
 }
 
-/** For `kontiki status`. */
+/** The alerts' lines for `kontiki status`. */
 export function alertLines(book: AlertBook): string[] {
   const present = book.alerts.filter((alert) => !isOver(alert));
   const problems = book.receivers.filter(({ problem }) => problem !== undefined).map(({ name }) => name);

@@ -29,7 +29,7 @@ export function addTopCommand(program: Command): void {
   withAccess(withOutput(withNamespace(command, 'pods or volumes'))).action(top);
 }
 
-/** For output that is no terminal. */
+/** The width for output that is no terminal. */
 const usualWidth = 120;
 const pointsMax = 2_000;
 

@@ -1,7 +1,7 @@
 /** Draws usage over time as small curves of text. Pure. */
 import type { UsageColumns, UsageField } from '../../machinery/usage.ts';
 
-/** From nothing to the most. The second is for terminals without Unicode. */
+/** The marks from nothing to the most. The second is for terminals without Unicode. */
 const marks = { blocks: '▁▂▃▄▅▆▇█', letters: '_.-~=+*#' };
 export type Marks = keyof typeof marks;
 

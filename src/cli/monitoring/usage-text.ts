@@ -61,7 +61,7 @@ function list(items: readonly UsageColumns[], view: View): string {
     .join('');
 }
 
-/** After this time without a value something has ended. */
+/** Something has ended after this time without a value. */
 const endedSeconds = 300;
 
 function closely(item: UsageColumns, view: View): string {
@@ -92,7 +92,7 @@ function closely(item: UsageColumns, view: View): string {
   return `${nameOf(item)}${where}, ${time}\n${lines.join('')}`;
 }
 
-/** In the machine's own time, with the day when it is another. */
+/** A moment in the machine's own time, with the day when it is another. */
 function clock(seconds: number): string {
   const time = new Date(seconds * 1_000);
   const two = (value: number) => String(value).padStart(2, '0');

@@ -11,7 +11,7 @@ export const foldersShown = (inspected: readonly Inspected[]) =>
     ...(found && { last: found.log.last, committed: found.log.committed, applied: found.applied, revision: found.revision }),
   }));
 
-/** Not the entries' content: it may be long, and secret. */
+/** The entries' content is left out: it may be long, and secret. */
 export const planShown = ({ best, state, committed, uncertain, voters, present, complete }: RecoveryPlan) => ({
   log: best.folder,
   state: state.folder,

@@ -43,7 +43,7 @@ export async function snapshotSource(named: string, config: NodeConfig): Promise
   if (named === 'latest') return latestAt(undefined, config);
   if (isBucket(named))
     return named.endsWith('.snapshot') ? one(dirname(named), basename(named), config) : latestAt(named, config);
-  // As `snapshot list` shows it.
+  // The name is as `snapshot list` shows it.
   const { to } = knownBackup(config);
   if (backupOf(named) && to !== undefined) return one(to, named, config);
   return { name: named };

@@ -46,13 +46,13 @@ function dateOf(text: string): number {
   return rest === '' ? begin.getTime() : Date.parse(text);
 }
 
-/** For `--since`. Throws CliError 'Usage'. */
+/** Reads a time for `--since`. Throws CliError 'Usage'. */
 export function sinceOf(text: string, nowMs: number): number {
   const asked = momentOf(text, nowMs);
   if ('atMs' in asked) return asked.atMs;
   throw new CliError('Usage', '--since takes a time, not a revision');
 }
 
-/** As part of a query. */
+/** The moment as part of a query. */
 export const queryOf = (asked: Asked): Record<string, string> =>
   'revision' in asked ? { revision: String(asked.revision) } : { at: String(asked.atMs) };

@@ -20,7 +20,7 @@ export interface ListedVolume {
   phase: string;
   /** The latest backup by a schedule; missing without one. */
   savedAt?: string;
-  /** Of mirrored volumes. */
+  /** The copies of mirrored volumes. */
   copies?: ListedCopies;
 }
 

@@ -41,7 +41,7 @@ export interface VolumeContent {
   name: string;
   bytes: number;
   isRaw: boolean;
-  /** As `kontiki volume backup` writes it. */
+  /** The content as `kontiki volume backup` writes it. */
   content: () => Readable;
 }
 

@@ -4,7 +4,7 @@ import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, copiesOf } from '../../machinery/volumes/copies.ts';
 import { progressOf } from '../../machinery/volumes/mirrored.ts';
 
-/** As `kontiki volume list -o json` shows it. */
+/** A volume's copies as `kontiki volume list -o json` shows it. */
 export interface ListedCopies {
   wanted: number;
   /** Machines with every write. */

@@ -10,7 +10,7 @@ import { CliError } from '../terminal/errors.ts';
 export interface VolumeFile {
   /** The size of the volume. */
   bytes: number;
-  /** As agents take it: compressed. */
+  /** The content as agents take it: compressed. */
   content: () => Readable;
 }
 

@@ -90,7 +90,7 @@ export async function restore(
   say(`claim ${claim} has the content of ${source}, on ${node}`);
 }
 
-/** On how many machines volumes of this class are. */
+/** The number of machines that volumes of this class are on. */
 async function copiesIn(client: Api['client'], className: string): Promise<number> {
   const missing = `there is no storage class ${className}: kubectl get storageclass shows them`;
   const storageClass = await found(client.get(storageClasses, className), missing);

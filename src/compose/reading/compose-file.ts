@@ -7,7 +7,7 @@ import { type Fields, isFields, type Value } from '../value.ts';
 import { interpolated, type Variables } from './interpolation.ts';
 
 interface Reading {
-  /** As people are told it. */
+  /** The file as people are told it. */
   file: string;
   folder: string;
   variables: Variables;

@@ -41,7 +41,7 @@ function nameAt(text: string, at: number): string {
   return name.exec(text)?.[0] ?? '';
 }
 
-/** Of the brace that was opened before `from`; -1 without one. */
+/** The end of the brace that was opened before `from`; -1 without one. */
 function closing(text: string, from: number): number {
   let depth = 1;
   for (let at = from; at < text.length; at++) {

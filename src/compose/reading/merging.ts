@@ -1,7 +1,7 @@
 /** What several files say of the same thing, and a service that extends another one. The later value counts. */
 import { type Fields, isFields, isList, isText, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 
-/** Of a service; not appended to, as other lists are. */
+/** The lists of a service that are replaced; others are appended to. */
 const replaced = new Set(['command', 'entrypoint', 'test']);
 const pairs = new Set(['environment', 'labels', 'annotations', 'args', 'sysctls', 'extra_hosts']);
 /** Lists of names, or names with more about each. */

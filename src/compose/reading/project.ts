@@ -148,7 +148,7 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
   };
 }
 
-/** As Compose does, since its images are called so. */
+/** The name is made as Compose does it, since its images are called so. */
 const projectName = (text: string) =>
   text
     .toLowerCase()

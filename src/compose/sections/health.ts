@@ -23,7 +23,7 @@ export function healthOf(scope: Scope): Pick<Container, 'readinessProbe'> {
       exec: { command },
       periodSeconds,
       timeoutSeconds: secondsOf(of.get('timeout')) ?? 30,
-      // As long as Compose takes to call it unhealthy.
+      // The probe may fail as long as Compose takes to call it unhealthy.
       failureThreshold: Math.max(1, Math.ceil((retries * interval) / periodSeconds)),
     },
   };

@@ -1,4 +1,4 @@
-/** On which machines the pods of a service may run, and the network and names that they see there. */
+/** The machines on which the pods of a service may run, and the network and names that they see there. */
 import type { PodSpec } from '../../machinery/types.ts';
 import { itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
 import { secondsOf } from './health.ts';

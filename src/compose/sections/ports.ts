@@ -72,7 +72,9 @@ function rangeOf(item: Value, text: string): number[] {
 
 type ServiceSpec = NonNullable<Service['spec']>;
 
-/** Of the services that publish them: the ports that the file names are those of the machines, the others are chosen by the cluster. */
+/**
+ * The specs of the services that publish these ports: those that the file names are ports of the machines, the others are chosen by the cluster.
+ */
 export function publishing(ports: readonly Published[]): Record<string, Pick<ServiceSpec, 'type' | 'ports'>> {
   const of = (isNamed: boolean) =>
     ports

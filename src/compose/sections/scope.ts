@@ -5,15 +5,15 @@ import type { Sources, Tell } from '../sources.ts';
 import { fieldsOf, type Value } from '../value.ts';
 
 export interface Scope {
-  /** As the file calls the service. */
+  /** The service's name in the file. */
   service: string;
-  /** As its objects are called. */
+  /** The name of its objects. */
   name: string;
   place: Place;
   fields: ReadonlyMap<string, Value>;
   project: Project;
   sources: Sources;
-  /** Of volumes whose file names no size. */
+  /** The size of volumes whose file names no size. */
   volumeSize: string;
   tell: Tell;
 }

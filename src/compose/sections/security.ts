@@ -1,4 +1,4 @@
-/** As whom a container runs and what it may do: `user`, `cap_add`, `privileged`, `read_only`, `security_opt` and others. */
+/** The user of a container and what it may do: `user`, `cap_add`, `privileged`, `read_only`, `security_opt` and others. */
 import type { Container, PodSpec } from '../../machinery/types.ts';
 import { isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
 import { type Scope, tellOf } from './scope.ts';

@@ -1,4 +1,4 @@
-/** Of which kind a service is, how many pods it has and what happens when they end: `deploy`, `scale` and `restart`. */
+/** The kind of a service, how many pods it has and what happens when they end: `deploy`, `scale` and `restart`. */
 import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
 import { projectLabel, serviceLabel } from '../names.ts';
 import { numberOf, pairsOf, wordOf } from '../value.ts';

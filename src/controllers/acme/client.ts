@@ -175,7 +175,7 @@ export class AcmeClient {
     throw refused('it did not finish in time');
   }
 
-  /** Without a payload it reads. A nonce that was too old is replaced, and so is an account that the authority has forgotten. */
+  /** A request without a payload reads. A nonce that was too old is replaced, and so is an account that the authority has forgotten. */
   async #post<T = unknown>(
     url: string,
     payload: object | undefined,

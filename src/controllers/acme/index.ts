@@ -23,7 +23,7 @@ import { queueController } from '../queue-controller.ts';
 import { AcmeClient, thumbprintOf } from './client.ts';
 import { bindingIn, dueInMs, hostsAnnotation, pauseAfterMs } from './plan.ts';
 
-/** On the account's Secret: its address at the authority. */
+/** The annotation of the account's Secret with its address at the authority. */
 const accountAnnotation = 'kontiki.io/acme-account';
 /** The time after which every machine knows a new host and the account. */
 const settleMs = 3_000;

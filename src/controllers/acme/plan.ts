@@ -5,7 +5,7 @@ import { directoryAnnotation } from '../../routing/ingress/acme.ts';
 import { ControllerError } from '../errors.ts';
 import type { AccountBinding } from './client.ts';
 
-/** On the Secrets that the cluster fills itself: the hosts that the certificate is for. Others belong to somebody else. */
+/** The annotation of the Secrets that the cluster fills itself, with the hosts that the certificate is for. Others belong to somebody else. */
 export const hostsAnnotation = 'kontiki.io/acme-hosts';
 
 const dayMs = 86_400_000;
@@ -26,7 +26,7 @@ export function dueInMs(
   if (held !== hosts.join(',') || !text.includes('BEGIN CERTIFICATE')) return 0;
   const { validFrom, validTo } = new X509Certificate(text);
   const [fromMs, toMs] = [Date.parse(validFrom), Date.parse(validTo)];
-  // With a third of its time left, as authorities advise.
+  // It is renewed with a third of its time left, as authorities advise.
   return Math.max(0, toMs - (toMs - fromMs) / 3 - nowMs);
 }
 

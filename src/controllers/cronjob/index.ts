@@ -65,7 +65,7 @@ export function cronJobController(context: ControllerContext): Controller {
     }
     latest.set(cronJob.metadata.uid ?? '', plan.status);
     await writeStatus(client, r.cronJobs, found, plan.status, signal);
-    // Not before: until the status names a time, only its job tells the next leader that it has had one.
+    // They go only now: until the status names a time, only its job tells the next leader that it has had one.
     for (const { job } of old) await remove(cronJob, job, signal);
     if (plan.againMs !== undefined) queue.addAfter(key, Math.min(plan.againMs, lookMs));
   }

@@ -38,7 +38,7 @@ export interface CronJobPlan {
   againMs?: number;
 }
 
-/** On the Jobs that a schedule starts. */
+/** The annotation on the Jobs that a schedule starts. */
 export const timeAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
 
 /** What `kubectl create job --from` writes: such a job runs beside the schedule. */
@@ -67,7 +67,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
   if (nextMs !== undefined) plan.againMs = nextMs - nowMs;
   const deadlineMs = spec?.startingDeadlineSeconds == null ? undefined : Number(spec.startingDeadlineSeconds) * 1000;
   const storedMs = lastScheduledMs(cronJob) ?? nowMs;
-  // From a wrong clock. What has been due since a moment ago gets the schedule going again; a time that has its job gets no second one.
+  // The time is from a wrong clock. What has been due since a moment ago gets the schedule going again; a time that has its job gets no second one.
   const lastMs = isInFuture(storedMs, nowMs) ? nowMs - skewMsMax : storedMs;
   const earliestMs = deadlineMs === undefined ? lastMs : Math.max(lastMs, nowMs - deadlineMs - 1);
   const due = dueBetween(schedule, earliestMs, nowMs);

@@ -42,7 +42,7 @@ export interface Due {
   count: number;
 }
 
-/** With more missed times only the last one runs, and the event TooManyMissedTimes says so. */
+/** Only the last one of more missed times runs, and the event TooManyMissedTimes says so. */
 export const missedMax = 100;
 
 /** The times due after `sinceMs` until now; undefined when there are none. */

@@ -21,7 +21,7 @@ import {
   unclear,
 } from './side-cars.ts';
 
-/** On a CSIDriver, with the value `none`: no side-car serves it, whatever it looks like. */
+/** The annotation of a CSIDriver. The value `none` says that no side-car serves it, whatever it looks like. */
 const sideCarsAnnotation = 'kontiki.io/side-cars';
 /** A Lease that was renewed within this time is held. Side-cars renew them every few seconds. */
 const heldMs = 60_000;

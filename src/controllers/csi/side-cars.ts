@@ -19,7 +19,7 @@ const byName = /(?:(?:^|[-_])csi-(?:external-)?|^external-)(provisioner|attacher
 const controllerName = /(?:^|[-_])snapshot-controller(?:$|[-_])/;
 /** What drivers run beside their own program, and share with other drivers. */
 const helpers = /registrar|liveness|health-monitor|kube-rbac-proxy|snapshot-controller/;
-/** From the side-cars' documentation: those that only one of them has. */
+/** The options that only one of the side-cars has, by their documentation. */
 const ownOptions: Record<SideCar, RegExp> = {
   'csi-provisioner':
     /^--?(extra-create-metadata|controller-publish-readonly|(enable-)?capacity|(strict|immediate)-topology|volume-name-|cloning-protection)/,

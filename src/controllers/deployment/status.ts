@@ -101,7 +101,7 @@ function nextProgress(deployment: Deployment, status: DeploymentStatus, current:
   if (hasMoved(deployment.status, status)) {
     return { status: 'True', reason: 'ReplicaSetUpdated', message: `${what} is progressing.` };
   }
-  // From a wrong clock: the deadline counts from now.
+  // The time is from a wrong clock: the deadline counts from now.
   if (condition && isInFuture(timeMs(condition.lastUpdateTime) ?? 0, nowMs)) {
     const { status: is, reason = '', message = '' } = condition;
     return { status: is, reason, message, redated: true };

@@ -48,7 +48,7 @@ export function staleDisruptionController(context: ControllerContext): Controlle
   return controller;
 }
 
-/** Since when it is to be disrupted (wall time in milliseconds); undefined for pods without such a condition, and for those that go. */
+/** The time since which it is to be disrupted (wall time in milliseconds); undefined for pods without such a condition, and for those that go. */
 function targetSinceMs(pod: Pod): number | undefined {
   const condition = podCondition(pod, 'DisruptionTarget');
   if (condition?.status !== 'True' || condition.reason === byMachine) return undefined;

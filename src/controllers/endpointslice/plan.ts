@@ -33,7 +33,7 @@ export interface SlicesPlan {
   create: SliceContent[];
   update: { slice: EndpointSlice; content: SliceContent }[];
   delete: EndpointSlice[];
-  /** For a service that asks for hints by zones: why a family has none; empty: it has. */
+  /** Why a family has no hints, for a service that asks for hints by zones; empty: it has. */
   zoneHints?: Record<string, string>;
 }
 
@@ -190,7 +190,7 @@ function hintsByZones(backends: readonly Backend[], zones: Zones): Hints {
   return { of: new Map(ready.map((backend, index) => [backend, { forZones: [{ name: given[index]! }] }])), why: '' };
 }
 
-/** By the service's `trafficDistribution`. */
+/** Hints by the service's `trafficDistribution`. */
 function hintsByDistance({ spec }: Service, backends: readonly Backend[], zones: Zones): Hints {
   const hintsOf = (nodeName: string): Endpoint['hints'] => {
     const zone = zones.of(nodeName);

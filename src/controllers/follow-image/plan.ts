@@ -46,7 +46,7 @@ export function withImages(workload: Workload, moved: readonly MovedTag[]): Work
   const { containers = [], initContainers = [] } = spec.template.spec ?? {};
   const used = new Set([...containers, ...initContainers].map(({ image }) => image));
   const digests = { ...followedDigests({ metadata }), ...Object.fromEntries(moved.map(({ image, digest }) => [image, digest])) };
-  // Without images of earlier templates.
+  // The digests are kept without images of earlier templates.
   const present = Object.fromEntries(Object.entries(digests).filter(([image]) => used.has(image)));
   const annotations = { ...metadata.annotations, [followedImagesAnnotation]: canonical(present) };
   return { ...workload, spec: { ...spec, template: { ...spec.template, metadata: { ...spec.template.metadata, annotations } } } };

@@ -36,7 +36,7 @@ export function planDependent(
   return { type: 'delete', policy: 'Background' };
 }
 
-/** In foreground deletion: stays until its dependents are gone. */
+/** Whether it is in foreground deletion, and stays until its dependents are gone. */
 export function isWaiting({ metadata }: KubeObject): boolean {
   return metadata.deletionTimestamp !== undefined && (metadata.finalizers ?? []).includes(foreground);
 }

@@ -49,7 +49,7 @@ export function gatewayController(context: ControllerContext): Controller {
   async function reconcile(_: string, signal: AbortSignal): Promise<void> {
     if (!objects.isSynced) return;
     const { view } = objects;
-    // Before anybody has made a Gateway, so that people have a class to name.
+    // The class is made before anybody has made a Gateway, so that people have a class to name.
     if (!view.classes.some(({ metadata }) => metadata.name === className)) await provideClass(signal);
     const { secrets, configMaps } = gatewayReferences(view);
     const found = {

@@ -76,7 +76,7 @@ export async function recommend(
   if (!highest) return undefined;
   const message = `the HPA was able to successfully calculate a replica count from ${highest.name}`;
   tell(look, 'ScalingActive', true, 'ValidMetricFound', message);
-  // In the order of the metrics in the spec.
+  // They stand in the order of the metrics in the spec.
   status.currentMetrics = found.map((each) => (each instanceof MetricFailure ? ({ type: '' } as HpaMeasured) : each.status));
   return highest;
 }

@@ -30,7 +30,7 @@ import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
 
-/** Not that of an Ingress: who serves them is looked at. */
+/** The key that is no Ingress's: who serves them is looked at. */
 const machinesKey = 'machines';
 /** Stands for all IngressRoutes, which are told together. */
 const routesKey = 'routes';

@@ -16,7 +16,7 @@ export function formatIndexes(indexes: ReadonlySet<number>): string {
   for (let start = 0; start < sorted.length; ) {
     let end = start;
     while (sorted[end + 1] === (sorted[end] as number) + 1) end++;
-    // Like Kubernetes, writes two adjacent numbers as `1,2` and not as a range.
+    // Two adjacent numbers are written as `1,2` and not as a range, as in Kubernetes.
     const [first, last] = [sorted[start], sorted[end]];
     parts.push(end === start ? `${first}` : end === start + 1 ? `${first},${last}` : `${first}-${last}`);
     start = end + 1;

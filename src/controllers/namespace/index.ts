@@ -23,7 +23,7 @@ export function namespaceController(context: ControllerContext): Controller {
   const { client, clock, namespaces, options } = context;
   const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency, reconcile });
   namespaces.onChange(({ type, object, previous }) => {
-    // Not for each status written here: its text changes with every pod that stops.
+    // A status written here does not count: its text changes with every pod that stops.
     if (type === 'deleted' || (isGoing(object) && !(previous && isGoing(previous)))) controller.queue.add(object.metadata.name);
   });
 

@@ -25,7 +25,7 @@ interface Judgement {
   recheckMs?: number | undefined;
   /** Conditions that must be written. */
   conditions?: NodeCondition[] | undefined;
-  /** As planTaints needs it. */
+  /** Whether the machine is back, as planTaints needs it. */
   isBack?: boolean | undefined;
 }
 

@@ -6,7 +6,7 @@
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Lease, Node, NodeCondition } from '../../machinery/types.ts';
 
-/** After this long without a sign of the kubelet its node is Unknown. Pods then leave it as their tolerations say. */
+/** A node is Unknown after this long without a sign of its kubelet. Pods then leave it as their tolerations say. */
 const graceMs = 50_000;
 /** How long a kubelet may take to report its readiness for the first time. */
 const startGraceMs = 60_000;

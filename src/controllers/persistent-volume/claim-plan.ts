@@ -30,7 +30,7 @@ export type ClaimStep =
 export interface Storage {
   /** The claims without a volume that a pod needs on the same machine as this one. */
   companions: readonly PersistentVolumeClaim[];
-  /** For a claim that names a volume, that one is enough; otherwise those that `volumesFor` finds for it and its companions. */
+  /** The volume that the claim names is enough; otherwise those that `volumesFor` finds for it and its companions. */
   volumes: readonly PersistentVolume[];
   classes: readonly StorageClass[];
   hasNode: (name: string) => boolean;

@@ -238,7 +238,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
   return controller;
 }
 
-/** After its machine has grown a volume, the capacity must show it. */
+/** The capacity must show it when its machine has grown a volume. */
 function withCapacity(volume: Volume): Volume | undefined {
   const { [wantedSize]: wanted, [localSize]: size, ...annotations } = volume.metadata.annotations ?? {};
   if (!wanted || !size || quantityValue(wanted) > Number(size)) return undefined;

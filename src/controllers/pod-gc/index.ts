@@ -13,7 +13,7 @@ import { planPodGc } from './plan.ts';
 
 const key = 'all';
 const intervalMs = 20_000;
-/** With more finished pods in the cluster, the oldest are deleted. */
+/** The oldest finished pods are deleted when the cluster has more. */
 const finishedPodsMax = 12_500;
 /** The most pods deleted in one run; the next run follows immediately. */
 const removalsMax = 100;

@@ -16,7 +16,7 @@ export interface PodGcPlan {
   finished: Pod[];
 }
 
-/** By the node's name. */
+/** The states of nodes, by the node's name. */
 export interface NodeStates {
   isMissing(name: string): boolean;
   isFenced(name: string): boolean;

@@ -8,7 +8,7 @@ import type { Pod } from '../../machinery/types.ts';
 import { controllerReference } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
 
-/** On a claim that was made for a pod: the entry of the pod's spec. */
+/** The annotation of a claim that was made for a pod, with the entry of the pod's spec. */
 const entryAnnotation = 'resource.kubernetes.io/pod-claim-name';
 
 /** The entries of the pod whose claims are yet to be made, with the names of their templates. */

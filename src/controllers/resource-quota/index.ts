@@ -61,7 +61,7 @@ export function resourceQuotaController(context: ControllerContext): Controller 
     informer.onMissed(() => counting(of).forEach(recount));
   }
 
-  /** Without a namespace those of all. */
+  /** The objects that count; those of all namespaces if none is given. */
   function counting(of: GroupResource, namespace?: string): KubeObject[] {
     return quotas.list(namespace).filter((quota) => counts(quota, of));
   }

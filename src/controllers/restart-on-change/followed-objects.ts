@@ -19,7 +19,7 @@ export type FollowedObjectsOptions = Pick<InformerOptions<KubeObject>, 'client' 
 
 export class FollowedObjects {
   readonly #options: FollowedObjectsOptions;
-  /** By kind, namespace and name. */
+  /** The watches, by kind, namespace and name. */
   readonly #watches = new Map<string, Watch>();
   readonly #wanted = new Map<string, ReadonlySet<string>>();
 
@@ -27,7 +27,7 @@ export class FollowedObjects {
     this.#options = options;
   }
 
-  /** From now on `follower` follows these objects and no others. */
+  /** `follower` follows these objects and no others from now on. */
   follow(follower: string, namespace: string, followed: readonly Followed[]): void {
     const before = this.#wanted.get(follower);
     const wanted = new Set(followed.map(({ kind, name }) => `${kind}/${namespace}/${name}`));

@@ -18,7 +18,7 @@ export function restartOnChangeController(context: ControllerContext): Controlle
   const recorder = context.recorder('restart-on-change');
   const kinds = workloadKinds(context);
   const placeOf = (key: string) => workloadAt(kinds, key).place;
-  /** By key of the workload. */
+  /** The gathered changes, by key of the workload. */
   const gathered = new Map<string, Gathering>();
   let digests: Digests | undefined;
   const controller = queueController(context, { name: 'restart-on-change', keysOf: placeOf, concurrency: 2, reconcile });

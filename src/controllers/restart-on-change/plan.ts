@@ -11,15 +11,15 @@ import type { PodTemplateSpec } from '../../machinery/types.ts';
 import { canonical } from '../same.ts';
 import type { Workload } from '../workload.ts';
 
-/** On the workload. */
+/** The annotation on the workload. */
 export const seenAnnotation = 'kontiki.io/configuration-seen';
-/** In its template: another value makes a rollout. */
+/** The annotation in its template: another value makes a rollout. */
 export const templateAnnotation = 'kontiki.io/configuration';
 
 export interface Seen {
   /** Digests made with another key cannot be compared. */
   key: string;
-  /** By kind and name, such as `ConfigMap/web`. */
+  /** The digests, by kind and name, such as `ConfigMap/web`. */
   digests: Record<string, string>;
 }
 

@@ -23,7 +23,7 @@ export interface ClaimsOptions {
 
 export class Claims {
   readonly #options: ClaimsOptions;
-  /** By set. Until the copy shows them, a pod could get a claim that goes with the pod before it. */
+  /** The writes, by set. Until the copy shows them, a pod could get a claim that goes with the pod before it. */
   readonly writes: OwnWrites<PersistentVolumeClaim>;
 
   constructor(options: ClaimsOptions) {

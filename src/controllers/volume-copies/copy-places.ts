@@ -31,7 +31,7 @@ export class CopyPlaces {
   readonly #written = new Map<string, PersistentVolume>();
   /** Machines whose copies this leader takes away, by volume. */
   readonly #taken = new Map<string, Set<string>>();
-  /** By volume and machine: when the refusal ends (monotonic time). */
+  /** When each refusal ends (monotonic time), by volume and machine. */
   readonly #refusals = new Map<string, Map<string, number>>();
 
   constructor(context: ControllerContext) {
@@ -97,7 +97,7 @@ export class CopyPlaces {
     });
   }
 
-  /** Also those that still wait for a machine. */
+  /** The pods that use it, also those that still wait for a machine. */
   usersOf(volume: PersistentVolume): Pod[] {
     return podsNaming(this.#context.pods, claimKeyOf(volume)).filter((pod) => !isFinished(pod));
   }

@@ -10,7 +10,7 @@ export type MoveStep =
   | { step: 'record'; copies: Copies; from?: string }
   /** It is being copied, or its pods are about to come. */
   | { step: 'moving' }
-  /** From now on pods start only there. */
+  /** Pods start only there from now on. */
   | { step: 'switch' }
   | { step: 'evict'; from: string }
   | { step: 'arrived' };

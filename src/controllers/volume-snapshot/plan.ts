@@ -93,7 +93,7 @@ export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }
 export function readiness({ content, volume }: { content: VolumeSnapshotContent; volume: PersistentVolume }, nowMs: number) {
   const readyToUse = isMade(volume) && volume.status?.phase === 'Bound';
   const bytes = Number(volume.metadata.annotations?.[localSize] ?? quantityValue(volume.spec?.capacity?.storage ?? '0'));
-  // In nanoseconds, which a double does not hold exactly.
+  // The time is in nanoseconds, which a double does not hold exactly.
   const createdNs = content.status?.creationTime ?? BigInt(Math.round(nowMs)) * 1_000_000n;
   const createdAt = new Date(Number(createdNs) / 1e6).toISOString().replace(/\.\d+/, '');
   const created = readyToUse ? { creationTime: createdAt } : {};

@@ -183,7 +183,7 @@ async function* inChunks(
   yield all(held, true);
 }
 
-/** After the line that begins with `---`; 0 when that has not come yet. */
+/** The position after the line that begins with `---`; 0 when that has not come yet. */
 function headerEnd(head: Buffer): number {
   const last = head.indexOf('\n--- ');
   return last < 0 ? 0 : head.indexOf('\n', last + 1) + 1;

@@ -29,7 +29,7 @@ export type PlaceErrorCode =
 
 export class PlaceError extends KontikiError<PlaceErrorCode> {}
 
-/** As in the configuration. JSON. */
+/** The settings of a place, as in the configuration. JSON. */
 export interface PlaceSettings {
   /** A folder, or s3://BUCKET/PREFIX. */
   to: string;

@@ -19,7 +19,7 @@ export interface S3ClientOptions {
   settings: S3Settings;
   credentials: S3Credentials;
   clock: Clock;
-  /** For tests. */
+  /** Tests find hosts by this. */
   lookup?: LookupFunction;
 }
 

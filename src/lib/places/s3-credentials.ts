@@ -12,8 +12,8 @@ export interface S3Credentials {
 const readableByAll = 0o004;
 
 /**
- * For a process that gets its task as an argument, which everybody on the machine can read. Its environment is readable only by its user, and
- * readCredentials looks there.
+ * The task without its keys, for a process that gets its task as an argument, which everybody on the machine can read. Its environment is
+ * readable only by its user, and readCredentials looks there.
  */
 export function withoutKeys<Task extends { place: PlaceSettings }>(task: Task): { task: Task; env: Record<string, string> } {
   const { accessKeyId, secretAccessKey, credentialsFile: _, ...s3 } = task.place.s3;

@@ -13,7 +13,7 @@ export interface S3PlaceOptions {
   client: S3Client;
   /** '' or a path that ends with `/`. */
   prefix: string;
-  /** For tests. */
+  /** Tests make parts smaller by this. */
   partBytes?: number;
 }
 

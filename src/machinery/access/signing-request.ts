@@ -5,7 +5,7 @@ import * as x509 from '@peculiar/x509';
 
 const rsa = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256', publicExponent: new Uint8Array([1, 0, 1]) };
 
-/** By the names that pods use. */
+/** The algorithms, by the names that pods use. */
 const algorithms = {
   RSA3072: { ...rsa, modulusLength: 3072 },
   RSA4096: { ...rsa, modulusLength: 4096 },

@@ -36,7 +36,7 @@ export function jsonInteger(value: bigint): number | bigint {
   return Number.isSafeInteger(number) || value > int64Max || value < int64Min ? number : value;
 }
 
-/** As JSON.parse. Throws SyntaxError. */
+/** Works like JSON.parse. Throws SyntaxError. */
 export function readJson(text: string): unknown {
   const plain: unknown = JSON.parse(text);
   // Whoever looks at every member does it by recursion.

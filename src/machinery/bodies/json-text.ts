@@ -48,7 +48,7 @@ function endOfString(text: string, from: number): number {
   return text.length;
 }
 
-/** Not recursive, because the text may be nested to any depth. */
+/** Counts without recursion, because the text may be nested to any depth. */
 function countMembers(value: unknown): number {
   let count = 0;
   const waiting: unknown[] = [value];
@@ -140,7 +140,7 @@ class Scanner {
     return false;
   }
 
-  /** After a value: closes containers that end here. True when another value follows, false at the end of the text. */
+  /** Closes the containers that end after a value. True when another value follows, false at the end of the text. */
   #next(): boolean {
     for (let level = this.#levels.at(-1); level; level = this.#levels.at(-1)) {
       this.#space();

@@ -9,7 +9,7 @@ export function* looseLexemes(text: string): Generator<string, void> {
   for (let at = 0; at < text.length; ) at = yield* untilFlowEnds(text, at);
 }
 
-/** Up to the end of the next flow collection or quoted scalar that has several lines; returns where that is. */
+/** Goes up to the end of the next flow collection or quoted scalar that has several lines; returns where that is. */
 function* untilFlowEnds(text: string, from: number): Generator<string, number> {
   let at = from;
   let level = 0;

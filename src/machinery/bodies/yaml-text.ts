@@ -27,7 +27,7 @@ import { looseLexemes } from './yaml-lexemes.ts';
 
 /** Aliases can make a small text a huge object. More uses of what contains aliases itself get 400. */
 const aliasesMax = 100;
-/** Of files that people wrote for themselves; Compose files repeat much so. */
+/** The most aliases in files that people wrote for themselves; Compose files repeat much so. */
 const ownAliasesMax = 10_000;
 const duplicatesMax = 100;
 
@@ -37,7 +37,7 @@ export interface YamlText {
   duplicates: string[];
   /** Whether documents with content follow the first one. */
   more: boolean;
-  /** With `places`: where the value is written. */
+  /** Where the value is written, if `places` was asked for. */
   place?: YamlPlace;
 }
 
@@ -55,13 +55,13 @@ export class Unquoted {
 export interface YamlOptions {
   /** Numbers, true and false come as Unquoted, and keys as they are written. */
   unquoted?: boolean;
-  /** For messages that name the line of any part. */
+  /** Keeps places, for messages that name the line of any part. */
   places?: boolean;
   /** The line of the file at which the text begins. Left out: 1. */
   firstLine?: number;
 }
 
-/** From the bytes of a file or body, or from text. Throws a YamlComplaint whose message begins with `yaml: `. */
+/** Reads YAML from the bytes of a file or body, or from text. Throws a YamlComplaint whose message begins with `yaml: `. */
 export function readYaml(
   source: Uint8Array | string,
   { unquoted = false, places = false, firstLine: start = 1 }: YamlOptions = {},
@@ -107,7 +107,7 @@ export class YamlPlace {
     }
   }
 
-  /** By the key of a map or the index of a list. */
+  /** The place of a part, by the key of a map or the index of a list. */
   at(part: string | number): YamlPlace {
     const { node, line } = this.#parts.get(part) ?? { node: undefined, line: this.line };
     return new YamlPlace(node, this.#document, this.#lines, line);
@@ -134,7 +134,7 @@ function plainJson(text: string): unknown {
   try {
     value = readJson(text);
   } catch {
-    // Not JSON: then it is YAML in flow style, or an error that YAML has words for.
+    // What is no JSON is YAML in flow style, or an error that YAML has words for.
     return undefined;
   }
   if (isDeep(value)) throw new YamlComplaint(`yaml: ${tooDeep}`);
@@ -230,7 +230,7 @@ const tooDeep = 'exceeded max depth';
 const core = 'tag:yaml.org,2002:';
 const unwanted = new Set(['TIME', ...['timestamp', 'binary', 'omap', 'pairs', 'set'].map((name) => `${core}${name}`)]);
 
-/** In all spellings that Go takes, among them YAML 1.2's 0o17. */
+/** Integers in all spellings that Go takes, among them YAML 1.2's 0o17. */
 const prefixedInteger: ScalarTag = {
   tag: `${core}int`,
   default: true,

@@ -14,7 +14,7 @@ export interface ListOptions {
   namespace?: string;
   /** Kubernetes' text form, for example `app=web,tier in (a,b)`. */
   labelSelector?: string;
-  /** For example `spec.nodeName=a`. */
+  /** A selector of fields, for example `spec.nodeName=a`. */
   fieldSelector?: string;
   /** '0': whatever this peer has. Left out: linearizable. */
   resourceVersion?: string;
@@ -36,7 +36,7 @@ export interface ListOptions {
 export interface WatchOptions extends ListOptions {
   signal: AbortSignal;
   /**
-   * With `ownershipOnly`: objects without owners and finalizers may be skipped until they get some or are deleted. Lists are complete, so
+   * Objects without owners and finalizers may be skipped until they get some or are deleted; needs `ownershipOnly`. Lists are complete, so
    * an object that is missing in one no longer exists.
    */
   ownedOnly?: boolean;
@@ -69,7 +69,7 @@ export interface WriteOptions {
   subresource?: string;
   /** The manager who owns the written fields. Left out: the program's name. Required for apply. */
   fieldManager?: string;
-  /** With apply: take over fields that others own. */
+  /** An apply takes over fields that others own. */
   force?: boolean;
   dryRun?: boolean;
   signal?: AbortSignal;
@@ -95,7 +95,7 @@ export interface Client {
    * Ends by rejecting: StatusError 410 when `resourceVersion` is too old, or the signal's reason. Ends normally when the server closes it.
    */
   watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions): AsyncIterable<WatchEvent<T>>;
-  /** With `subresource`, `name` is that of the parent, for example of the pod for a Binding or Eviction. */
+  /** `name` is that of the parent if there is a `subresource`, for example of the pod for a Binding or Eviction. */
   create<T extends KubeObject>(
     resource: Resource<T>,
     object: NewObject<T>,

@@ -14,7 +14,7 @@ const sameMs = 3_600_000;
 const rememberedMax = 2_000;
 
 interface Last {
-  /** With the object's uid: what is decided on another of the same name is told anew. */
+  /** The text, with the object's uid: what is decided on another of the same name is told anew. */
   text: string;
   atMs: number;
   times: number;

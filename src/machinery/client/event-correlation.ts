@@ -13,7 +13,7 @@ export interface Happening {
   fieldPath: string | undefined;
 }
 
-/** After this many different messages with one reason within `similarMs`, events are merged. */
+/** Events are merged after this many different messages with one reason within `similarMs`. */
 const similarMax = 10;
 const similarMs = 600_000;
 /** How many events about an object are allowed at once, and the time until another is allowed. */

@@ -17,7 +17,7 @@ import { EventCorrelator } from './event-correlation.ts';
 
 export interface EventRecorderOptions {
   readonly client: Client;
-  /** For example `replicaset-controller`. */
+  /** Who tells the events, for example `replicaset-controller`. */
   readonly component: string;
   /** The machine, for components that run on each. */
   readonly host?: string;
@@ -33,11 +33,11 @@ interface Occurrence {
   reason: string;
   message: string;
   fieldPath: string | undefined;
-  /** As JSON. */
+  /** The finding as JSON. */
   finding: string | undefined;
   firstMs: number;
   lastMs: number;
-  /** Not yet written. */
+  /** The occurrences that are not yet written. */
   count: number;
 }
 

@@ -33,7 +33,7 @@ export interface RemoteServer {
   rejectUnauthorized?: boolean;
   /** Asked before each request, for credentials that end. */
   credentials?: () => Promise<Credentials>;
-  /** For connections that do not lead to the server directly. It belongs to the client from then on. */
+  /** The agent for connections that do not lead to the server directly. It belongs to the client from then on. */
   agent?: http.Agent;
 }
 

@@ -54,7 +54,7 @@ export class LoopProgress {
     this.#clock = clock;
   }
 
-  /** From now on the loop is reported, even while it is idle. */
+  /** The loop is reported from now on, even while it is idle. */
   add(loop: string): void {
     if (!this.#loops.has(loop)) this.#loops.set(loop, new Set());
   }

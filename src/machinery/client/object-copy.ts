@@ -31,7 +31,7 @@ export interface ObjectCopyOptions<T extends KubeObject> extends Selection {
 
 export interface Change<T> {
   type: 'added' | 'updated' | 'deleted';
-  /** For a deletion the last known state. */
+  /** The object; for a deletion its last known state. */
   object: T;
   /** The previous state; missing for 'added', and if the copy did not have it. */
   previous?: T;

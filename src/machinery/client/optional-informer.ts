@@ -30,7 +30,7 @@ export class OptionalInformer<T extends KubeObject> {
     this.#options = options;
   }
 
-  /** Without objects that are about to go. */
+  /** The objects, without objects that are about to go. */
   list(): T[] {
     return (this.#informer?.list() ?? []).filter(({ metadata }) => !metadata.deletionTimestamp);
   }

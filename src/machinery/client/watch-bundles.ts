@@ -50,7 +50,9 @@ export class WatchBundles<T extends KubeObject> {
     this.#options = options;
   }
 
-  /** Like the client's `watch` with `options`, which must select this object alone and have a version. Versions in between may be left out. */
+  /**
+   * Works like the client's `watch` with `options`, which must select this object alone and have a version. Versions in between may be left out.
+   */
   async *watch(namespace: string, name: string, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
     const { signal } = options;
     const events = new Readable({ objectMode: true, read: () => undefined, signal });
@@ -121,7 +123,7 @@ export class WatchBundles<T extends KubeObject> {
   async #follow(request: Request, members: readonly Member[]): Promise<void> {
     const { client, resource } = this.#options;
     const objects = members.map(({ namespace, name, revision }) => ({ namespace, name, revision }));
-    // For a server that ignores the names, and lets this client see everything.
+    // This is for a server that ignores the names, and lets this client see everything.
     const resourceVersion = String(Math.min(...objects.map(({ revision }) => revision)));
     const options = { objects, resourceVersion, allowWatchBookmarks: true, signal: request.stop.signal };
     let isAnswered = request.members.size > 0;
@@ -156,7 +158,7 @@ function give(member: Member, event: WatchEvent<KubeObject>): void {
   member.events.push(event);
 }
 
-/** As if the server had ended the watch. Its reader begins another one. */
+/** Ends it as if the server had ended the watch. Its reader begins another one. */
 function end(member: Member): void {
   move(member, undefined);
   member.events.push(null);

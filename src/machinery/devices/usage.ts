@@ -9,7 +9,7 @@ export interface Taking {
   id: string;
   /** Undefined when no driver offers it any more. */
   offered: OfferedDevice | undefined;
-  /** By the names of the device's capacities, if others may use it, too. Undefined: nobody else may. */
+  /** The amounts, by the names of the device's capacities, if others may use it, too. Undefined: nobody else may. */
   consumed: NanoAmounts | undefined;
 }
 

@@ -3,7 +3,7 @@ import type { KubeObject } from '../types.ts';
 import type { Clash, RestorationFailure } from './restoration-text.ts';
 
 export interface FieldChange {
-  /** For example `spec.template.spec.containers[web].image`. */
+  /** The field, for example `spec.template.spec.containers[web].image`. */
   path: string;
   /** Left out: the field was not there. */
   before?: unknown;
@@ -30,7 +30,7 @@ export interface MissingPart {
 }
 
 export interface ObjectHistory {
-  /** For example `deployments.apps/web`. */
+  /** The object, for example `deployments.apps/web`. */
   object: string;
   namespace?: string;
   /** Newest first. */
@@ -42,7 +42,7 @@ export interface ObjectHistory {
 }
 
 export interface DeletedObject {
-  /** For example `deployments.apps/web`. */
+  /** The object, for example `deployments.apps/web`. */
   object: string;
   kind: string;
   namespace?: string;
@@ -76,7 +76,7 @@ export interface RestoreStep {
   verb: 'create' | 'update';
   title: string;
   resource: { group: string; version: string; resource: string; kind: string; namespaced: boolean };
-  /** As it is to be written. Owners have their former uid if they are brought back, too. */
+  /** The object as it is to be written. Owners have their former uid if they are brought back, too. */
   object: KubeObject;
   formerUid?: string | undefined;
   /** What is there now. */

@@ -5,7 +5,7 @@
 
 /** What is in the way of an object as it was. */
 export interface Clash {
-  /** As in the title of its step, for example `services/web`. */
+  /** The object as in the title of its step, for example `services/web`. */
   object: string;
   /**
    * `nodePort`: another Service has its port now. `path`: an older Ingress serves the same path. `owner`: the present object of its name belongs

@@ -1,4 +1,4 @@
-/** In which order the objects of manifests are applied, and of which served kind they are. Pure. */
+/** The order in which the objects of manifests are applied, and of which served kind they are. Pure. */
 import { groupOf, type KindDefinition } from '../kind.ts';
 import type { Resource } from '../resources.ts';
 import type { KubeObject } from '../types.ts';

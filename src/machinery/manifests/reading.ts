@@ -73,7 +73,7 @@ function itemsOf(value: unknown, place: YamlPlace, file: string): Manifest[] {
   return [{ object: withoutState(value as KubeObject), file, line, lineOf: (field) => lineAt(place, field) }];
 }
 
-/** Without what only the server knows, which `kubectl get -o yaml` prints, too. */
+/** The object without what only the server knows, which `kubectl get -o yaml` prints, too. */
 function withoutState(object: KubeObject): KubeObject {
   const {
     uid: _,

@@ -13,7 +13,7 @@ const paths = new Map([
   ['Ingress', balancedAddresses],
 ]);
 
-/** In a list, it stands for these items of the version before, as `Array.slice` takes them. */
+/** An item of a list that stands for these items of the version before, as `Array.slice` takes them. */
 type Kept = [start: number, end: number];
 type Members = Record<string, unknown>;
 

@@ -6,9 +6,9 @@ import { labelSelectorMatches } from '../selectors.ts';
 import type { Container, Node, Pod, Service } from '../types.ts';
 import { tunnelPortsOf } from './tunnel-ports.ts';
 
-/** On a Node, by its agent: where programs of the machine accept connections or datagrams from outside: `22,53,53/udp`. */
+/** The annotation by which an agent tells where programs of its machine accept connections or datagrams from outside: `22,53,53/udp`. */
 export const takenPortsAnnotation = 'kontiki.io/taken-ports';
-/** In the same form: where the machine itself serves Ingresses and Gateways. */
+/** The annotation, in the same form, that tells where the machine itself serves Ingresses and Gateways. */
 export const servedPortsAnnotation = 'kontiki.io/served-ports';
 
 export interface Port {

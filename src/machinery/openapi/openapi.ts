@@ -12,7 +12,7 @@ import { Components, descriptionsDigest, type GroupVersionKind } from './schemas
 /** Kubernetes' version and ours. Clients cache documents for a year, so a release that changes them must have another version. */
 export const documentInfo = { title: 'Kubernetes', version: kubernetesVersion };
 
-/** By `v1` for the core group, otherwise `apps/v1`. */
+/** The kinds, by `v1` for the core group, otherwise `apps/v1`. */
 function groupVersions(kinds: KindDefinition[]): Map<string, KindDefinition[]> {
   const found = new Map<string, KindDefinition[]>();
   for (const kind of kinds) {

@@ -95,7 +95,7 @@ export class Components {
     return reference(name);
   }
 
-  /** For types without a generated schema, such as the body of a patch. */
+  /** Adds a schema for types without a generated schema, such as the body of a patch. */
   add(name: string, of: JsonObject): JsonObject {
     this.schemas[name] ??= of;
     return reference(name);
@@ -185,7 +185,7 @@ export class Components {
     return property;
   }
 
-  /** In OpenAPI 3.0 a reference cannot have siblings, so it is wrapped. */
+  /** A reference cannot have siblings in OpenAPI 3.0, so it is wrapped. */
   #member({ type, ref, enum: values }: FieldSchema): JsonObject {
     if (type === 'object') return schema(ref!) ? { allOf: [this.use(ref!)] } : { type: 'object' };
     const named = namedValues[type];

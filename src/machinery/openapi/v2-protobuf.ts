@@ -6,7 +6,7 @@ import { isObject, type JsonObject } from '../../lib/json.ts';
 import type { OpenApiV2Part } from './v2.ts';
 
 type Write = (into: Backwards, value: unknown) => void;
-/** For each JSON member the number of its field and how to encode it. A list stands for a repeated field. */
+/** The number of each JSON member's field, and how to encode it. A list stands for a repeated field. */
 type Message = Record<string, [number: number, write: Write | [Write]]>;
 
 const firstBytes = 64 * 1024;

@@ -127,7 +127,7 @@ function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown
   return arrange(merged, items, target, key);
 }
 
-/** For a new member: deletions in it have no effect, so only its values remain. */
+/** Deletions in a new member have no effect, so only its values remain. */
 function plain(item: unknown, of: Schema | undefined): unknown {
   return isObject(item) ? mergeMap({}, item, of) : item;
 }

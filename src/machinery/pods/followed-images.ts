@@ -4,13 +4,13 @@ import type { KubeObject } from '../types.ts';
 
 /** A tag that points to another image than the one that a pod runs. */
 export interface MovedTag {
-  /** As the pod's spec has it. */
+  /** The image as the pod's spec has it. */
   image: string;
   /** Where it points now: `repository@sha256:…`. */
   digest: string;
 }
 
-/** On pods and in templates: JSON with digests by image. Machines with another image under the name pull it again. */
+/** The annotation of pods and templates that has JSON with digests by image. Machines with another image under the name pull it again. */
 export const followedImagesAnnotation = 'kontiki.io/image-digests';
 
 /** Empty also for what somebody else has written there. */

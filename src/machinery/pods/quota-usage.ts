@@ -35,7 +35,7 @@ export function countedResource(name: string): GroupResource {
   return { group: '', resource: 'pods' };
 }
 
-/** As in Kubernetes, quotas do not count events, since nobody would notice that one was refused. */
+/** Quotas do not count events, as in Kubernetes, since nobody would notice that one was refused. */
 export const isNeverCounted = ({ group, resource }: GroupResource) =>
   resource === 'events' && (group === '' || group === 'events.k8s.io');
 
@@ -122,7 +122,7 @@ function claimUsage({ metadata, spec, status }: PersistentVolumeClaim): Amounts 
   return usage;
 }
 
-/** By device class. Of alternatives, the one that asks for most counts. */
+/** The usage, by device class. Of alternatives, the one that asks for most counts. */
 function deviceUsage({ spec }: ResourceClaim): Amounts {
   const sums = new Map<string, number>();
   for (const { exactly, firstAvailable = [] } of spec.devices?.requests ?? []) {

@@ -4,7 +4,7 @@
  */
 import type { Pod } from '../types.ts';
 
-/** Of both the gate and the annotation. */
+/** The name of both the gate and the annotation. */
 export const startAfter = 'kontiki.io/start-after';
 
 const states = ['started', 'ready', 'completed'] as const;

@@ -19,7 +19,7 @@ export interface ImageNodes {
 
 /** An image that a pod runs by its tag. */
 export interface TaggedImage {
-  /** As the pod's spec has it. */
+  /** The image as the pod's spec has it. */
   image: string;
   /** What the pod runs: `repository@sha256:…`. */
   digest: string;

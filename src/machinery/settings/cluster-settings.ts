@@ -31,7 +31,7 @@ export const backupOfFiles = 'kontiki.io/backup-of-files';
 
 const { properties } = schema as unknown as { properties: Record<ClusterSection, JsonSchema> };
 
-/** Of the API, only the address that the machines share is true for all of them. */
+/** The address that the machines share is the only setting of the API that is true for all of them. */
 const { sharedAddress } = properties.api.properties as { sharedAddress: JsonSchema };
 const sections = {
   ...properties,

@@ -6,7 +6,7 @@ export interface RepositoryConfig {
   git?: string;
   branch?: string;
   path: string;
-  /** As NAMESPACE/NAME. */
+  /** The Secret, as NAMESPACE/NAME. */
   secret?: string;
 }
 

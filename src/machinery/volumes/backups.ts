@@ -9,14 +9,14 @@ export const backupKeyPath = '/kontiki/backup-key';
 export const backupSettingsPath = '/backup-settings';
 
 export interface BackupKey {
-  /** As the programs of age take it; null: backups shall not be encrypted. */
+  /** The public key as the programs of age take it; null: backups shall not be encrypted. */
   recipient: string | null;
   sinceMs: number;
 }
 
 /** "true" on a claim; the leader repeats it on the volume, which its machine follows. */
 export const backupWanted = 'kontiki.io/backup';
-/** On the volume: the time of its latest backup, written by its machine. */
+/** The annotation of a volume with the time of its latest backup, written by its machine. */
 export const backedUp = 'kontiki.io/backed-up';
 
 /** The annotation that the volume lacks, as a merge patch; undefined when it has it. */

@@ -28,7 +28,7 @@ export function isBound({ metadata, spec }: Claim): boolean {
   return Boolean(spec?.volumeName) && metadata.annotations?.[bindCompleted] !== undefined;
 }
 
-/** As a volume names its claim. */
+/** The reference by which a volume names its claim. */
 export function claimReference({ metadata }: Claim) {
   const { name, namespace, uid, resourceVersion } = metadata;
   return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name, namespace, uid, resourceVersion };

@@ -15,7 +15,7 @@ import { sameJson } from '../same-json.ts';
 export const copiesAnnotation = 'kontiki.io/copies';
 
 export interface Copies {
-  /** On how many machines the volume shall be. */
+  /** The number of machines that the volume shall be on. */
   wanted: number;
   /** The number of this record: each change has the next one. */
   step: number;
@@ -52,27 +52,27 @@ export const firstCopy = (machine: string, wanted: number): Copies => ({
 
 /** What may happen to the record. Times are ISO texts. */
 export type CopiesChange =
-  /** By the machine that wants to write. */
+  /** A machine wants to write. */
   | { type: 'begin'; machine: string; at: string }
-  /** By the writer. Machines that do not answer leave `current`. `mixed`: those that it goes on to change. */
+  /** The writer strikes copies off. Machines that do not answer leave `current`. `mixed`: those that it goes on to change. */
   | { type: 'strike'; term: number; machines: readonly string[]; mixed?: readonly string[]; at: string }
-  /** By the writer, before it changes the copy of a machine that is behind. */
+  /** The writer says this before it changes the copy of a machine that is behind. */
   | { type: 'fill'; term: number; machine: string }
-  /** By the writer: this machine has everything. */
+  /** The writer says that this machine has everything. */
   | { type: 'join'; term: number; machine: string }
-  /** By the writer, or by the leader when the writer is certain to have stopped; then the copies may differ. */
+  /** The writer ends its term, or the leader does when the writer is certain to have stopped; then the copies may differ. */
   | { type: 'end'; term: number; equal: boolean }
-  /** By the writer, whose disk has lost writes: the others go on without its copy. One that is alone begins anew with what it has. */
+  /** The writer's disk has lost writes: the others go on without its copy. One that is alone begins anew with what it has. */
   | { type: 'fail'; term: number }
-  /** By a machine that no longer has its copy, as when its disk was wiped. It gets another one. */
+  /** A machine no longer has its copy, as when its disk was wiped. It gets another one. */
   | { type: 'lose'; machine: string; at: string }
-  /** By the leader: this machine gets a copy, or gives its copy up. */
+  /** The leader says that this machine gets a copy, or gives its copy up. */
   | { type: 'place'; machine: string; at: string }
   | { type: 'drop'; machine: string }
-  /** By the leader, while nobody writes: this machine answers for the volume. */
+  /** The leader says, while nobody writes, that this machine answers for the volume. */
   | { type: 'lead'; machine: string }
   | { type: 'want'; count: number }
-  /** By a person: what only the other machines have is lost. */
+  /** A person accepts that what only the other machines have is lost. */
   | { type: 'accept-loss'; machine: string; at: string };
 
 /** The record after a change. Undefined when the change is not possible now, or changes nothing. */

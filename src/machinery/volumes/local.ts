@@ -7,7 +7,7 @@ import { copiesOf } from './copies.ts';
 
 export const localClassName = 'local';
 export const localProvisioner = 'kontiki.io/local';
-/** As it stands in a PersistentVolume, where a name may have no slash. */
+/** The driver's name as it stands in a PersistentVolume, where a name may have no slash. */
 export const localDriver = 'local.kontiki.io';
 /** Keeps the object until the agent has removed the files. */
 export const localFinalizer = 'kontiki.io/local-volume';
@@ -20,8 +20,8 @@ export const awaitsBackup = 'kontiki.io/awaits-backup';
 /** The requested new size of the volume. */
 export const wantedSize = 'kontiki.io/wanted-size';
 /**
- * On a claim, written by the scheduler: the new claims of the same pod, separated by commas. They get their volumes on one machine, or on
- * another one together.
+ * The annotation in which the scheduler tells a claim the new claims of the same pod, separated by commas. They get their volumes on one machine,
+ * or on another one together.
  */
 export const madeWith = 'kontiki.io/made-with';
 const nodeAttribute = 'node';

@@ -4,7 +4,7 @@ import { copiesOf } from './copies.ts';
 import { isMade, localVolumeOf } from './local.ts';
 import { moveOf } from './moving.ts';
 
-/** On the volume, written by the agent of its machine: the disk does not have it, as after the data folder was wiped. */
+/** The annotation by which an agent says that its disk does not have the volume, as after the data folder was wiped. */
 export const missingFile = 'kontiki.io/missing';
 
 /** Reads like "the volume …"; undefined when the volume is where it should be. */

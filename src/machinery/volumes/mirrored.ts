@@ -2,7 +2,7 @@
 import type { PersistentVolume, StorageClass } from '../kind-types.ts';
 
 export const mirroredClassName = 'mirrored';
-/** On how many machines each volume of the class is. */
+/** The parameter with the number of machines that each volume of the class is on. */
 export const copiesParameter = 'copies';
 /** How long a machine may be away until its copy is made anew elsewhere. */
 export const replaceAfterParameter = 'replaceAfter';
@@ -20,7 +20,7 @@ export function copiesFrom(text: string): number | undefined {
   return count >= 1 && count <= copiesMax ? count : undefined;
 }
 
-/** In milliseconds; undefined for a text that is no such time. */
+/** The time in milliseconds; undefined for a text that is no such time. */
 export function replaceAfterFrom(text: string): number | undefined {
   const [, amount = '', unit = ''] = /^(\d{1,6})([smh])$/.exec(text) ?? [];
   const ms = Number(amount) * (unitMs[unit as keyof typeof unitMs] ?? 0);
@@ -36,15 +36,15 @@ export function wrongParameters(parameters: Parameters = {}): { name: string; pr
   });
 }
 
-/** On how many machines a volume of this class shall be. */
+/** The number of machines that a volume of this class shall be on. */
 export const copiesWanted = ({ parameters }: Pick<StorageClass, 'parameters'>): number =>
   copiesFrom(parameters?.[copiesParameter] ?? '1') ?? 1;
 
-/** Without a class: as by default. */
+/** A volume without a class has the default. */
 export const replaceAfterOf = (storageClass: Pick<StorageClass, 'parameters'> | undefined): number =>
   replaceAfterFrom(storageClass?.parameters?.[replaceAfterParameter] ?? '') ?? replaceAfterMs;
 
-/** On the volume, written by the machine that writes to it: JSON, which part of each copy that it brings up to date is so (0 to 1). */
+/** The annotation in which the machine that writes a volume tells, as JSON, which part of each copy that it brings up to date is so (0 to 1). */
 export const copyProgress = 'kontiki.io/copy-progress';
 
 export function progressOf({ metadata }: Pick<PersistentVolume, 'metadata'>): Readonly<Record<string, number>> {

@@ -14,7 +14,7 @@ import { localVolumeOf } from './local.ts';
 /** The name of the machine that is to have the volume. */
 export const moveTarget = 'kontiki.io/move-to';
 export const moveStep = 'kontiki.io/move-step';
-/** Of a mirrored volume: whose copy is replaced. */
+/** The annotation that tells whose copy of a mirrored volume is replaced. */
 export const moveSource = 'kontiki.io/move-from';
 
 export interface Move {
@@ -31,7 +31,7 @@ export function moveOf(volume: PersistentVolume): Move | undefined {
   return to && from !== undefined && to !== from ? { from, to, step: step as Move['step'] } : undefined;
 }
 
-/** In a merge patch: ends the move where it is. */
+/** A merge patch with these ends the move where it is. */
 export const noMove = { [moveTarget]: null, [moveStep]: null, [moveSource]: null };
 
 /** The move of a mirrored volume, which only the leader writes: `copying`, then `copied` when pods may start nowhere else. */

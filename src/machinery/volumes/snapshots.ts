@@ -8,7 +8,7 @@ import type { KubeObject } from '../types.ts';
 
 export const snapshotGroup = 'snapshot.storage.k8s.io';
 
-/** On a PersistentVolume that is still to be made: the name of the one whose content it gets. */
+/** The annotation of a PersistentVolume that is still to be made, with the name of the one whose content it gets. */
 export const copyOf = 'kontiki.io/copy-of';
 
 export interface SnapshotError {

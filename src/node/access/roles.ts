@@ -9,7 +9,7 @@ import type { ClusterRoleBinding, RoleBinding } from '../../machinery/types.ts';
 import { NodeError } from '../errors.ts';
 
 const rolesShownMax = 30;
-/** On the bindings that are made here. */
+/** The label on the bindings that are made here. */
 const madeLabel = 'kontiki.io/access';
 const apiGroup = 'rbac.authorization.k8s.io';
 
@@ -30,7 +30,7 @@ export class GivenRoles {
     return [...everywhere.items, ...(await this.#client.list(r.roleBindings, newest)).items];
   }
 
-  /** Without a namespace the role counts in the whole cluster. NodeError 'AccessRefused' when there is no such role or namespace. */
+  /** The role counts in the whole cluster if there is no namespace. NodeError 'AccessRefused' when there is no such role or namespace. */
   async give(name: string, role: string, namespace: string | undefined, signal: AbortSignal): Promise<void> {
     const kind = await this.#kindOf(role, namespace, signal);
     const binding = {

@@ -41,7 +41,7 @@ export class AgentProcess {
   #tls: TlsFiles | undefined;
   #tokenKey: string | undefined;
   #balancerAddresses: readonly string[] | undefined;
-  /** Since the machine is being switched off. */
+  /** Resolves when the pods have ended. Undefined until the machine is being switched off. */
   #podsEnded: Deferred<void> | undefined;
 
   constructor(options: AgentProcessOptions) {

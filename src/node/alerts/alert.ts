@@ -4,7 +4,7 @@
 export interface Trouble {
   /** The same as long as it is the same trouble. */
   id: string;
-  /** In one word, for rules of receivers: MachineLost. */
+  /** The trouble in one word, for rules of receivers: MachineLost. */
   name: string;
   /** What it is about: machine node-2. */
   about: string;

@@ -19,7 +19,7 @@ interface Cluster {
   health: HealthTable;
   explain: Explain;
   manifests: () => readonly ManifestStatus[];
-  /** As they are now. */
+  /** The settings as they are now. */
   settings: () => NodeConfig['alerts'];
 }
 

@@ -21,7 +21,7 @@ const waitingMax = 200;
 const clockMsMax = 60_000;
 
 export class Ledger {
-  /** Since when each of them waits, on the monotonic clock, which nobody sets. */
+  /** The time since which each of them waits, on the monotonic clock, which nobody sets. */
   readonly #since = new Map<string, number>();
   #waiting: readonly Waiting[];
 
@@ -96,7 +96,7 @@ class Room {
   }
 }
 
-/** Without those that were over long ago, are there again, or are too many. */
+/** The alerts without those that were over long ago, are there again, or are too many. */
 function withoutOld(alerts: readonly Alert[], nowMs: number): Alert[] {
   const open = new Set(alerts.filter(isOpen).map(({ id }) => id));
   const room = new Room();

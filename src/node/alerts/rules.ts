@@ -114,7 +114,7 @@ export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Troub
   ];
 }
 
-/** After a short absence of its machine a copy is complete again by then. */
+/** A copy is complete again by then after a short absence of its machine. */
 const copyMs = 5 * minute;
 
 /** A mirrored volume, by its claim as NAMESPACE/NAME. */
@@ -123,7 +123,7 @@ export interface MirroredVolume {
   copies: Copies;
 }
 
-/** With only one copy that can be used, the next failure stops its pods. `isReady`: of a machine. */
+/** The next failure stops the pods of a volume with only one copy that can be used. `isReady`: of a machine. */
 export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine: string) => boolean): Trouble[] {
   return volumes.flatMap(({ claim, copies }) => {
     const living = copies.current.filter(isReady);

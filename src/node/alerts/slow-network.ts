@@ -10,7 +10,7 @@ const lastsMs = 5 * 60_000;
 const delayLastsMs = 60_000;
 
 const [networkId, disksId] = ['network', 'slow-disks'];
-/** In place of a machine. */
+/** The word that stands in place of a machine. */
 const everywhere = 'all';
 
 type Links = NonNullable<NodeHealthView['badLinks']>;

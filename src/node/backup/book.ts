@@ -28,7 +28,7 @@ export interface LastBackup {
   /** Wall time of its content. */
   savedMs: number;
   bytes: number;
-  /** With the recovery key. */
+  /** It is encrypted for the recovery key. */
   encrypted?: boolean;
 }
 
@@ -53,7 +53,7 @@ export interface BackupBook {
   read(signal: AbortSignal): Promise<BackupNews>;
   /** False when the turn is not `from` any more. Undefined: nobody's. */
   moveTurn(change: { from?: Turn; to?: Turn }, signal: AbortSignal): Promise<boolean>;
-  /** Without `maker` the machine makes none. */
+  /** The machine makes no backups if `maker` is left out. */
   setMaker(change: { nodeName: string; maker?: Maker }, signal: AbortSignal): Promise<void>;
   setLast(last: LastBackup, signal: AbortSignal): Promise<void>;
 }

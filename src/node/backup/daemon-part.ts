@@ -23,7 +23,7 @@ interface MemberBackups {
   signal: AbortSignal;
 }
 
-/** On a machine that holds the state. The keeper follows the settings of the cluster. */
+/** The backups on a machine that holds the state. The keeper follows the settings of the cluster. */
 export function memberBackups(
   context: Pick<DaemonContext, 'config' | 'clock' | 'logger'>,
   { state, client, settings, snapshots, clusterId, signal }: MemberBackups,

@@ -14,7 +14,7 @@ import { BackupTurn } from './turn.ts';
 
 export interface BackupKeeperOptions {
   nodeName: string;
-  /** At the start; see `follow`. Undefined: this machine makes none. */
+  /** The settings at the start; see `follow`. Undefined: this machine makes none. */
   settings: BackupSettings | undefined;
   book: BackupBook;
   clusterId: (signal: AbortSignal) => Promise<string>;
@@ -28,7 +28,7 @@ export interface BackupKeeperOptions {
 const lookMs = { least: 1_000, due: 15_000, most: 600_000 };
 /** The machine that made the last one goes first: the place may not be there on all others. */
 const othersWaitMs = 30_000;
-/** After a failure; another machine tries at once. */
+/** The longest wait after a failure; another machine tries at once. */
 const retryMsMax = 300_000;
 const saveMsMax = 3_600_000;
 /** How long somebody who asks for a backup waits until this machine has ended another. */
@@ -44,7 +44,7 @@ export class BackupKeeper {
   #loop: Promise<void> | undefined;
   /** This machine's own work on backups. */
   #underWay: Promise<void> = Promise.resolve();
-  /** As the cluster knows this machine. */
+  /** This machine as the cluster knows it. */
   #maker: Maker | undefined;
   /** Monotonic time. */
   #pausedUntilMs = 0;

@@ -9,7 +9,7 @@ import { backupNews } from './book.ts';
 import { type BackupStatus, backupStatus, overdueVolumes } from './plan.ts';
 import { backupSettings } from './settings.ts';
 
-/** On a machine that holds the state. Without a quorum it tells what this machine knows. */
+/** Makes the report on a machine that holds the state. Without a quorum it tells what this machine knows. */
 export async function backupReport(store: StoreReader, client: Client, clock: Clock): Promise<BackupStatus> {
   const news = backupNews(store);
   const stored = { resourceVersion: '0' };

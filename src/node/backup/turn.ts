@@ -7,7 +7,7 @@ import { NodeError } from '../errors.ts';
 import type { BackupBook, Turn } from './book.ts';
 
 const renewEveryMs = 10_000;
-/** Without a renewal for this long the work is given up. */
+/** The work is given up after this long without a renewal. */
 const holdMs = 40_000;
 /** A turn that was not renewed for this long is over, and others take it. */
 export const overMs = 90_000;

@@ -52,7 +52,7 @@ export function successorOf(
   return undefined;
 }
 
-/** In the kernel's table of IPv4 routes. */
+/** The default device in the kernel's table of IPv4 routes. */
 export const defaultDeviceIn = (table: string): string | undefined =>
   rowsOf(table).find(([, destination, , , , , , mask]) => destination === '00000000' && mask === '00000000')?.[0];
 

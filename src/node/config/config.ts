@@ -27,7 +27,7 @@ import { mirrorProblems } from './mirror-settings.ts';
 import { realFolder } from './real-folder.ts';
 import { type Setting, settingsOf } from './reference.ts';
 
-/** In a file of their own, since a witness loads no configuration. */
+/** These are in a file of their own, since a witness loads no configuration. */
 export { type NodePaths, pathsOf } from './paths.ts';
 
 export interface NodeConfig {
@@ -36,9 +36,12 @@ export interface NodeConfig {
   /** Whether the configuration names it. */
   isNodeIpGiven: boolean;
   dataDir: string;
-  /** Beside the data folder as the configuration names it, so also there when that is a link to a missing disk: see MembershipNote. */
+  /**
+   * The file lies beside the data folder as the configuration names it, so it is also there when that is a link to a missing disk: see
+   * MembershipNote.
+   */
   noteFile: string;
-  /** In the same place: see PlaceNote. */
+  /** The file lies in the same place: see PlaceNote. */
   placeFile: string;
   witness: boolean;
   peer: { port: number };
@@ -142,7 +145,7 @@ function readConfig(file: string): Buffer {
   }
 }
 
-/** Like loadConfig, from a file's content. `source` is named in errors. */
+/** Works like loadConfig, from a file's content. `source` is named in errors. */
 export function parseConfig(content: Uint8Array | string, source: string): NodeConfig {
   let yaml: YamlText;
   try {

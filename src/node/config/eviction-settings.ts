@@ -58,7 +58,7 @@ function amountOf(text: string): Amount {
   return text.endsWith('%') ? { share: Number.parseFloat(text) / 100 } : { units: quantityValue(text) };
 }
 
-/** Like the kubelet, this treats 0 and 100% as no threshold. */
+/** 0 and 100% count as no threshold, as with the kubelet. */
 function isOff(text: string): boolean {
   const amount = amountOf(text);
   return 'share' in amount ? amount.share <= 0 || amount.share >= 1 : amount.units <= 0;

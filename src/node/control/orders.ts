@@ -53,7 +53,7 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     ['/kontiki/snapshot', { post: snapshot }],
     [backupKeyPath, { post: (body, signal) => setBackupKey(store, body, clock.wallMs(), signal) }],
     ['/kontiki/join-token', { post: () => joinOffer(config, joinService) }],
-    // For commands on workers and elsewhere: see src/cli/client/cluster-call.ts.
+    // This is for commands on workers and elsewhere: see src/cli/client/cluster-call.ts.
     ['/kontiki/control', { post: (body, signal) => administered(routes(), body, signal) }],
     [whatIfPath, whatIf],
     ['/kontiki/access', { get: () => people().list() }],

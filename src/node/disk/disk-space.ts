@@ -137,7 +137,7 @@ function allocate(file: string, bytes: number): boolean {
   return spawnSync('fallocate', ['--length', String(bytes), file], { stdio: 'ignore' }).status === 0;
 }
 
-/** Instead of truncating the file to this length, because only written blocks are really reserved. */
+/** Writes zeros instead of truncating the file to this length, because only written blocks are really reserved. */
 function writeZeros(handle: number, bytes: number): void {
   const zeros = Buffer.alloc(mib);
   for (let written = 0; written < bytes; ) written += writeSync(handle, zeros, 0, Math.min(mib, bytes - written));

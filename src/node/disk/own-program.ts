@@ -31,7 +31,7 @@ export class OwnProgram {
   readonly file: string | undefined;
   readonly #known: Omit<ProgramFacts, 'failed'>;
   readonly #limits: typeof usual;
-  /** For when it cannot be written down. */
+  /** The refused trial, in case it cannot be written down. */
   #refused: Trial | undefined;
 
   /** `url`: of the running code. The launcher of the one file sets the first two variables (scripts/package/unpack.sh), our services the third. */

@@ -65,7 +65,7 @@ function examineCgroupDriver({ containerd }: Settings): Finding[] {
   );
 }
 
-/** Without access to its registry, no pod would start. */
+/** No pod would start without access to this image's registry. */
 async function examineSandboxImage(
   client: CriClient,
   { sandboxImage }: Settings,

@@ -76,7 +76,7 @@ export function examineKernel(): Finding {
   );
 }
 
-/** Through this device a machine writes to volumes that others have, too. Opening it loads the kernel's module. */
+/** A machine writes through this device to volumes that others have, too. Opening it loads the kernel's module. */
 export function examineMirroring(device = '/dev/fuse'): Finding[] {
   try {
     closeSync(openSync(device, 'r+'));

@@ -21,7 +21,7 @@ export interface Authority {
   apiPort: number;
 }
 
-/** Without the authority, as on a witness, nobody's clock is looked at. */
+/** Nobody's clock is looked at without the authority, as on a witness. */
 export async function examinePeer(member: MemberView, authority?: Authority): Promise<Finding[]> {
   const { name, verdict, addresses, witness } = member;
   const places = addresses.map(placeOf).filter((place) => place !== undefined);
@@ -51,7 +51,7 @@ export async function examinePeer(member: MemberView, authority?: Authority): Pr
   }
 }
 
-/** From a multiaddr such as /ip4/10.0.0.2/tcp/7420/p2p/…, or from host:port. */
+/** Host and port from a multiaddr such as /ip4/10.0.0.2/tcp/7420/p2p/…, or from host:port. */
 export function placeOf(address: string): { host: string; port: number } | undefined {
   const [, host, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? /^(.+):(\d+)$/.exec(address) ?? [];
   return host && port ? { host, port: Number(port) } : undefined;

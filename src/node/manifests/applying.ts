@@ -17,7 +17,7 @@ import { hashOf } from './saved-files.ts';
 export const fieldManager = 'kontiki-manifests';
 /** An object with this annotation and the value `Keep` stays when nothing wants it any more. */
 const removalAnnotation = 'kontiki.io/on-removal';
-/** For objects that name none. */
+/** The namespace for objects that name none. */
 const home = 'default';
 /** A file may be written in two steps, or moved by way of another name. */
 export const removalMs = 10_000;
@@ -42,7 +42,7 @@ export interface WantedSource {
 }
 
 export interface Cluster {
-  /** As the system. */
+  /** A client that acts as the system. */
   client(program: string): Client;
   suppose(signal: AbortSignal): Promise<Copy>;
   kinds(): readonly KindDefinition[];
@@ -56,7 +56,7 @@ export interface Wishes {
   owners: ReadonlyMap<string, string>;
   /** Whether to put back what somebody has changed. */
   undo: boolean;
-  /** At which revision each object was compared last, by `keyOf`; 0: it was missing. Objects that have not changed since are not read again. */
+  /** The revision at which each object was compared last, by `keyOf`; 0: it was missing. Objects that have not changed since are not read again. */
   compared: Map<string, number>;
   /** Notes what may be there from now on. False when another machine leads. */
   note(source: AppliedSource): Promise<boolean>;
@@ -65,7 +65,7 @@ export interface Wishes {
 export const keyOf = ({ resource, namespace = '', name }: MadeObject): string =>
   `${resource.group}/${resource.kind}/${namespace}/${name}`;
 
-/** Without what it is not known of yet. A kind that is not served counts as one of namespaces. */
+/** What is made of a manifest, without what is not known of it yet. A kind that is not served counts as one of namespaces. */
 export function madeOf({ object }: Manifest, kinds: readonly KindDefinition[]): MadeObject {
   const { apiVersion, kind, metadata } = object;
   const [group = '', version = ''] = apiVersion.includes('/') ? apiVersion.split('/') : ['', apiVersion];

@@ -54,7 +54,7 @@ export function manifestsParts(
   const { nodeName, manifestsPath: folder } = config;
   return {
     folder: folderKeeper({ folder, nodeName, store, clock, logger }),
-    /** For one term. */
+    /** The parts for one term. */
     leaderParts() {
       const repositories = new Repositories({
         configured: () => shared.now.manifests.repositories,

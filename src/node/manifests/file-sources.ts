@@ -13,7 +13,7 @@ export interface FileSource {
 }
 
 /**
- * Of several contents the one that was written last counts, wherever it is. `present`: the machines of the control plane. What others had counts as
+ * The content that was written last counts, wherever it is. `present`: the machines of the control plane. What others had counts as
  * long as none of these has a file of that name.
  */
 export function fileSources(files: readonly SavedFile[], present: ReadonlySet<string>): FileSource[] {

@@ -23,7 +23,7 @@ export interface FoundFile {
 
 export interface Look {
   files: Map<string, FoundFile>;
-  /** By path; that of the folder itself is empty. */
+  /** The folders, by path; that of the folder itself is empty. */
   folders: Map<string, { identity: string; entries: ReadonlySet<string>; isOpen: boolean }>;
 }
 

@@ -6,7 +6,7 @@ import { controlPlane, fileId, gitPrefix } from './keeper.ts';
 import { type Pause, savedFiles } from './saved-files.ts';
 
 export interface ManifestStatus {
-  /** Of the file in the folder, or of the repository. */
+  /** The name of the file in the folder, or of the repository. */
   name: string;
   kind: 'file' | 'git';
   /** What was applied last, such as a commit. */

@@ -19,7 +19,7 @@ export interface SavedFile {
   nodeName: string;
   /** Its path in the folder, such as `apps/web.yaml`. */
   name: string;
-  /** Of its content. */
+  /** The hash of its content. */
   hash: string;
   /** When it was written, as its machine says. */
   mtimeMs: number;
@@ -40,7 +40,7 @@ export const sourceOf = ({ content }: Pick<SavedFile, 'content'>): Buffer =>
 
 const keyOf = ({ nodeName, name }: Pick<SavedFile, 'nodeName' | 'name'>) => `${filesPrefix}${nodeName}/${name}`;
 
-/** Of all machines, or of one. */
+/** The files of all machines, or of one. */
 export function savedFiles(store: StoreReader, nodeName?: string): SavedFile[] {
   return store.list(nodeName === undefined ? filesPrefix : `${filesPrefix}${nodeName}/`).records.map(decode);
 }

@@ -9,7 +9,7 @@ export class HealthTable implements NodeHealth {
   readonly #awayOf: (nodeName: string, heard: number | undefined) => Away | undefined;
   #views = new Map<string, NodeHealthView>();
   #hasLowDisk = false;
-  /** As the peer thread reports them. */
+  /** The machines' health as the peer thread reports them. */
   #reported = new Map<string, NodeHealthView>();
   readonly #listeners = new Set<(view: NodeHealthView) => void>();
   readonly #followers = new Set<(views: NodeHealthView[]) => void>();

@@ -13,7 +13,7 @@ const deletedAtOnceMax = 128;
 export interface TokenView {
   id: string;
   expiresMs: number;
-  /** By this member's clock. */
+  /** It has expired by this member's clock. */
   expired: boolean;
   /** Missing: any number. */
   machinesLeft?: number;

@@ -40,7 +40,7 @@ export function pastSource(reader: PastReader, clusterKeys: ClusterKeys): PastSo
   };
 }
 
-/** Without keys when this machine no longer has the cluster key that wrapped them: then encrypted values cannot be read. */
+/** The ring has no keys when this machine no longer has the cluster key that wrapped them: then encrypted values cannot be read. */
 function ringOf(clusterKeys: ClusterKeys, state: PastState): KeyRing {
   try {
     return new KeyRing(clusterKeys, state);

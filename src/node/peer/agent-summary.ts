@@ -25,7 +25,7 @@ const unknown: Summary = {
 export interface AgentSummaryOptions {
   /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
   ask?: (() => Promise<Summary | undefined>) | undefined;
-  /** After an announced restart: when the agent should have started (wall time). */
+  /** When the agent should have started after an announced restart (wall time). */
   expectedUntilMs?: number | undefined;
   clock: Clock;
   onError: (error: unknown) => void;
@@ -70,7 +70,7 @@ export class AgentSummary {
   }
 
   /**
-   * After an announced restart the agent starts later than the heartbeats. A leader of release 0.1.0 would have its pods replaced after ten
+   * The agent starts later than the heartbeats after an announced restart. A leader of release 0.1.0 would have its pods replaced after ten
    * seconds of that; later ones know better (health-table.ts).
    */
   #isExpected(): boolean {

@@ -50,7 +50,7 @@ const aloneMs = 1_000;
 const measureMs = 30_000;
 /** While all members live, the other threads hear of it this often. */
 const calmReportMs = 900;
-/** In a large cluster, changes within this time are told together. */
+/** Changes within this time are told together in a large cluster. */
 const gatherMs = 50;
 /** Each report takes time of three threads for each member. So while one change follows another, reports are this far apart for each. */
 const reportMsEach = 0.5;
@@ -107,9 +107,9 @@ export class GossipLoop {
   #changeToldMs = Number.NEGATIVE_INFINITY;
   /** Machines that gossip calls dead although their link is alive, with the time since when, or when the link was last renewed. */
   readonly #deafSinceMs = new Map<string, number>();
-  /** For the next moment at which a dead machine is fenced. */
+  /** The timer for the next moment at which a dead machine is fenced. */
   #fence: Timer | undefined;
-  /** In a large cluster, for changes that are told together. */
+  /** The timer for changes that are told together in a large cluster. */
   #gathered: Timer | undefined;
 
   constructor(context: GossipLoopOptions) {

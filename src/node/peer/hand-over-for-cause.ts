@@ -24,7 +24,7 @@ export interface HandoverOptions {
 }
 
 interface Trouble {
-  /** For the log. */
+  /** The words for the log. */
   text: string;
   facts?: object;
   /** It would do harm to wait. */

@@ -21,7 +21,7 @@ const heartbeatKind = 5;
  */
 export const heartbeatMs = 500;
 const calmMs = 2 * heartbeatMs;
-/** With more members, workers speak every `calmMs`. */
+/** Workers speak every `calmMs` in a cluster with more members. */
 const calmMin = 200;
 /** Workers that speak within this time are answered together. */
 const gatherMs = 50;
@@ -125,7 +125,7 @@ export class HeartbeatWay {
     this.#answerSoon(from);
   }
 
-  /** Also while that peer is silent. */
+  /** Whether heartbeats with this peer are calm, also while it is silent. */
   #isCalmWith(peer: string): boolean {
     if (!this.#isWorker) return this.#answered.has(peer) && this.#answeredEveryMs > heartbeatMs;
     return (this.#options.last(peer)?.answeredEveryMs ?? heartbeatMs) > heartbeatMs;

@@ -6,7 +6,7 @@ const frameKind = 7;
 const frameBytesMax = 16 * 1024;
 /** Names in one question. */
 export const namesMax = 16;
-/** So many machines are enough to share the work. */
+/** The most machines that are introduced: so many are enough to share the work. */
 export const introducedMax = 4;
 
 export interface Introduced extends PeerAddress {
@@ -18,7 +18,7 @@ export type Message =
   | { type: 'seek'; number: number; names: string[] }
   /** It wants to meet machines that have this image. */
   | { type: 'search'; number: number; image: string }
-  /** So many were asked to admit it. */
+  /** The number of machines that were asked to admit it. */
   | { type: 'asked'; number: number; count: number }
   /** Who has this image? */
   | { type: 'find'; image: string }
@@ -29,7 +29,7 @@ export type Message =
   | { type: 'meet'; number: number; host: Introduced }
   /** The worker cannot reach this one. */
   | { type: 'missed'; host: string }
-  /** So that one may reach the worker. */
+  /** Asks a worker to connect to this guest, so that the guest may reach it. */
   | { type: 'call'; guest: string }
   /** It is no member any more. */
   | { type: 'removed'; peer: string };

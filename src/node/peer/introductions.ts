@@ -27,7 +27,7 @@ export interface IntroductionsOptions {
   nodeName: string;
   transport: Pick<Transport, 'id' | 'connected' | 'connectedGuests' | 'introduce' | 'dismiss' | 'isGuest' | 'callGuest'>;
   send: (to: string, frame: Uint8Array) => boolean;
-  /** With all addresses at which they may be found. */
+  /** The members, with all addresses at which they may be found. */
   members: () => readonly Member[];
   holdsState: (peer: string) => boolean;
   /** Whether this machine has an image, which the other one asks that holds the state. */
@@ -114,7 +114,7 @@ export class Introductions {
     else if (this.#options.holdsState(from)) this.#follow(from, message);
   }
 
-  /** For machines that hold the state: tells workers, which may have admitted them, that these are members no more. */
+  /** Tells workers, which may have admitted them, that these are members no more. Machines that hold the state call it. */
   removed(peers: readonly string[]): void {
     for (const peer of peers) for (const to of this.#options.transport.connected()) this.#send(to, { type: 'removed', peer });
   }
@@ -145,7 +145,7 @@ export class Introductions {
     return holders[random.int(Math.max(1, holders.length))];
   }
 
-  /** For a worker that has named these. */
+  /** Makes introductions for a worker that has named these. */
   #introduceNamed(from: string, { number, names }: Message & { type: 'seek' }): void {
     let count = 0;
     // The worker has named them in a random order.
@@ -156,7 +156,7 @@ export class Introductions {
     this.#send(from, { type: 'asked', number, count });
   }
 
-  /** For a machine that wants an image which it has found nowhere. */
+  /** Makes introductions for a machine that wants an image which it has found nowhere. */
   #introduceHosts(from: string, { number, image }: Message & { type: 'search' }): void {
     const { transport, members, holdsState, clock, random } = this.#options;
     // Everybody has asked everybody.

@@ -21,7 +21,7 @@ export function join(left: Duplex, right: Duplex, onBroken: (error: Error) => vo
     });
     one.pipe(other);
   }
-  // After the pipes, which stop reading when the reader has gone.
+  // This comes after the pipes, which stop reading when the reader has gone.
   left.on('close', () => endAlone(right));
   right.on('close', () => endAlone(left));
 }

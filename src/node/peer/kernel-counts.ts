@@ -8,8 +8,8 @@ const patienceMs = 5_000;
 const outputBytesMax = 8 * 1024 * 1024;
 
 /**
- * By the other end, as HOST:PORT. `port`: where peers listen; of machines with another port only connections that they have made are found.
- * Rejects when `ss` cannot tell.
+ * The counts by the other end, as HOST:PORT. `port`: where peers listen; of machines with another port only connections that they have made are
+ * found. Rejects when `ss` cannot tell.
  */
 export function kernelCounts(port: number): Promise<Map<string, Counted>> {
   const args = ['-HtinO', 'state', 'established', `( sport = :${port} or dport = :${port} )`];

@@ -1,5 +1,5 @@
 /**
- * Until when this peer may assume that it is in contact with the quorum. It asks the leader for a grant with each heartbeat. A grant
+ * The time until which this peer may assume that it is in contact with the quorum. It asks the leader for a grant with each heartbeat. A grant
  * extends the lease to a fixed time after the *request*, on this peer's own monotonic clock.
  *
  * The leader never grants to a machine that it calls dead. Before each grant it confirms with the quorum that it still leads, in
@@ -39,7 +39,7 @@ const earlierLeaseMs = earlierWaitMs - 200;
  * the same moment as the wait for the heartbeat, and there would be two requests.
  */
 const lateMs = 300;
-/** Without another voter, nothing can come between. */
+/** Nothing can come between without another voter. */
 const aloneIntervalMs = 1_000;
 /** Leases are renewed long before they have so little left. */
 const endingMs = 2_500;
@@ -101,7 +101,10 @@ export class LeaseKeeper {
   readonly #asked = new Map<number, { leader: string; atMs: number }>();
   /** The last request of each peer that was dead at that time, or could not be answered. */
   readonly #refused = new Map<string, number>();
-  /** Of peers that are answered: requests that wait for a round, with the time when they came, and granted ones that wait for the answer. */
+  /**
+   * The requests of peers that are answered: those that wait for a round, with the time when they came, and granted ones that wait for the
+   * answer.
+   */
   #gathered = new Map<string, { number: number; cameMs: number }>();
   readonly #granted = new Map<string, number>();
   /** When the last request of each peer came that was granted in the present term. */
@@ -188,7 +191,7 @@ export class LeaseKeeper {
     else this.#request(peer);
   }
 
-  /** Since when this peer has led in its present term; undefined when it does not lead. */
+  /** The time since which this peer has led in its present term; undefined when it does not lead. */
   ledSinceMs(): number | undefined {
     const { role, term, membership } = this.#options.consensus.status();
     if (role !== 'leader') return undefined;
@@ -299,7 +302,7 @@ export class LeaseKeeper {
     return sinceMs > (isAnswered?.(peer) ? answeredOverdueMs : overdueMs);
   }
 
-  /** For how long an overdue grant may last before the next round has ended: as if it had been asked for when the last one began. */
+  /** How long an overdue grant may last before the next round has ended: as if it had been asked for when the last one began. */
   #earlyMs(to: string): number {
     const { role, term } = this.#options.consensus.status();
     if (role !== 'leader' || term !== this.#confirmed.term || !this.#isOverdue(to)) return 0;

@@ -74,7 +74,7 @@ export interface LogBorrowerOptions {
 /** The main thread's side. */
 export class LogBorrower {
   readonly #options: LogBorrowerOptions;
-  /** From the question on. The log is there when the answer is. */
+  /** The loan, from the question on. The log is there when the answer is. */
   #loan: { log?: BorrowedLog } | undefined;
   #isApplying = false;
   #restsUntilMs = Number.NEGATIVE_INFINITY;

@@ -70,7 +70,7 @@ export interface PeerCalls {
   changeMembership(change: MembershipChange): Promise<void>;
   transferLeadership(to: string): Promise<void>;
   status(argument: null): Promise<ConsensusStatus>;
-  /** On a worker: the machine that serves it, and what it has heard about the leader. */
+  /** The machine that serves this worker, and what it has heard about the leader. */
   served(argument: null): Promise<Served>;
   ask(argument: { address: string; request: Uint8Array }): Promise<{ from: string; answer: Uint8Array }>;
   askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;

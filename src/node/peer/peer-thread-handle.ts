@@ -106,7 +106,7 @@ export class PeerThread {
       proposeAndBorrow: (data) => this.#send('proposeAndLend', data),
       giveBack: (returned) => this.#rpc.notify('logReturned', returned),
       applied: () => this.#store.applied.index,
-      // As when the peer thread has sent it: this machine must not go on without the entry.
+      // It is applied as if the peer thread had sent it: this machine must not go on without the entry.
       apply: (entry) =>
         events.onEntries([entry]).catch((error: unknown) => events.onFatal(errorMessage(error), errorCode(error))),
       clock,
@@ -151,7 +151,7 @@ export class PeerThread {
     return this.#send('propose', data, signal);
   }
 
-  /** For a write that is the only one under way. This thread may then write it to the log itself, since no other write would wait. */
+  /** Proposes a write that is the only one under way. This thread may then write it to the log itself, since no other write would wait. */
   proposeOnly(data: Uint8Array): Promise<unknown> {
     return this.solePeriod === 0 ? this.propose(data) : this.#borrower.propose(data);
   }

@@ -316,7 +316,7 @@ transport.onFrame('gossip', (from, frame) => {
   introductions.receive(from, frame);
   gossip.receive(from, frame);
 });
-/** With those who are about to vote. A witness calls no machine fenced before it hands over. */
+/** The other voters, with those who are about to vote. A witness calls no machine fenced before it hands over. */
 function othersThatMayLead(): string[] {
   const { voters, votersOutgoing, learners } = started().status().membership;
   return [...voters, ...votersOutgoing, ...learners].filter((peer) => peer !== options.id && !holders.isWitness(peer));

@@ -10,7 +10,7 @@ import { machinesQuestion } from '../../agent/images/sharing/messages.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { RelayedService } from './voter-relay.ts';
 
-/** Of the first line. */
+/** The most bytes of the first line. */
 const lineBytesMax = 2_048;
 const openMs = 5_000;
 

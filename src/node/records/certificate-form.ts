@@ -65,7 +65,7 @@ export interface CertificateContent {
   subject: Uint8Array;
   from: Date;
   until: Date;
-  /** In DER. */
+  /** The key in DER. */
   publicKey: Uint8Array;
   extensions: readonly Uint8Array[];
 }

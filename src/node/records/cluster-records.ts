@@ -17,7 +17,7 @@ export interface ProgramFacts {
   /** 'kontiki': it is one file in its place, and started again whenever it ends, so that the cluster can replace it. */
   owner: 'kontiki' | 'apt' | 'other';
   architecture: Architecture;
-  /** Of the one file: its version, and the beginning of its checksum. */
+  /** The build of the one file: its version, and the beginning of its checksum. */
   build?: string;
   /** The upgrade that this machine could not follow, or went back from by itself. */
   failed?: {
@@ -42,7 +42,9 @@ export interface MemberRecord {
   wanted?: Wanted;
   /** Missing after a recovery until the daemon starts: the machine then holds the log. */
   log?: LogPlace;
-  /** As a worker it has no key of the cluster. Missing: a release that cannot work without. Never taken back, as a thief would. */
+  /**
+   * The machine has no key of the cluster while it is a worker. Missing: a release that cannot work without. Never taken back, as a thief would.
+   */
   ownKeysOnly?: true;
   /** It can follow a replacement of all keys (src/node/rotation). Earlier releases leave this out. */
   followsKeys?: true;
@@ -60,7 +62,7 @@ export interface FormerAuthority {
   bridge: string;
   /** When it was replaced. This and the next are wall times in milliseconds. */
   replacedMs: number;
-  /** Since then somebody else may have its private key, so only certificates count that the cluster knew before. */
+  /** The time since which somebody else may have its private key, so only certificates count that the cluster knew before. */
   lostMs?: number;
   /** No machine shows a certificate of this authority any more, so nobody needs to be told of it. */
   retired?: true;

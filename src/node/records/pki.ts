@@ -85,7 +85,7 @@ export const authorityMark = (authority: AuthorityRecord): string =>
 const withBridges = (certificate: string, { former = [] }: AuthorityRecord): string =>
   [certificate, ...former.map(({ bridge }) => bridge)].join('\n');
 
-/** Until when (wall time) the authority's certificate is good. */
+/** The wall time until which the authority's certificate is good. */
 export function authorityEndMs({ cert }: AuthorityRecord): number {
   return new X509Certificate(cert).validToDate.getTime();
 }
@@ -245,7 +245,7 @@ export async function adminKubeconfig(authority: AuthorityRecord, server: string
   return (await newKubeconfig(authority, { ...administrator, server }, clock)).kubeconfig;
 }
 
-/** Until when (wall time) the certificate in an administrator's kubeconfig is good; 0 when it is unreadable or not of this authority. */
+/** The wall time until which the certificate in an administrator's kubeconfig is good; 0 when it is unreadable or not of this authority. */
 export function adminEndMs(text: string, authority: AuthorityRecord): number {
   const [, data] = /client-certificate-data: (\S+)/.exec(text) ?? [];
   const ca = `certificate-authority-data: ${Buffer.from(shownAuthorities(authority)).toString('base64')}\n`;

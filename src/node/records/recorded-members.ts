@@ -15,7 +15,7 @@ export function memberIn(record: StoreRecord): MemberRecord {
   return member;
 }
 
-/** In the order of their ids. */
+/** The members in the order of their ids. */
 export function membersIn(store: Pick<StoreReader, 'list'>): MemberRecord[] {
   return store.list(memberPrefix).records.map(memberIn);
 }

@@ -34,7 +34,7 @@ export interface UpgradeRecord {
   /** Peers that have got their turn. Those that are back leave it. */
   changed: string[];
   trouble?: Trouble;
-  /** In wall time. */
+  /** The end, in wall time. */
   endedMs?: number;
 }
 

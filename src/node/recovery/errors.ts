@@ -12,7 +12,7 @@ export type RecoveryErrorCode =
   | 'SnapshotFormat'
   /** Nobody has made a recovery key, and the caller may have only what is encrypted. */
   | 'NotEncrypted'
-  /** As many snapshots as allowed are being saved already. */
+  /** The most snapshots that are allowed are being saved already. */
   | 'Busy'
   /** This machine belongs to a cluster, which the command would replace. */
   | 'AlreadyMember'

@@ -20,7 +20,7 @@ export interface RecoveryPlan {
    * used only when there is no sound one.
    */
   state: Inspected & { found: Found };
-  /** Above every term in the logs. */
+  /** A term above every term in the logs. */
   term: number;
   /** The last index that some log proves to be committed. */
   committed: number;

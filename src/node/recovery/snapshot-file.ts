@@ -26,7 +26,7 @@ export interface SnapshotFileHeader {
   members: { id: string; nodeName: string; addresses: string[] }[];
 }
 
-/** As it is in the file. */
+/** The header as it is in the file. */
 interface StoredHeader extends SnapshotFileHeader {
   /** The key of the cluster's secrets, in base64. Only files that are encrypted for their owner have it. */
   clusterKey?: string;

@@ -20,7 +20,7 @@ const retryMs = 500;
 
 export interface ClusterKeyKeeperOptions {
   keys: ClusterKeyFile;
-  /** Without encryption. */
+  /** The store, without encryption. */
   store: ClusterStore;
   ownId: string;
   ask: AskPeer;

@@ -23,7 +23,7 @@ function idOf(cert: string): string {
   return id;
 }
 
-/** Since when (wall time) somebody may sign certificates as the authority with this id; undefined: nobody does. */
+/** The wall time since which somebody may sign certificates as the authority with this id; undefined: nobody does. */
 export function lostSinceMs({ cert, former = [] }: AuthorityRecord, id: string | undefined): number | undefined {
   const times = former.flatMap(({ lostMs }) => lostMs ?? []);
   if (times.length === 0 || id === idOf(cert)) return undefined;
@@ -36,7 +36,7 @@ export function lostSinceMs({ cert, former = [] }: AuthorityRecord, id: string |
 export interface Users {
   /** The names of people and programs. */
   certificates: string[];
-  /** As NAMESPACE/NAME. */
+  /** The pods, as NAMESPACE/NAME. */
   pods: string[];
 }
 

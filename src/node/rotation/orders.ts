@@ -28,7 +28,7 @@ export interface TakenBack {
   isReplaced: boolean;
   /** Users whose certificates have ended, because they came from that machine, or nobody knows whether a thief has made them. */
   ended: string[];
-  /** As NAMESPACE/NAME. What is in them cannot be taken back here. */
+  /** The Secrets, as NAMESPACE/NAME. What is in them cannot be taken back here. */
   secrets: string[];
   /** The machine held the state, so all Secrets count. */
   heldState: boolean;
@@ -113,7 +113,7 @@ export class KeyOrders {
     return !isUnderWay();
   }
 
-  /** Since when the present keys may be known because of another machine. */
+  /** The time since which the present keys may be known because of another machine. */
   #lostBeforeMs(): number {
     const { step, lost } = rotationIn(this.#options.store)?.record ?? {};
     return step === 'tokens' ? Number.POSITIVE_INFINITY : (lost?.sinceMs ?? Number.POSITIVE_INFINITY);

@@ -9,12 +9,12 @@ export interface LostMachine {
   nodeName: string;
   /** Missing when it was removed before. */
   peer?: string;
-  /** Since then (wall time) somebody may have the keys that it had. */
+  /** The wall time since which somebody may have the keys that it had. */
   sinceMs: number;
 }
 
 export interface RotationRecord {
-  /** In wall time. */
+  /** The beginning, in wall time. */
   begunMs: number;
   /** Nothing new is made before it has left the cluster. Left out: none was lost. */
   lost?: LostMachine;
@@ -25,7 +25,7 @@ export interface RotationRecord {
 }
 
 export const rotationKey = '/kontiki/rotation';
-/** Below it each machine names the next cluster key once that is on its disk. */
+/** Each machine names the next cluster key below this prefix, once that is on its disk. */
 export const storedKeyPrefix = '/kontiki/stored-cluster-keys/';
 
 export function putRotation(record: RotationRecord): Operation {

@@ -43,14 +43,14 @@ const tokensMsMax = 10 * 60_000;
 const formerLookMs = 60_000;
 /** Each makes handshakes longer. The clients of older ones must get the new certificate. */
 const formerMax = 4;
-/** With room for what a transaction changes besides. */
+/** The limit leaves room for what a transaction changes besides. */
 const deletedAtOnceMax = 200;
-/** With these, machines and people come in. The last are Secrets of Kubernetes' own kind of join tokens. */
+/** Machines and people come in with what is below these. The last are Secrets of Kubernetes' own kind of join tokens. */
 const entryPrefixes = [tokenPrefix, pagePrefix, '/registry/core/secrets/kube-system/bootstrap-token-'];
 
 export interface RotationTaskOptions {
   encryption: Encryption;
-  /** Without encryption. */
+  /** The store, without encryption. */
   store: ClusterStore;
   keys: ClusterKeyFile;
   api: Pick<Api, 'client' | 'certificates'>;
@@ -63,7 +63,7 @@ export interface RotationTaskOptions {
 export class RotationTask {
   readonly #options: RotationTaskOptions;
   readonly #task: RepeatingTask;
-  /** Since when this leader has seen what it waits for, on the monotonic clock. */
+  /** The time since which this leader has seen what it waits for, on the monotonic clock. */
   #seen = { what: '', sinceMs: 0 };
   #formerAtMs = 0;
 

@@ -18,7 +18,7 @@ const telling = (logger: Logger) => (error: unknown) =>
     'nobody can sign in at the OpenID provider through this machine until it has this file',
   );
 
-/** For the start. Throws NodeError 'InvalidConfig' when this machine's own file names others that cannot be read. */
+/** The settings for the start. Throws NodeError 'InvalidConfig' when this machine's own file names others that cannot be read. */
 export function openIdOf(settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {
   return openIdSettings(settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
 }

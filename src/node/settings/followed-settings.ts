@@ -111,7 +111,7 @@ export class FollowedSettings {
     const spec = object?.spec;
     const { now: ofCluster, problems } = inForce(this.#file, spec, before);
     if (problems.length > 0) {
-      // Without the values, which may be secrets.
+      // The values are left out: they may be secrets.
       const keys = problems.map(({ path }) => path);
       this.#logger.error({ keys }, 'a section of the settings of the cluster is wrong: its former values count');
     }

@@ -21,7 +21,7 @@ type Spec = ClusterSettings['spec'];
 
 /** What counts on a machine, and why. */
 export interface SettingsReport {
-  /** Without sections that this machine is not told. */
+  /** The settings, without sections that this machine is not told. */
   now: Partial<ClusterPart>;
   /** The sections that the cluster decides. */
   held: readonly ClusterSection[];
@@ -79,7 +79,7 @@ export function backupMark(file: ClusterPart): string {
 export const fileDecidesBackup = (file: ClusterPart, takenOver: string | undefined): boolean =>
   file.backup.to !== undefined && backupMark(file) !== takenOver;
 
-/** Of the sections that the cluster has, those that count on the machine with this file. */
+/** Those sections of the cluster that count on the machine with this file. */
 export const heededSections = (held: readonly ClusterSection[], file: ClusterPart, takenOver: string | undefined) =>
   held.filter((name) => name !== 'backup' || !fileDecidesBackup(file, takenOver));
 

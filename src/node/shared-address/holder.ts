@@ -15,7 +15,10 @@ import type { Wire } from './wire.ts';
 
 /** A confirmation that took longer is not used, since the address would last longer than the next leader waits. */
 const lateMs = 300;
-/** From its election, a leader asks after this time who still answers. That takes a quarter of a second, in which the rest of the former one's second passes. */
+/**
+ * A leader asks who still answers this long after its election. That takes a quarter of a second, in which the rest of the former one's second
+ * passes.
+ */
 const waitMs = 1_300;
 /** Somebody who still answers then is no former leader. */
 const formerMsMax = 4_000;

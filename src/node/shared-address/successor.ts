@@ -3,7 +3,7 @@ import type { ConsensusStatus } from '../../consensus/types.ts';
 import { bitsOf, firstOf, parseAddress } from '../../lib/addresses.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
 
-/** Of other machines' networks only their addresses are known. Those of homes and offices are usually this large. */
+/** Only the addresses of other machines' networks are known. Those of homes and offices are usually this large. */
 const usualBits = { 32: 24, 128: 64 };
 
 /** The most advanced living voter whose address is near. Undefined: leadership stays. */

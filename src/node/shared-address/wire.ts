@@ -18,7 +18,7 @@ export class Wire {
   readonly #options: { clock: Clock; logger: Logger };
   /** Only clusters that share an address need one. */
   #executor: Promise<Executor> | undefined;
-  /** Of an executor of its own. */
+  /** The process id of an executor of its own. */
   #pid: number | undefined;
 
   /** `executor`: left out, it starts its own. */

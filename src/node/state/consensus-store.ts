@@ -34,7 +34,10 @@ const joinedMs = 1_000;
 const writesMax = 10_000;
 /** Writes of one turn of the event loop share a proposal up to this size. A larger write goes alone. */
 const proposalBytesMax = 256 << 10;
-/** So many writes in a row must have been alone before the next one counts as that. Among many clients, the first of each wave is alone for a moment. */
+/**
+ * The number of writes in a row that must have been alone before the next one counts as that. Among many clients, the first of each wave is alone
+ * for a moment.
+ */
 const loneWritesMin = 3;
 /** The origin of what the daemon writes for itself. */
 const ownOrigin = { user: '', program: 'kontiki' };
@@ -111,7 +114,7 @@ export class ConsensusStore implements ClusterStore {
     return this.#options.store.compactedRevision;
   }
 
-  /** With a reason, refuses all requests with 503 until called without one. */
+  /** Refuses all requests with 503 from a call with a reason until one without. */
   suspend(reason: string | undefined): void {
     this.#suspended = reason;
   }
@@ -188,7 +191,7 @@ export class ConsensusStore implements ClusterStore {
     }
   }
 
-  /** With who made it and when, if there is room. */
+  /** The write, with who made it and when, if there is room. */
   #signed({ conditions, operations, by }: Write): Omit<Transaction, 'requestId'> {
     if (conditions.length >= operationsMax) return { conditions, operations };
     const atMs = this.#options.clock.wallMs();

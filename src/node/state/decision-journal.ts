@@ -37,7 +37,7 @@ export interface DecisionJournalOptions {
 }
 
 export class DecisionJournal {
-  /** For decisions that are made in this thread. */
+  /** Records for decisions that are made in this thread. */
   readonly record: RecordDecision;
   readonly #store: ClusterStore;
   readonly #writes: GatheredWrites;
@@ -90,7 +90,7 @@ export class DecisionJournal {
     }
   }
 
-  /** As many of the waiting lines, the oldest first, as go into a page at a time. */
+  /** The oldest waiting lines that go into a page at a time. */
   #next(): string[] {
     let length = 0;
     const end = this.#waiting.findIndex((line) => {
@@ -123,7 +123,7 @@ async function textOf({ value }: StoreRecord): Promise<string> {
   return (await expand(value)).toString();
 }
 
-/** Without the oldest lines of objects that have too many. */
+/** The text without the oldest lines of objects that have too many. */
 function ringOf(text: string): string {
   const counts = new Map<string, number>();
   const kept = text

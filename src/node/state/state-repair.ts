@@ -151,7 +151,7 @@ export class StateRepair {
       await store.restore({ index, term }, this.#inLog(attempt, index, chunks, signal));
       return from;
     } finally {
-      // After a failure too: then the old state takes these entries and keeps up with consensus.
+      // This follows a failure too: then the old state takes these entries and keeps up with consensus.
       const held = attempt.held.filter((entry) => entry.index > store.applied.index);
       this.#attempt = undefined;
       if (held.length > 0) await this.#options.apply(held);

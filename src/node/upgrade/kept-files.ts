@@ -9,7 +9,7 @@ import type { Architecture } from '../records/cluster-records.ts';
 import type { ProgramFile } from '../records/upgrade-record.ts';
 
 const bytesMax = 400 * 2 ** 20;
-/** At most 20 MB a second: pods need the network, too. */
+/** The pace is at most 20 MB a second: pods need the network, too. */
 const pace = { bytes: 2 ** 20, pauseMs: 50 };
 const headBytes = 8_192;
 const partial = '.part';

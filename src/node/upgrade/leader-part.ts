@@ -27,7 +27,7 @@ export interface UpgradeTaskOptions {
 export class UpgradeTask {
   readonly #options: UpgradeTaskOptions;
   readonly #task: RepeatingTask;
-  /** Since when this leader has seen the present machine in its phase, on the monotonic clock. */
+  /** The time since which this leader has seen the present machine in its phase, on the monotonic clock. */
   #seen = { what: '', sinceMs: 0 };
 
   constructor(options: UpgradeTaskOptions) {

@@ -20,7 +20,7 @@ const run = promisify(execFile);
 const lookMs = 30_000;
 const retryMs = 2_000;
 const fetchesMax = 20;
-/** Of one fetch. A slow line needs several, of which each goes on where the last one ended. */
+/** The longest time of one fetch. A slow line needs several, of which each goes on where the last one ended. */
 export const fetchMs = 5 * 60_000;
 /** The first start unpacks 270 MB. */
 const unpackMs = 5 * 60_000;

@@ -22,7 +22,7 @@ import type { Member } from '../peer/peer-protocol.ts';
 import { checkStart } from '../start-checks.ts';
 import type { WitnessOptions } from './witness-options.ts';
 
-/** Without compiled code it takes 7 MB less and, as it has little to do, hardly more processor time. */
+/** A witness takes 7 MB less without compiled code and, as it has little to do, hardly more processor time. */
 const flags = ['--lite-mode', '--max-semi-space-size=1', '--disable-warning=ExperimentalWarning'];
 
 /** Never resolves. Throws NodeError when this machine cannot be a witness. */

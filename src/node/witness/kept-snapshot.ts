@@ -17,7 +17,7 @@ type Position = { index: number; term: number };
 
 /** The log is in memory. A newer snapshot is worth its way when so much has come since the last: as much as that, within these bounds. */
 const usualLimits = { bytesMin: 4 << 20, bytesMax: 16 << 20, entriesMax: 4_000 };
-/** After a failure, as while no other machine can be reached. */
+/** The wait after a failure, as while no other machine can be reached. */
 const retryMs = 30_000;
 
 export interface KeptSnapshotOptions {

@@ -35,7 +35,7 @@ import { returnPages } from './return-pages.ts';
 import { WitnessUpgrade } from './upgrade.ts';
 import type { WitnessOptions } from './witness-options.ts';
 
-/** As in peer-thread.ts. */
+/** The tick is as in peer-thread.ts. */
 const tickMs = 50;
 /** Its log is in memory, too. */
 const limits = { logEntriesMax: 4_000, logBytesMax: 4 << 20, logFullBytes: 32 << 20 };

@@ -38,7 +38,7 @@ export type CsiVolume = MessageOf<typeof volume>;
 export type CsiSnapshot = MessageOf<typeof snapshot>;
 export type Topology = MessageOf<typeof topology>;
 
-/** By service and method, as in the path of the HTTP request: what is sent and what is answered. */
+/** What is sent and what is answered, by service and method, as in the path of the HTTP request. */
 export const calls = {
   'pluginregistration.Registration/GetInfo': [
     empty,

@@ -16,7 +16,7 @@ export interface RelayedCall {
 }
 
 export type RelayedAnswer =
-  /** In base64. */
+  /** The answer is in base64. */
   { answer: string } | { error: { code: GrpcErrorCode; description: string } };
 
 /** Passes a call on. Rejects with a StatusError when the agent cannot be reached. */

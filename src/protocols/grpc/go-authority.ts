@@ -8,7 +8,7 @@ const prefaceBytes = 24;
 const frameHeadBytes = 9;
 const headersFrame = 1;
 const [padded, prioritized] = [0x08, 0x20];
-/** In the static table of names. */
+/** The header's index in the static table of names. */
 const authority = 1;
 
 export function withoutAuthority(socket: Duplex): Duplex {

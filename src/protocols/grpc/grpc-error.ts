@@ -1,7 +1,7 @@
 /** gRPC's errors: its codes, and the words in which Kubernetes' events show them. */
 import { KontikiError } from '../../lib/errors.ts';
 
-/** By number. */
+/** The codes, by number. */
 export const grpcErrorCodes = [
   'OK',
   'Canceled',

@@ -23,7 +23,7 @@ export interface Served<Asked extends Shape = Shape, Answered extends Shape = Sh
   ): Promise<MessageOf<Answered> | undefined>;
 }
 
-/** With the types of one method checked. */
+/** A served method, with the types of one method checked. */
 export const served = <Asked extends Shape, Answered extends Shape>(
   method: Method<Asked, Answered>,
   answer: Served<Asked, Answered>['answer'],

@@ -20,7 +20,7 @@ import {
 import { HeaderCompressor, HeaderDecompressor, type SpdyHeaders } from './headers.ts';
 import { type SpdyCarrier, SpdyStream, windowBytes } from './stream.ts';
 
-/** With more streams the connection ends. */
+/** The connection ends when there are more streams. */
 const streamsMax = 256;
 const sendBytesMax = 16 * 1024;
 const initialWindowSetting = 7;
@@ -125,7 +125,7 @@ export class SpdyConnection implements SpdyCarrier {
   }
 
   /**
-   * As a client we send nothing but data: Kubernetes' servers need no more, and one that closes while it has not read everything resets the
+   * A client of ours sends nothing but data: Kubernetes' servers need no more, and one that closes while it has not read everything resets the
    * connection, which loses the end of its answer.
    */
   get #isClient(): boolean {

@@ -7,7 +7,7 @@ import { StreamError } from './errors.ts';
 
 export type SpdyHeaders = Record<string, string>;
 
-/** With a larger header block, or more headers, the connection ends. */
+/** The connection ends at a larger header block, or at more headers. */
 const blockBytesMax = 64 * 1024;
 const pairsMax = 256;
 

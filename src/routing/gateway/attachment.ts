@@ -7,7 +7,7 @@ import { allowsNamespace, type GatewayView, type RouteKindName } from './view.ts
 
 export interface Attachment {
   parentRef: ParentReference;
-  /** With the hostnames for which they hand over requests. */
+  /** The listeners, with the hostnames for which they hand over requests. */
   listeners: { held: HeldListener; hostnames: string[] }[];
   /** Why no listener takes the route. */
   refused?: Verdict;

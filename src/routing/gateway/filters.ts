@@ -51,7 +51,7 @@ const rewriteOf = ({ replaceFullPath, replacePrefixMatch = '' }: ReplacedPath, f
 const usualPorts = { http: 80, https: 443 };
 
 function redirectOf({ scheme, hostname, port, statusCode = 302 }: NonNullable<Filter['requestRedirect']>, at: number): Redirect {
-  // Without a port: that of the scheme if one is given, otherwise the one at which the request came.
+  // A missing port is that of the scheme if one is given, otherwise the one at which the request came.
   const wanted = port ?? (scheme ? usualPorts[scheme] : at);
   const usual = scheme ? wanted === usualPorts[scheme] : wanted === 80 || wanted === 443;
   return {
@@ -73,7 +73,7 @@ const corsOf = ({ allowOrigins = [], allowMethods = [], allowHeaders = [], ...mo
 
 const unitSeconds = { h: 3600, m: 60, s: 1, ms: 0.001 };
 
-/** As `1m30s`. */
+/** Reads a time such as `1m30s`. */
 const secondsIn = (duration: string) =>
   [...duration.matchAll(/(\d+)(ms|h|m|s)/g)].reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit as 's'], 0);
 

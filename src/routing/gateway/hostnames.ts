@@ -15,5 +15,5 @@ export function nearestHostname(hostname: string, among: readonly string[]): str
   return among.filter((one) => contains(one, hostname)).sort((a, b) => b.length - a.length)[0];
 }
 
-/** As routes of the model write it. */
+/** A host as routes of the model write it. */
 export const modelHost = (hostname: string) => (hostname === '' ? '*' : hostname.replace(/^\*/, '**'));

@@ -56,7 +56,7 @@ export class GatewayObjects {
     return ownGateways({ classes: this.#list(g.gatewayClasses), gateways: this.#list(g.gateways) }).length > 0;
   }
 
-  /** Without what belongs to other kinds. */
+  /** The view, without what belongs to other kinds. */
   get view(): Omit<GatewayView, 'service' | 'secret' | 'configMap'> {
     return {
       classes: this.#list<GatewayClass>(g.gatewayClasses),

@@ -134,7 +134,7 @@ export interface RouteMatch {
   path?: { type?: 'Exact' | 'PathPrefix' | 'RegularExpression'; value?: string };
   headers?: NamedValue[];
   queryParams?: NamedValue[];
-  /** In an HTTPRoute the request's method, in a GRPCRoute what is called. */
+  /** The request's method in an HTTPRoute; what is called in a GRPCRoute. */
   method?: string | { type?: 'Exact' | 'RegularExpression'; service?: string; method?: string };
 }
 

@@ -9,15 +9,15 @@ import type { Gateway, GatewayClass } from '../gateway/types.ts';
 import type { Routing } from '../model.ts';
 import { ownClassOf } from './classes.ts';
 
-/** On an Ingress or Gateway: its certificates are to be ordered. Known from other programs that do this. */
+/** The annotation of an Ingress or Gateway whose certificates are to be ordered. Known from other programs that do this. */
 export const acmeAnnotation = 'kubernetes.io/tls-acme';
-/** On a class: the address of the authority, which only administrators can choose. */
+/** The annotation of a class with the address of the authority, which only administrators can choose. */
 export const directoryAnnotation = 'kontiki.io/acme-directory';
-/** On a class: where the authority writes to. */
+/** The annotation of a class that tells where the authority writes to. */
 export const contactAnnotation = 'kontiki.io/acme-contact';
-/** On a class: a Secret in kube-system that ties the account to a customer's, for authorities that demand it. */
+/** The annotation of a class that names a Secret in kube-system, which ties the account to a customer's, for authorities that demand it. */
 export const bindingAnnotation = 'kontiki.io/acme-account-binding';
-/** On a class, by the controller: the mark of the account's key. */
+/** The annotation in which the controller gives a class the mark of the account's key. */
 export const thumbprintAnnotation = 'kontiki.io/acme-thumbprint';
 
 const challengePath = '/.well-known/acme-challenge';

@@ -9,13 +9,13 @@ import { type Referred, wishesOf } from './annotations.ts';
 
 /** The controller in an IngressClass that the cluster itself serves. */
 export const ingressController = 'kontiki.io/ingress';
-/** On a class: a label selector for the machines that serve it. Left out: all do. */
+/** The annotation of a class with a label selector for the machines that serve it. Left out: all do. */
 export const machinesAnnotation = 'kontiki.io/machines';
 export const isDefaultAnnotation = 'ingressclass.kubernetes.io/is-default-class';
 
 export const isDefaultIngressClass = ({ metadata }: IngressClass) => metadata.annotations?.[isDefaultAnnotation] === 'true';
 
-/** Without a class an Ingress belongs to the default class if it is older than that class. Undefined when others serve it. */
+/** An Ingress without a class belongs to the default class if it is older than that class. Undefined when others serve it. */
 export function ownClassOf(
   object: Parameters<typeof classNameOf>[0],
   classes: readonly IngressClass[],

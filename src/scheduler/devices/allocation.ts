@@ -45,7 +45,7 @@ function resultOf({ request, details, device: { device, driver, pool }, taking }
   };
 }
 
-/** In the form of the capacity: `4Gi` of `10Gi`. */
+/** An amount in the form of the capacity: `4Gi` of `10Gi`. */
 function written(nanos: bigint, capacity = ''): string {
   return /i$/.test(capacity) ? formatBytes(Number(nanos / 1_000_000_000n)) : canonicalQuantity(`${nanos}n`);
 }

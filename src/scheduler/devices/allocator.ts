@@ -12,14 +12,14 @@ import type { Node } from '../../machinery/types.ts';
 import { consumedOf, has } from './capacity.ts';
 import { isSelected, SelectorError } from './selectors.ts';
 
-/** After so many devices were tried, the node counts as unsuitable. */
+/** The node counts as unsuitable after so many devices were tried. */
 const trialsMax = 20_000;
 /** The most devices of one claim. */
 const resultsMax = 32;
 
 export interface Choice {
   claim: ResourceClaim;
-  /** As results name it: `gpu`, or `gpu/large` for an alternative. */
+  /** The request as results name it: `gpu`, or `gpu/large` for an alternative. */
   request: string;
   details: Details;
   deviceClass: DeviceClass;
@@ -77,7 +77,7 @@ class Search {
   }
 
   run(): Choice[] | DeviceShortage {
-    // Before anything is taken for a trial.
+    // This comes before anything is taken for a trial.
     for (const { candidates } of this.#requests.flat()) for (const device of candidates) this.#formOf(device);
     const found = this.#error === undefined && this.#next(0);
     for (const { taking, details } of this.#chosen) if (!details.adminAccess) this.#offer.usage.change(taking, -1);

@@ -8,7 +8,7 @@ import { quantityValue } from '../../machinery/quantity.ts';
 import type { Container, Node, Pod } from '../../machinery/types.ts';
 import type { Devices } from './offers.ts';
 
-/** On the claims that are made for such resources. */
+/** The annotation on the claims that are made for such resources. */
 export const extendedAnnotation = 'resource.kubernetes.io/extended-resource-claim';
 
 export interface RequestMapping {

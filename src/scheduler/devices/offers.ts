@@ -17,7 +17,7 @@ export interface Devices {
   usage(without?: ReadonlySet<string>): DeviceUsage;
 }
 
-/** For clusters without devices. */
+/** The offers for clusters without devices. */
 export const noDevices: Devices = {
   claim: () => undefined,
   deviceClass: () => undefined,

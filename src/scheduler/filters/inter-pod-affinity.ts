@@ -104,7 +104,7 @@ function sumPods(near: readonly PodRule[], far: readonly PodRule[], sums: Sums, 
   }
 }
 
-/** Without duplicates, so that two rules for one topology do not count a pod twice. */
+/** The keys without duplicates, so that two rules for one topology do not count a pod twice. */
 function keysOf(rules: readonly PodRule[]): ReadonlySet<string> {
   return new Set(rules.map(({ topologyKey }) => topologyKey));
 }

@@ -5,7 +5,7 @@ import type { Failure, Filter } from '../types.ts';
 export interface Shortage {
   /** cpu, memory, ephemeral-storage, pods, or a resource that only some nodes have. */
   resource: string;
-  /** In thousandths of a core, bytes, or pieces. */
+  /** The amount, in thousandths of a core, bytes, or pieces. */
   wanted: number;
   used: number;
   allocatable: number;
@@ -26,7 +26,7 @@ export const nodeResourcesFit: Filter = {
   },
 };
 
-/** Like `shortages`, but without allocating objects for thousands of nodes that have enough. */
+/** Works like `shortages`, but without allocating objects for thousands of nodes that have enough. */
 function fits({ requests, others }: PodNeeds, { requested, allocatable, podCount }: NodeState): boolean {
   const { cpuMilli, memoryBytes, ephemeralStorageBytes } = requests;
   return (

@@ -17,7 +17,7 @@ export interface SpreadConstraint {
   maxSkew: number;
   minDomains: number;
   selector: LabelSelector | undefined;
-  /** For a default of the cluster: the uid of the controller whose pods are spread, whatever their labels. */
+  /** The uid of the controller whose pods a default of the cluster spreads, whatever their labels. */
   owner?: string;
   /** Whether the node counts, with its pods and its domain. */
   includes(node: Node): boolean;

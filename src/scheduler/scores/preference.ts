@@ -29,7 +29,10 @@ export const avoidedTaints: Score = ({ pod }, nodes) => {
 
 const imageBytesForAll = 1024 ** 3;
 
-/** Up to 100 for a gigabyte of the pod's images on the node; less for images that few nodes have, so that these do not attract all pods. */
+/**
+ * The score is up to 100 for a gigabyte of the pod's images on the node; less for images that few nodes have, so that these do not attract all
+ * pods.
+ */
 export const imageLocality: Score = ({ images }, nodes) => {
   const held = images.filter((image) => nodes.some(({ imageBytes }) => imageBytes.has(image)));
   if (held.length === 0) return undefined;

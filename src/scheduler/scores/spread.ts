@@ -33,7 +33,7 @@ function pointsFor(counts: readonly number[]): number[] {
   return counts.map((count) => (most === 0 ? 100 : (100 * (most - count)) / most));
 }
 
-/** With many domains there are few pods in each, so a pod counts more. Nodes outside of the topology get no points. */
+/** A pod counts more among many domains, since there are few pods in each. Nodes outside of the topology get no points. */
 function byConstraints(
   constraints: readonly SpreadConstraint[],
   { pod }: PodNeeds,

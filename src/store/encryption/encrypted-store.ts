@@ -188,7 +188,7 @@ export class EncryptedStore extends DecryptingReader implements ClusterStore {
     return this.#cluster.waitForRevision(revision, signal);
   }
 
-  /** For the next writes: what is stored stays as it is until somebody rewrites it. */
+  /** Counts for the next writes: what is stored stays as it is until somebody rewrites it. */
   encryptBelow(prefixes: readonly string[]): void {
     this.#prefixes = prefixes;
   }

@@ -69,7 +69,7 @@ export class Archive {
     return archive;
   }
 
-  /** By their last revision. */
+  /** The files, by their last revision. */
   get files(): readonly PastFile[] {
     return this.#files;
   }

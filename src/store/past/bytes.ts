@@ -22,7 +22,7 @@ export class ByteWriter {
     this.#length = 0;
   }
 
-  /** Below 2^32. */
+  /** Writes a number below 2^32. */
   count(value: number): void {
     this.#reserve(4);
     this.#length = this.#buffer.writeUInt32LE(value, this.#length);

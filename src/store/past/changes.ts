@@ -24,7 +24,7 @@ const magic = 0x4b505333;
 export const headBytes = 8;
 const compress = promisify(zstdCompress);
 const expand = promisify(zstdDecompress);
-/** With small pieces, each file would take a hundred turns of the thread pool; most of larger ones would stay empty. */
+/** Small pieces would take each file a hundred turns of the thread pool; most of larger ones would stay empty. */
 const pieces = { chunkSize: 128 << 10 };
 export const compression = {
   ...pieces,

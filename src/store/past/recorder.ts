@@ -41,7 +41,7 @@ export interface RecorderOptions {
 
 export class Recorder implements StoreRecorder {
   readonly #options: RecorderOptions;
-  /** Between two of them, revisions are missing, or the former could not be written yet. */
+  /** Revisions are missing between two of these batches, or the former could not be written yet. */
   #batches: ChangeBatch[] = [];
   /** What is being written. */
   #writing: ChangeBatch[] = [];
@@ -161,7 +161,7 @@ export class Recorder implements StoreRecorder {
         await archive.addChanges(batch);
         this.#bytesSinceState += batch.bytes;
       }
-      // Not the memory of one that grew while the disk refused.
+      // The memory of one that grew while the disk refused is not kept.
       this.#spare = this.#writing.find(({ bytes }) => bytes <= 2 * bytesMax) ?? this.#spare;
       this.#writing = [];
       if (state) await archive.addState(state.revision, state.atMs, state.chunks);

@@ -8,7 +8,7 @@ export interface Asked<T> {
   again(): void;
 }
 
-/** After a question that no server has answered. */
+/** The wait after a question that no server has answered. */
 const retryMs = 1_000;
 
 /** `everyMs` 0: only once. The last answer stays while no server answers. */

@@ -5,7 +5,7 @@ import { call } from './call.ts';
 export interface Kind {
   group: string;
   version: string;
-  /** As in the path: `deployments`. */
+  /** The resource, as in the path: `deployments`. */
   resource: string;
   kind: string;
   namespaced: boolean;

@@ -9,7 +9,7 @@ export interface LogSource {
 }
 
 export interface LogLine extends Omit<LogSource, 'namespace'> {
-  /** As the server has it, with nanoseconds. */
+  /** The time as the server has it, with nanoseconds. */
   time: string;
   text: string;
 }

@@ -30,7 +30,7 @@ const keptMs = 60_000;
 /** No namespace has this name, so only those rights are told that count for the whole cluster. */
 const noNamespace = '-';
 
-/** Without a namespace: rights for what belongs to none. */
+/** The rights in a namespace; without one, those for what belongs to none. */
 export function useRights(namespace?: string): May {
   return useAllRights(namespace).may;
 }

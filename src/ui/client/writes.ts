@@ -7,7 +7,7 @@ import { moveOf, moveStep, moveTarget, nodeOfVolume } from './local-volumes.ts';
 import { rolloutOf } from './rollout.ts';
 
 const merge = 'application/merge-patch+json';
-/** Between looks at what goes on, and between attempts to evict a pod that its budget does not let go yet. */
+/** The pause between looks at what goes on, and between attempts to evict a pod that its budget does not let go yet. */
 const lookMs = 1_000;
 
 type Tell = (text: string) => void;
@@ -22,7 +22,7 @@ export const suspend = (kind: Kind, object: KubeObject, isSuspended: boolean) =>
 export const cordon = (kind: Kind, object: KubeObject, isCordoned: boolean) =>
   patch(kind, object, { spec: { unschedulable: isCordoned || null } });
 
-/** As `kubectl rollout restart` does it. */
+/** Restarts, as `kubectl rollout restart` does it. */
 export function restart(kind: Kind, object: KubeObject): Promise<KubeObject> {
   const annotations = { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() };
   return patch(kind, object, { spec: { template: { metadata: { annotations } } } });
@@ -92,7 +92,7 @@ function pause(signal: AbortSignal): Promise<void> {
 
 const revisionOf = ({ metadata }: KubeObject) => Number(metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
 
-/** As `kubectl rollout undo` does it: the template of the ReplicaSet before the present one. */
+/** Goes back to the template of the ReplicaSet before the present one, as `kubectl rollout undo` does. */
 export async function rollBack(kind: Kind, deployment: KubeObject): Promise<void> {
   const { namespace = '', uid } = deployment.metadata;
   const { items } = await call<{ items: KubeObject[] }>(`/apis/apps/v1/namespaces/${namespace}/replicasets`);
@@ -140,7 +140,7 @@ export async function drainQuestion(node: KubeObject): Promise<string> {
   return drainText(name, pods, new Set(claims.map((claim) => `${claim?.namespace}/${claim?.name}`)));
 }
 
-/** As `kubectl drain --ignore-daemonsets --delete-emptydir-data --force` does it, until the pods have gone. */
+/** Drains as `kubectl drain --ignore-daemonsets --delete-emptydir-data --force` does, until the pods have gone. */
 export async function drain(kind: Kind, node: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
   await cordon(kind, node, true);
   for (;;) {

@@ -6,7 +6,7 @@ export interface Line {
 
 /** Unchanged lines that are shown around a change. */
 const around = 3;
-/** With more changed lines a comparison would take too long; those between equal ends then count as replaced. */
+/** A comparison of more changed lines would take too long; those between equal ends then count as replaced. */
 const changesMax = 2_000;
 
 const linesOf = (text: string) => text.trimEnd().split('\n');
@@ -47,7 +47,7 @@ export function merged(base: string, mine: string, theirs: string): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** Between two lines that all have. */
+/** The lines that are chosen between two lines that all have. */
 function chosen(old: readonly string[], own: readonly string[], other: readonly string[]): readonly string[] {
   // Neighbouring lines that one and the other changed.
   if (old.length === own.length && own.length === other.length) {

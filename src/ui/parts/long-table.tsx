@@ -6,7 +6,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { shiftOf } from './row-order.ts';
 
-/** As main.css has it. */
+/** The height of a row, as main.css has it. */
 const rowPx = 34;
 /** Rows drawn above and below the view. */
 const spare = 20;
@@ -16,7 +16,7 @@ const step = 10;
 export interface Head {
   name: string;
   description?: string | undefined;
-  /** In characters. */
+  /** The width in characters. */
   width: number;
 }
 

@@ -11,8 +11,8 @@ export function compareKeys(a: number | string, b: number | string): number {
 }
 
 /**
- * By how many places the rows in view have moved, which were at `top` and below. Most of them decide: one that has gone, or has got another place,
- * must not take the view along.
+ * The number of places by which the rows in view have moved, which were at `top` and below. Most of them decide: one that has gone, or has got
+ * another place, must not take the view along.
  */
 export function shiftOf(inView: readonly string[], top: number, count: number, keyAt: (index: number) => string): number {
   if (inView.every((key, index) => top + index < count && keyAt(top + index) === key)) return 0;

@@ -1,6 +1,6 @@
 /** The codes that Kubernetes' tables have in their column Status, also those of custom resources and extension servers. */
 
-/** In small letters, since others write them as they like. */
+/** Good states, in small letters, since others write them as they like. */
 const good = new Set([
   'running',
   'ready',

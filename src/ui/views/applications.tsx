@@ -31,7 +31,7 @@ interface Entrance {
   name: string;
   ways: Way[];
   problems: string[];
-  /** By service. */
+  /** The problems, by service. */
   problemsOf?: Record<string, string[]>;
 }
 

@@ -84,7 +84,7 @@ function MomentForm({ onChoose }: { onChoose(atMs: number): void }) {
   );
 }
 
-/** As the input wants it: local time, to the minute. */
+/** A time as the input wants it: local time, to the minute. */
 function localText(date: Date): string {
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }

@@ -55,9 +55,9 @@ function fits(row: Row, words: readonly string[]): boolean {
   return words.every((word) => text.includes(word));
 }
 
-/** In characters. Longer texts are cut, and whole when pointed at. */
+/** The greatest width, in characters. Longer texts are cut, and whole when pointed at. */
 const widthMax = 48;
-/** For ages, which become longer by themselves. */
+/** The width for ages, which become longer by themselves. */
 const ageWidth = 7;
 const latestFirst = 'Last Seen';
 

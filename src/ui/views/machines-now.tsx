@@ -14,7 +14,7 @@ interface Failure {
   harm: 'all' | 'some' | 'none';
 }
 
-/** With more machines, only those that are not well are shown, and nobody asks all of them for their use. */
+/** Only machines that are not well are shown when there are more, and nobody asks all of them for their use. */
 const shownMax = 24;
 /** The server keeps its answer for as long as it took many times over. */
 const failuresLookMs = 15_000;

@@ -17,7 +17,7 @@ const namedMax = 20;
 const latestMax = 5;
 
 export interface Restored {
-  /** As in the page's addresses: `deployments.apps` */
+  /** The kind, as in the page's addresses: `deployments.apps` */
   kindName: string;
   namespace: string | undefined;
   name: string;

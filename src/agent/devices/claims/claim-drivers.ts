@@ -35,7 +35,7 @@ interface Plugin {
   end: AbortController;
 }
 
-/** As in a container's status. */
+/** The health of a device, as in a container's status. */
 export interface DeviceHealth {
   /** `Healthy`, `Unhealthy` or `Unknown`. */
   health: string;

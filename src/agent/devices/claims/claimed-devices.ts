@@ -92,7 +92,7 @@ export class ClaimedDevices {
     await Promise.all(held.map(({ uid }) => this.#inTurn.run(uid, () => this.#releaseOne(podUid, uid, signal))));
   }
 
-  /** From now on releases the claims of pods that this machine no longer has, as after the loss of their records. */
+  /** Begins to release the claims of pods that this machine no longer has, as after the loss of their records. */
   follow(podUids: () => ReadonlySet<string>): void {
     const { clock, logger } = this.#options;
     let failures = 0;

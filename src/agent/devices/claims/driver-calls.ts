@@ -13,7 +13,7 @@ const device = {
 export type ClaimPlace = Required<MessageOf<typeof claim>>;
 export type PreparedDevice = MessageOf<typeof device>;
 
-/** By the names that drivers use when they register, the preferred one first. */
+/** The services, by the names that drivers use when they register, the preferred one first. */
 export const claimServices = {
   'v1.DRAPlugin': 'k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin',
   'v1beta1.DRAPlugin': 'k8s.io.kubelet.pkg.apis.dra.v1beta1.DRAPlugin',
@@ -35,7 +35,7 @@ export const healthCall = [
     }),
   },
 ] as const;
-/** By the numbers of the protocol. */
+/** The states of health, by the numbers of the protocol. */
 export const healthNames = ['Unknown', 'Healthy', 'Unhealthy'];
 
 /** Both answer for each claim by its uid. */

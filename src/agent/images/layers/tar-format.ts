@@ -90,7 +90,7 @@ export function numberAt(block: Buffer, at: number, length: number): number {
   return Number.parseInt(digits, 8);
 }
 
-/** Like `numberAt`, but a number in base 256 may be negative: a time before 1970. */
+/** Works like `numberAt`, but a number in base 256 may be negative: a time before 1970. */
 function signedAt(block: Buffer, at: number, length: number): number {
   if (block[at] !== 0xff) return numberAt(block, at, length);
   const value = BigInt.asIntN(8 * length, BigInt(`0x${block.toString('hex', at, at + length)}`));

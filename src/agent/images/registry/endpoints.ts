@@ -58,7 +58,7 @@ export class Endpoints {
     }));
   }
 
-  /** Like Registry.digest, from the first endpoint that has it. */
+  /** Works like Registry.digest, from the first endpoint that has it. */
   async digest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
     for (const endpoint of this.#left) {
       // Another request has given it up since the loop began.
@@ -73,17 +73,17 @@ export class Endpoints {
     return undefined;
   }
 
-  /** Like Registry.manifest, from the first endpoint that has it. AgentError 'ImagePull' contains each endpoint's error. */
+  /** Works like Registry.manifest, from the first endpoint that has it. AgentError 'ImagePull' contains each endpoint's error. */
   manifest(tagOrDigest: string, signal: AbortSignal): Promise<{ bytes: Buffer; digest: string }> {
     return this.#first(signal, (registry) => registry.manifest(tagOrDigest, signal));
   }
 
-  /** Like Registry.blob. */
+  /** Works like Registry.blob. */
   blob(descriptor: Descriptor, signal: AbortSignal): Promise<Buffer> {
     return this.#first(signal, (registry) => registry.blob(descriptor, signal));
   }
 
-  /** Like Registry.download. */
+  /** Works like Registry.download. */
   download(blob: Descriptor, file: string, signal: AbortSignal, progress: (bytes: number) => void): Promise<void> {
     return this.#first(signal, (registry) => registry.download(blob, file, signal, progress));
   }

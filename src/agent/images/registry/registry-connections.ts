@@ -24,7 +24,7 @@ export class Passing extends Error {
 /** The server cannot be reached or is not trusted. */
 export class Unreachable extends Passing {}
 
-/** Like fetch, but throws Unreachable, or Passing when the connection breaks. */
+/** Works like fetch, but throws Unreachable, or Passing when the connection breaks. */
 export async function registryFetch(url: string | URL, init: RequestInit): Promise<Response> {
   trustSystemAuthorities();
   try {

@@ -5,7 +5,7 @@ import { bodyOf } from './registry-connections.ts';
 const bodyBytesMax = 64 * 1024;
 const reasonLengthMax = 500;
 
-/** In the form ` (…)`; empty without a reason. Reads the body. */
+/** The reason, in the form ` (…)`; empty without a reason. Reads the body. */
 export async function reasonOf(response: Response): Promise<string> {
   const parts: Uint8Array[] = [];
   let received = 0;

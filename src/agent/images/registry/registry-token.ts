@@ -6,7 +6,7 @@ import { bodyOf, Passing, registryFetch } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 
 export interface Challenge {
-  /** In lower case: basic, bearer. */
+  /** The scheme in lower case: basic, bearer. */
   scheme: string;
   parameters: Record<string, string>;
 }

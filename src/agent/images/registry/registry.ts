@@ -32,7 +32,7 @@ export interface RegistryOptions {
 
 /** How often one request is sent to the registry itself. Then the pull fails with ErrImagePull, which quotes every endpoint's answer. */
 const triesMax = 5;
-/** After a mirror there is another endpoint to try. */
+/** A mirror gets few tries, since there is another endpoint after it. */
 const mirrorTriesMax = 2;
 const firstPauseMs = 250;
 /** If the registry requests a longer delay, this pull gives up and the pod's back-off applies. */

@@ -19,7 +19,7 @@ import { Throttle } from './throttle.ts';
 export interface ImageDoorOptions {
   socket: string;
   images: LentImages;
-  /** For all machines together. */
+  /** The rate for all machines together. */
   bytesPerSecond: number;
   clock: Clock;
   logger: Logger;
@@ -38,7 +38,7 @@ export class ImageDoor {
   readonly #options: ImageDoorOptions;
   readonly #server: Server;
   readonly #slots = new Slots(sentAtOnce.all);
-  /** By the asker, so there are no more than members. */
+  /** The slots, by the asker, so there are no more than members. */
   readonly #slotsOf = new Map<string, Slots>();
   readonly #throttle: Throttle;
   readonly #sockets = new Set<Socket>();

@@ -71,7 +71,7 @@ export class LentImages {
     );
   }
 
-  /** Without it, the layer's tar cannot be rebuilt. */
+  /** The layer's tar cannot be rebuilt without its recipe. */
   #hasRecipe(diffId: string): Promise<boolean> {
     return access(this.#options.layers.recipe(diffId)).then(
       () => true,

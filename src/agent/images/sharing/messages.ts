@@ -9,8 +9,8 @@ import { layersMax } from '../manifest.ts';
 /** The service of the transport. */
 export const imagesService = 'images';
 /**
- * At this word, this machine's own peer thread tells which machines there are. A second word names some, with commas in between, that it should look
- * for even without a link. With a third one, an image, it looks for machines that have it.
+ * The word at which this machine's own peer thread tells which machines there are. A second word names some, with commas in between, that it
+ * should look for even without a link. With a third one, an image, it looks for machines that have it.
  */
 export const machinesQuestion = '?';
 
@@ -68,7 +68,7 @@ export interface HeldLayers {
 }
 
 export interface LayerHead {
-  /** Of the whole tar. What follows is compressed with zstd. */
+  /** The size of the whole tar. What follows is compressed with zstd. */
   sizeBytes: number;
 }
 

@@ -176,7 +176,7 @@ export class OtherMachines {
         try {
           return [[machine, await ask(machine, AbortSignal.any([signal, over.signal]))]];
         } catch (error) {
-          // Also releases that know no such question.
+          // This includes releases that know no such question.
           logger.debug({ machine: machine.nodeName, error: errorMessage(error) }, 'a machine does not tell which images it has');
           return [];
         }

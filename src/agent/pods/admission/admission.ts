@@ -25,7 +25,7 @@ export interface AdmissionContext {
   scalars?: Readonly<Record<string, number>>;
   /** Sysctls that the administrator allows in addition to the safe ones. */
   sysctls?: readonly string[];
-  /** From the machine's folder of static pods. */
+  /** The pod is from the machine's folder of static pods. */
   isStatic?: boolean;
 }
 

@@ -27,7 +27,7 @@ export class CpuManager {
   readonly #owners = new Map<string, Owner>();
   #assigned: Promise<void> = Promise.resolve();
 
-  /** Without a ledger, all containers share all processors. */
+  /** All containers share all processors if there is no ledger. */
   constructor(parts: CpuManagerParts, ledger: ProcessorLedger | undefined) {
     this.#parts = parts;
     this.#ledger = ledger;
@@ -52,7 +52,7 @@ export class CpuManager {
     }
   }
 
-  /** After all pods are adopted: the last agent may have had another configuration, or been killed. */
+  /** Called after all pods are adopted: the last agent may have had another configuration, or been killed. */
   async start(): Promise<void> {
     await this.#assign();
   }

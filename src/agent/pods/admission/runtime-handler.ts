@@ -9,7 +9,7 @@ import type { PodRuntime } from '../../runtime/types.ts';
 
 export interface HandlerParts {
   client: Client;
-  /** With the handlers that are installed. */
+  /** The runtime, with the handlers that are installed. */
   runtime: Pick<PodRuntime, 'handler' | 'handlers'>;
 }
 

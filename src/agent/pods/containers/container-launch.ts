@@ -209,7 +209,7 @@ export function noteEnd(run: OwnRun, exit: RunExit, { isReleased = false } = {})
   if (isReleased) run.released = true;
 }
 
-/** Among an image's names the one that the pod uses, in full. */
+/** The one of an image's names that the pod uses, in full. */
 function referenceShown({ references }: Image, wanted: string): string {
   const forms = [wanted, `${wanted}:latest`];
   return references.find((full) => forms.some((form) => full === form || full.endsWith(`/${form}`))) ?? wanted;
@@ -364,7 +364,7 @@ async function withRawVariables(spec: OciSpec, bundle: string): Promise<OciSpec>
   return withStarter(spec, file);
 }
 
-/** In a pod with its own user ids the kernel does not allow other changes to a mount. */
+/** The kernel does not allow other changes to a mount in a pod with its own user ids. */
 async function withLockedFlags(mounts: OciMount[]): Promise<OciMount[]> {
   const table = await readFile('/proc/self/mountinfo', 'utf8');
   return Promise.all(

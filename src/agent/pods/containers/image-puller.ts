@@ -20,7 +20,7 @@ import { pullCredentials } from './pull-secrets.ts';
 
 export interface ImagePullerOptions {
   images: ImageStore;
-  /** From the pod's namespace. */
+  /** A Secret from the pod's namespace. */
   secret: (name: string) => Secret | undefined;
   events: PodEvents;
   clock: Clock;

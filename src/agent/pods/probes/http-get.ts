@@ -21,7 +21,7 @@ export interface HttpGetRequest {
   url: URL;
   /** The path and query to send. */
   target: string;
-  /** In this order and spelling, without `Host`. */
+  /** The headers in this order and spelling, without `Host`. */
   headers: readonly (readonly [name: string, value: string])[];
   /** Replaces the URL's host. */
   hostHeader: string | undefined;

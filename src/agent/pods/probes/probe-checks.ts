@@ -17,7 +17,7 @@ const refusals: Record<string, string> = {
   ETIMEDOUT: 'connection timed out',
 };
 
-/** In OpenSSL's words: the server answers without TLS. */
+/** Whether OpenSSL's words say that the server answers without TLS. */
 const isWithoutTls = (error: unknown) => errorMessage(error).includes(':wrong version number:');
 
 /** A socket error in the kubelet's words. */

@@ -96,7 +96,7 @@ function problemsOf(name: string, namespace: string, containers: Container[], vo
   return problems;
 }
 
-/** Like podOfManifest, but returns the error as text. */
+/** Works like podOfManifest, but returns the error as text. */
 export function readManifest(content: Uint8Array, place: ManifestPlace): ReadManifest | { problem: string } {
   try {
     return podOfManifest(content, place);

@@ -15,7 +15,7 @@ export class StatusTarget {
   #uid: string | undefined;
   #status: PodStatus | undefined;
 
-  /** Without `pod` a mirror is set later. */
+  /** A mirror is set later if `pod` is left out. */
   constructor(parts: StatusParts, signal: AbortSignal, pod?: Pod) {
     this.#parts = parts;
     this.#signal = signal;

@@ -20,7 +20,7 @@ import {
   readSpecification,
 } from './specification.ts';
 
-/** In the order of their priority: what is generated anew at each start of the machine comes before what a person has written. */
+/** The folders in the order of their priority: what is generated anew at each start of the machine comes before what a person has written. */
 export const cdiFolders = ['/var/run/cdi', '/etc/cdi'];
 
 /** One of eight GPUs has some 100 kB. A larger file is refused. */
@@ -164,7 +164,7 @@ async function resolveNode(node: CdiDeviceNode): Promise<DeviceNode> {
 const bindOptions = ['bind', 'rbind'];
 const propagation = /^r?(private|slave|shared|unbindable)$/;
 
-/** Without a type it is a bind mount, which no mount or unmount in the container can leave. */
+/** A mount without a type is a bind mount, which no mount or unmount in the container can leave. */
 async function resolveMount({ hostPath, containerPath, type = '', options = [] }: CdiMount): Promise<OciMount> {
   const binds = options.some((option) => bindOptions.includes(option));
   if (!binds && !['', 'none', 'bind'].includes(type)) return { destination: containerPath, type, source: hostPath, options };

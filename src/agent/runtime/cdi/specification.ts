@@ -74,7 +74,7 @@ export interface CdiSpecification {
   kind: string;
   annotations?: Record<string, string>;
   devices: CdiDevice[];
-  /** For each container that gets one of the devices. */
+  /** The edits for each container that gets one of the devices. */
   containerEdits?: CdiEdits;
 }
 
@@ -182,7 +182,7 @@ const specification = group<CdiSpecification>(
   ['cdiVersion', 'kind', 'devices'],
 );
 
-/** From JSON or YAML. Throws an Error that names the place of the mistake. */
+/** Reads a specification from JSON or YAML. Throws an Error that names the place of the mistake. */
 export function readSpecification(content: Uint8Array | string): CdiSpecification {
   const { value, duplicates } = readYaml(content, { unquoted: true });
   if (duplicates[0] !== undefined) throw new Error(duplicates[0]);

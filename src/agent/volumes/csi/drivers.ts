@@ -18,7 +18,7 @@ import type { KubeletFolder } from './kubelet-folder.ts';
 
 export interface Driver {
   readonly name: string;
-  /** On this machine. */
+  /** The driver's socket on this machine. */
   readonly socket: string;
   /** The folder of its socket below `plugins`. */
   readonly folder: string;

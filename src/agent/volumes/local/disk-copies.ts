@@ -68,7 +68,7 @@ export class DiskCopies {
     await rename(`${file}.copied`, file);
   }
 
-  /** From then on nobody mounts it here. False while it is mounted. */
+  /** Nobody mounts the volume here from then on. False while it is mounted. */
   async rest(handle: string): Promise<boolean> {
     const file = this.#options.fileOf(handle);
     if ((await sizeOf(file)) === undefined) return (await sizeOf(`${file}.resting`)) !== undefined;

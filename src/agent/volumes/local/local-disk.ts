@@ -66,7 +66,7 @@ const growScript = `
   else
     setsid --wait sh -c 'e2fsck -f -p "$1"; [ $? -le 1 ] && resize2fs "$1" && debugfs -w -R "rmdir lost+found" "$1"' sh "$1"
   fi`;
-/** Also keeps a mounted one. */
+/** The script also keeps a file that is mounted. */
 const giveScript = '[ -z "$(losetup --associated "$1")" ] && mv "$1" "$2" && sync "$2"';
 /** Keeps a mounted file. */
 const removeScript = '[ -z "$(losetup --associated "$1")" ] && rm "$1"';
@@ -225,7 +225,7 @@ export class LocalDisk {
     return used;
   }
 
-  /** Of a mirrored volume, another machine may have enlarged the file, and noted it there. */
+  /** Another machine may have enlarged the file of a mirrored volume, and noted it there. */
   async #isUnfinished(handle: string): Promise<boolean> {
     const file = this.#file(handle);
     if ((await sizeOf(unfinishedGrowth(file))) !== undefined) return true;
@@ -275,7 +275,7 @@ export class LocalDisk {
     await this.#options.executor.check('fallocate', ['--length', String(bytes), file], { timeoutMs });
   }
 
-  /** Above what must stay free; negative when others have taken of that. */
+  /** The room above what must stay free; negative when others have taken of that. */
   async #free(): Promise<number> {
     const { bavail, blocks, bsize } = await this.#space();
     return Math.floor(bavail * bsize - this.#options.keepFree(blocks * bsize));

@@ -112,7 +112,7 @@ export class LocalVolumes {
 
   /** Resolves after the signal was aborted. */
   async start(signal: AbortSignal): Promise<void> {
-    // At once, since pods may wait for it, whether or not there is an API.
+    // This begins at once, since pods may wait for it, whether or not there is an API.
     const { disk, clock, logger } = this.#options;
     await disk.snapshots.tidy();
     await disk.devices.release();

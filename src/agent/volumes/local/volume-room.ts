@@ -23,7 +23,7 @@ export interface VolumeRoomOptions {
   free: () => Promise<number>;
 }
 
-/** Beside this file in the sources, beside the bundle in a build. */
+/** The program is beside this file in the sources, beside the bundle in a build. */
 const program = fileURLToPath(new URL('./volume-room.pl', import.meta.url));
 const timeoutMs = 10 * 60_000;
 const releaseEveryMs = 10_000;
@@ -169,7 +169,7 @@ export class VolumeRoom {
         .catch((error) => {
           gift.bytes = 0;
           logger.warn({ file, error }, 'the space of a volume could not be changed; trying again');
-          // As long as the volume of a machine that is cut off fails, for example.
+          // This may last, for example as long as the volume of a machine that is cut off fails.
           return delay(clock, failedMs, signal).catch(() => undefined);
         })
         .finally(() => this.#gifts.delete(gift));

@@ -14,7 +14,7 @@ export interface CertificateRecord {
   machine?: string;
   /** Which authority has signed it (`authorityId`); missing when that is not known. */
   authority?: string;
-  /** Since when the cluster knows it: before it was handed out, or, if an earlier release issued it, when it was first used. */
+  /** The time since which the cluster knows it: before it was handed out, or, if an earlier release issued it, when it was first used. */
   knownMs: number;
   untilMs: number;
   /** Its last use, to the hour. */

@@ -46,7 +46,7 @@ interface Stored<T> {
 }
 
 /**
- * Since when (wall time) somebody else may sign certificates as the authority with this id; undefined: nobody does. Without an id it is not
+ * The wall time since which somebody else may sign certificates as the authority with this id; undefined: nobody does. Without an id it is not
  * known which one has signed.
  */
 export type LostSince = (authority: string | undefined) => number | undefined;

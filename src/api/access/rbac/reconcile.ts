@@ -26,7 +26,7 @@ import { namespaceGrants } from './namespace-roles.ts';
 /** Idempotent. Rejects with the first error, except for conflicts with another peer that does the same. */
 export async function reconcileDefaultRoles(client: Client, signal: AbortSignal): Promise<void> {
   const { attempt, end } = attempts();
-  // Before the others, whose existence shows that the cluster is not new.
+  // These come before the others, whose existence shows that the cluster is not new.
   await attempt(reconcileRoles(client, clusterRoles, laterRoles, { signal }));
   await attempt(reconcileRoles(client, clusterRoles, defaultRoles, { signal }));
   await attempt(reconcileBindings(client, clusterRoleBindings, defaultBindings, { signal }));

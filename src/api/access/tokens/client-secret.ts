@@ -30,5 +30,5 @@ export function secretWays({ clientId, secret, supported, known }: SecretFacts):
   return (ways.length > 0 ? ways : [basic]).sort((a, b) => Number(b.name === known) - Number(a.name === known));
 }
 
-/** As in a form, where a space is a plus. */
+/** Encodes as in a form, where a space is a plus. */
 const formEncoded = (text: string) => new URLSearchParams([['', text]]).toString().slice(1);

@@ -61,7 +61,7 @@ function decodePart(text: string): Claims | undefined {
     const value: unknown = JSON.parse(Buffer.from(text, 'base64url').toString('utf8'));
     return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Claims) : undefined;
   } catch {
-    // Not JSON, so not a token.
+    // What is no JSON is no token.
     return undefined;
   }
 }

@@ -138,7 +138,7 @@ const unreachable = (why: string) => failure(503, 'ServiceUnavailable', `the Ope
 
 const wordsMax = 500;
 
-/** In the provider's words, which are for people. */
+/** A refusal in the provider's words, which are for people. */
 function refusal(error: string, description: string) {
   const why = [error, description]
     .filter(Boolean)

@@ -116,7 +116,7 @@ export class OpenId {
       try {
         return [{ id: jwk.kid, key: createPublicKey({ key: jwk, format: 'jwk' }) }];
       } catch (error) {
-        // For example an unsupported curve. The other keys still work.
+        // The key may have an unsupported curve, for example. The other keys still work.
         this.#around.logger.warn({ error, issuer: this.settings.issuerUrl, key: jwk.kid }, 'a key of the issuer cannot be used');
         return [];
       }

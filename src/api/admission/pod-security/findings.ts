@@ -42,7 +42,7 @@ export const plural = (one: string, count: number): string => (count === 1 ? one
 /** `"a", "b"`. */
 export const quoted = (items: readonly string[]): string => items.map((item) => JSON.stringify(item)).join(', ');
 
-/** Without duplicates, in order. */
+/** The items without duplicates, in order. */
 export const distinct = (items: readonly string[]): string[] => [...new Set(items)].sort();
 
 /** `container "a"`, `containers "a", "b"`. */

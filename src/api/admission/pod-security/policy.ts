@@ -2,7 +2,7 @@
 import type { FieldError } from '../../../machinery/status.ts';
 import { invalidValue } from '../../objects/field-errors.ts';
 
-/** From the most permissive to the strictest. */
+/** The levels, from the most permissive to the strictest. */
 const levels = ['privileged', 'baseline', 'restricted'] as const;
 export type Level = (typeof levels)[number];
 

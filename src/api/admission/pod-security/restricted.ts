@@ -21,7 +21,7 @@ const harmlessVolumes = new Set([
   ...['configMap', 'csi', 'downwardAPI', 'emptyDir', 'ephemeral', 'image', 'persistentVolumeClaim', 'projected', 'secret'],
 ]);
 
-/** Since 1.25 these do not apply to Windows pods. */
+/** These do not apply to Windows pods since 1.25. */
 const notOnWindows =
   (look: Check['look']): Check['look'] =>
   (subject, version) =>

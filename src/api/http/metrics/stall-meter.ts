@@ -35,7 +35,7 @@ export class StallMeter {
     return seconds;
   }
 
-  /** Like takeSeconds, but processor time. */
+  /** Works like takeSeconds, but processor time. */
   takeProcessorSeconds(): number {
     const seconds = this.#processorSeconds;
     this.#processorSeconds = 0;

@@ -31,7 +31,7 @@ const openApi: JsonSchema = {
   },
 };
 
-/** Without what only the files use: examples, and formats that other programs do not know. */
+/** The schema without what only the files use: examples, and formats that other programs do not know. */
 function served({ type, description, default: fallback, enum: values, pattern, minimum, maximum, ...parts }: FileSchema) {
   const { properties, additionalProperties: member, items } = parts;
   const schema: JsonSchema = { type, description, default: fallback, enum: values, pattern, minimum, maximum };

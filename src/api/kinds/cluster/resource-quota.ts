@@ -14,7 +14,7 @@ type Spec = NonNullable<ResourceQuota['spec']>;
 type Requirement = NonNullable<NonNullable<Spec['scopeSelector']>['matchExpressions']>[number];
 
 const podNames = ['pods', 'cpu', 'memory', 'limits.cpu', 'limits.memory', 'requests.cpu', 'requests.memory'];
-/** With the resources that each can be combined with. */
+/** The scopes, with the resources that each can be combined with. */
 const scopes = new Map([
   ['Terminating', podNames],
   ['NotTerminating', podNames],

@@ -157,7 +157,7 @@ function validateLoadBalancer(spec: ServiceSpec): FieldError[] {
   const errors: FieldError[] = [];
   const isOne = spec.type === 'LoadBalancer';
   const onlyThere = (field: string) => notPermitted(field, "may only be used when `type` is 'LoadBalancer'");
-  // With a capital: so it is in Kubernetes.
+  // The capital is as in Kubernetes.
   const path = 'spec.LoadBalancerSourceRanges';
   if (spec.loadBalancerSourceRanges?.length && !isOne) errors.push(onlyThere(path));
   for (const [index, range] of (spec.loadBalancerSourceRanges ?? []).entries()) {

@@ -132,7 +132,7 @@ function validateHostPorts(containers: readonly Container[], pathOf: (index: num
   return errors;
 }
 
-/** On the network of the machine, a port of a container is one of the machine. A template may leave that to its pods. */
+/** A port of a container on the network of the machine is one of the machine. A template may leave that to its pods. */
 function validateHostNetwork(spec: PodSpec, path: string): FieldError[] {
   if (!spec.hostNetwork) return [];
   const errors: FieldError[] = [];

@@ -12,11 +12,11 @@ interface Order {
   /** Where the error is shown, and whose amount with it. */
   at: Field;
   shown: Field;
-  /** As texts name the two. */
+  /** The names that texts give the two. */
   names: [small: string, large: string];
 }
 
-/** In the order in which Kubernetes compares them. */
+/** The pairs in the order in which Kubernetes compares them. */
 const orders: Order[] = [
   { small: 'min', large: 'max', at: 'min', shown: 'min', names: ['min', 'max'] },
   { small: 'min', large: 'defaultRequest', at: 'defaultRequest', shown: 'defaultRequest', names: ['min', 'default request'] },
@@ -72,7 +72,7 @@ function ratioErrors(of: Of, at: At): FieldError[] {
   return errors;
 }
 
-/** For resources that cannot be overcommitted, request and limit must be equal. */
+/** Request and limit must be equal for resources that cannot be overcommitted. */
 function unequalDefaults(name: string, of: Of, at: At): FieldError[] {
   const [limit, request] = [of('default'), of('defaultRequest')];
   if (mayOvercommit(name) || limit === undefined || request === undefined || compareQuantities(limit, request) === 0) return [];

@@ -226,7 +226,7 @@ function validateKeys({ matchLabelKeys = [], labelSelector }: Spread, path: stri
   return [...errors, ...chosenTwice(matchLabelKeys, labelSelector, field)];
 }
 
-/** In a pod the selector holds the values for these keys already: only a key that is there twice was chosen by the caller, too. */
+/** The selector of a pod holds the values for these keys already: only a key that is there twice was chosen by the caller, too. */
 function chosenTwice(matchLabelKeys: readonly string[], selector: LabelSelector | undefined, path: string): FieldError[] {
   const seen = new Set(Object.keys(selector?.matchLabels ?? {}));
   return (selector?.matchExpressions ?? []).flatMap(({ key }) => {

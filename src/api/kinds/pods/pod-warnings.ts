@@ -93,7 +93,7 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
   ];
 }
 
-/** With their paths, in the order in which Kubernetes checks them. */
+/** The containers with their paths, in the order in which Kubernetes checks them. */
 function containersOf(spec: PodSpec, path: string): [Container, string][] {
   const lists = ['initContainers', 'containers', 'ephemeralContainers'] as const;
   return lists.flatMap((list) =>

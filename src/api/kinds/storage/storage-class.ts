@@ -86,7 +86,7 @@ const expected: Record<string, string> = {
   [replaceAfterParameter]: 'must be a time of at least one minute, for example 10m or 2h',
 };
 
-/** Of volumes on the machines' own disks. */
+/** Checks the parameters of volumes on the machines' own disks. */
 function validateOwnParameters(parameters: StorageClass['parameters']): FieldError[] {
   return wrongParameters(parameters).flatMap(({ name, problem }) =>
     problem === 'value' ? [invalidValue(`parameters.${name}`, parameters?.[name], expected[name] ?? '')] : [],

@@ -80,7 +80,7 @@ function canonicalizeTarget(metric: HpaMetric): void {
   }
 }
 
-/** Up: double or add four pods, every 15 seconds. Down: all at once, after a stabilization window. */
+/** Scaling up may double or add four pods, every 15 seconds. Down: all at once, after a stabilization window. */
 function setBehaviorDefaults({ behavior }: HpaSpec): void {
   if (!behavior) return;
   behavior.scaleUp ??= {};

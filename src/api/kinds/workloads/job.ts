@@ -117,7 +117,7 @@ function validateSelector({ selector, template }: JobSpec): FieldError[] {
   return [...errors, invalidValue('spec.template.metadata.labels', labels ?? null, detail)];
 }
 
-/** With a manual selector, labels that look generated must have the values that would have been generated. */
+/** Labels that look generated must have the values that would have been generated, with a manual selector. */
 function validateGenerated({ metadata, spec }: Job): FieldError[] {
   if (!spec?.selector || spec.manualSelector) return [];
   const { name, uid = '' } = metadata;

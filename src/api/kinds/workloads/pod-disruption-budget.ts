@@ -16,7 +16,7 @@ import { validateCountOrPercent, validateNotMoreThanAll } from './count-or-perce
 type Spec = NonNullable<PodDisruptionBudget['spec']>;
 
 const none = { currentHealthy: 0, desiredHealthy: 0, disruptionsAllowed: 0, expectedPods: 0 };
-/** In v1beta1 an empty selector matched nothing; now it matches everything. */
+/** An empty selector matched nothing in v1beta1; now it matches everything. */
 const emptyKey = 'pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match';
 const nothing = { matchExpressions: [{ key: emptyKey, operator: 'Exists' }] };
 const everything = { matchExpressions: [{ key: emptyKey, operator: 'DoesNotExist' }] };

@@ -153,7 +153,7 @@ export class ServiceClaims {
     else if (this.#store.get(key)) errors.push(error('provided IP is already allocated'));
   }
 
-  /** In a new service the same port of several protocols gets one node port, as in Kubernetes: clients of DNS and QUIC expect that. */
+  /** The same port of several protocols gets one node port in a new service, as in Kubernetes: clients of DNS and QUIC expect that. */
   #claimPorts(spec: ServiceSpec, before: ReadonlySet<string>, errors: FieldError[], isNew: boolean): void {
     if (!mayHaveNodePorts(spec)) return;
     const taken = new Set<string>();

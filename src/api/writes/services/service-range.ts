@@ -3,7 +3,7 @@ import { bitsOf, type Family, familyOf, firstOf, formatAddress, lastOf, parseAdd
 import type { Random } from '../../../lib/random.ts';
 import { ApiError } from '../../errors.ts';
 
-/** After this many attempts the range counts as full. */
+/** The range counts as full after this many attempts. */
 const probesMax = 65_536;
 /** The largest part of a range that addresses are given out from. */
 const sizeMax = 2 ** 20;
@@ -38,7 +38,7 @@ export class ServiceRange {
     return formatAddress(plus(this.#first, place));
   }
 
-  /** Without the first and the last address. */
+  /** The range does not hold its first and last address. */
   holds(text: string): boolean {
     const address = parseAddress(text);
     return address !== undefined && familyOf(text) === this.family && address > this.#first && address < this.#last;

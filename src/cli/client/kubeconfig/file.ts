@@ -100,7 +100,7 @@ export function readKubeconfig(file: string): Kubeconfig {
   }
 }
 
-/** From YAML or JSON. Paths become absolute: they are relative to `folder`. */
+/** Reads a kubeconfig from YAML or JSON. Paths become absolute: they are relative to `folder`. */
 export function kubeconfigIn(text: Uint8Array | string, folder = ''): Kubeconfig {
   const content = readYaml(text).value ?? {};
   if (typeof content !== 'object' || Array.isArray(content)) throw new Error('it has no keys');
@@ -132,7 +132,7 @@ function withPaths<Key extends string>(
 
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** In a pod: that of its service account. */
+/** The kubeconfig of a pod's service account, for a command in that pod. */
 export function kubeconfigOfPod(): Kubeconfig | undefined {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = process.env;
   if (!host || !existsSync(`${accountFolder}/token`)) return undefined;

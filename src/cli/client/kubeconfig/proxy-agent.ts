@@ -58,7 +58,7 @@ async function socksConnection(proxy: URL, host: string, port: number): Promise<
   }
 }
 
-/** Behind its length. */
+/** The text behind its length. */
 function counted(text: string): Buffer {
   const content = Buffer.from(text);
   if (content.length > 255) throw new Error('a name is too long for a SOCKS proxy');

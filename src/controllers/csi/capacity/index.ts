@@ -70,7 +70,7 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
     if (wanted.size > 0) queue.addAfter(key, againMs);
   }
 
-  /** By the names of their objects. */
+  /** The places, by the names of their objects. */
   function placesOf(driver: string): Map<string, Place> {
     const found = new Map<string, Place>();
     const entryOf = (node: string) => services.entry(driver, node);

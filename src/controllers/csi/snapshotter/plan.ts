@@ -19,9 +19,9 @@ import type { SecretRef } from '../provisioner/plan.ts';
 
 /** Keeps a content until the driver has deleted its snapshot. */
 export const contentFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection';
-/** On a content: the driver may have begun to take the snapshot, so it must be asked before the content goes. */
+/** The annotation of a content whose snapshot the driver may have begun to take, so it must be asked before the content goes. */
 export const beingCreated = 'snapshot.storage.kubernetes.io/volumesnapshot-being-created';
-/** On a content: the secret for the deletion, since the class may be gone by then. */
+/** The annotations of a content that name the secret for the deletion, since the class may be gone by then. */
 const deletionSecret = {
   name: 'snapshot.storage.kubernetes.io/deletion-secret-name',
   namespace: 'snapshot.storage.kubernetes.io/deletion-secret-namespace',
@@ -127,7 +127,7 @@ export type ContentPlan =
   | { step: 'create'; volumeHandle: string }
   /** A snapshot that was there before its content. */
   | { step: 'look'; handle: string }
-  /** Without a handle the driver is asked for it first. */
+  /** The driver is asked for a missing handle first. */
   | { step: 'delete'; handle: string | undefined }
   | { step: 'release' };
 
@@ -154,7 +154,7 @@ export const snapshotNameOf = ({ spec }: VolumeSnapshotContent) => `snapshot-${s
 
 export function contentStatus({ snapshotId, creationTime, sizeBytes = 0, readyToUse = false }: CsiSnapshot, nowMs: number) {
   const { seconds, nanos = 0 } = creationTime ?? {};
-  // In nanoseconds, which a double does not hold exactly.
+  // The time is in nanoseconds, which a double does not hold exactly.
   const createdNs = seconds ? BigInt(seconds) * 1_000_000_000n + BigInt(nanos) : BigInt(Math.round(nowMs)) * 1_000_000n;
   return { snapshotHandle: snapshotId ?? '', creationTime: createdNs, restoreSize: sizeBytes, readyToUse };
 }

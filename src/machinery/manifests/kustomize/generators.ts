@@ -19,7 +19,7 @@ export interface Generator {
   files?: readonly string[];
   env?: string;
   envs?: readonly string[];
-  /** Of Secrets. */
+  /** The type of Secrets. */
   type?: string;
   options?: GeneratorOptions;
 }

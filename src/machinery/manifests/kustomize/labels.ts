@@ -85,7 +85,7 @@ export interface ImageChange {
   digest?: string;
 }
 
-/** In all containers, also those of kinds that users define. */
+/** Changes the images in all containers, also those of kinds that users define. */
 export function withImages<T>(value: T, images: readonly ImageChange[]): T {
   if (Array.isArray(value)) return value.map((item) => withImages(item, images)) as T;
   if (!isObject(value)) return value;

@@ -140,7 +140,7 @@ function withAccount(subject: JsonObject, accountOf: (name: unknown) => Item | u
   return { ...subject, name, ...(namespace && { namespace }) };
 }
 
-/** Of several of the same former name, that with which the referring object has come the longest way. */
+/** The one of several with the same former name with which the referring object has come the longest way. */
 function meant(found: readonly Item[], from: Item, anyNamespace = false): Item | undefined {
   const home = from.object.metadata.namespace;
   const near = found.filter(({ object }) => {

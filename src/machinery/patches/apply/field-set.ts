@@ -213,7 +213,7 @@ function stepComplaint(step: string): string | undefined {
     const parsed: unknown = JSON.parse(rest);
     if (step.startsWith('v:') || (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))) return undefined;
   } catch {
-    // Not JSON: reported below, like malformed JSON.
+    // What is no JSON is reported below, like malformed JSON.
   }
   return `${JSON.stringify(step)} is not a field`;
 }

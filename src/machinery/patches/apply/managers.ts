@@ -57,7 +57,7 @@ export function without(entries: readonly ManagedEntry[], lost: (entry: ManagedE
     .filter((entry) => entry !== undefined);
 }
 
-/** By operation, time, manager, version and subresource. */
+/** The entries sorted by operation, time, manager, version and subresource. */
 export function inOrder(entries: readonly ManagedEntry[]): ManagedEntry[] {
   const keys = (entry: ManagedEntry) => [
     entry.operation,

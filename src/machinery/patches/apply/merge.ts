@@ -19,7 +19,7 @@ export function merge(live: unknown, config: unknown, shape: Shape): unknown {
   return Object.fromEntries(members);
 }
 
-/** In the configuration's order; items that only the live list has stay before the item that followed them. */
+/** The items in the configuration's order; items that only the live list has stay before the item that followed them. */
 function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unknown[] {
   const item = shape.form === 'keyed' ? shape.item : leaf;
   const liveSteps = stepsOf(live, shape)!;
@@ -40,7 +40,7 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
   return result;
 }
 
-/** For each item of the configuration the position in the live list of the next common item, or the end. */
+/** The position in the live list of the next common item, or the end, for each item of the configuration. */
 function nextShared(steps: string[], places: Map<string, number>, end: number): number[] {
   let next = end;
   return steps

@@ -38,7 +38,7 @@ const keyDefaults: Record<string, Record<string, unknown>> = {
 };
 
 const shapes = new Map<string, StructShape>();
-/** For kinds without a generated schema: only the metadata is known. */
+/** The shape for kinds without a generated schema: only the metadata is known. */
 const untyped: StructShape = {
   form: 'struct',
   field: (name) => (name === 'metadata' ? { shape: shapeOf('meta.v1.ObjectMeta'), standIn: {} } : { shape: deduced }),

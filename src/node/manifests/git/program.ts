@@ -105,7 +105,7 @@ export class Git {
     return new Promise((resolve, reject) => {
       if (signal.aborted) return reject(signal.reason);
       const limited = `ulimit -f ${fileBlocksMax} && exec git "$@"`;
-      // In a group of its own, with the programs that it starts for its connections.
+      // It runs in a group of its own, with the programs that it starts for its connections.
       const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], {
         cwd: this.#home,
         env: this.#environment,

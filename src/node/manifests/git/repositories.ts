@@ -14,13 +14,13 @@ import { type Commit, fetchCommit, latestHead } from './commit.ts';
 import { type Access, Git } from './program.ts';
 
 const lookMs = 30_000;
-/** For one repository, with everything. */
+/** The time for one repository, with everything. */
 const fetchMsMax = 120_000;
 
 export interface RepositoriesOptions {
   configured: () => readonly RepositoryConfig[];
   secret: (namespace: string, name: string, signal: AbortSignal) => Promise<Secret>;
-  /** Of this machine's data. */
+  /** The folder of this machine's data. */
   folder: string;
   clock: Clock;
   logger: Logger;

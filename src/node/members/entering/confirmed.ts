@@ -11,7 +11,7 @@ import { decodeAnswer, encodeQuestion, type LoggedAnswer } from '../questions.ts
 const patienceMs = 5_000;
 const addressesMax = 4;
 
-/** Up to which entry the log was on disk; undefined when nobody can tell, as after a power failure of all machines. */
+/** The entry up to which the log was on disk; undefined when nobody can tell, as after a power failure of all machines. */
 export async function askConfirmed(
   id: string,
   members: readonly Member[],

@@ -21,7 +21,7 @@ import type { AskPeer } from '../questions.ts';
 import { decodeAnswer, encodeQuestion, type ReplacementAnswer } from '../questions.ts';
 import { newReplacement, stampOf } from './log-damage.ts';
 
-/** Without a quorum the machine cannot be admitted again. The daemon then ends and says what to do. */
+/** The machine cannot be admitted again without a quorum. The daemon then ends and says what to do. */
 const patienceMs = 60_000;
 const roundMs = 1_000;
 const addressesMax = 4;

@@ -66,7 +66,7 @@ function emptyFolder(folder: string, kept: readonly string[]): void {
 }
 
 /**
- * Like resetMachine, but the data stays: the daemon's next start finds the machine as after a reboot. Returns why another container runtime
+ * Works like resetMachine, but the data stays: the daemon's next start finds the machine as after a reboot. Returns why another container runtime
  * still has records of pods, whose processes have ended.
  */
 export async function clearMachine(config: NodeConfig, clock: Clock = systemClock): Promise<Error[]> {

@@ -6,7 +6,7 @@ import type { PeerId } from '../../../consensus/types.ts';
 import type { MembershipView } from './membership-view.ts';
 
 export const votersMax = 5;
-/** Up to this many machines all hold the log. */
+/** All machines hold the log while there are at most this many. */
 const alwaysHolding = 3;
 
 export const oddAtMost = (count: number) => (count % 2 === 0 ? count - 1 : count);
@@ -17,8 +17,8 @@ export function controlPlaneSize(machines: number): number {
 }
 
 /**
- * With every witness, which counts as none of the machines. Prefers the present voters, then machines that an administrator asked for, then those that are closest to voting. A voter or
- * learner counts as alive until it has been dead for `graceMs`.
+ * The choice has every witness, which counts as none of the machines. Prefers the present voters, then machines that an administrator asked for,
+ * then those that are closest to voting. A voter or learner counts as alive until it has been dead for `graceMs`.
  */
 export function chooseControlPlane({ status, recorded }: MembershipView, graceMs: number): Set<PeerId> {
   const { voters, learners } = status.membership;

@@ -78,7 +78,7 @@ export class ClusterRelay {
     return (await json(answer)) as T;
   }
 
-  /** Like `call`, but returns the answer as a stream of bytes. */
+  /** Works like `call`, but returns the answer as a stream of bytes. */
   async stream(method: string, path: string, body: unknown, signal: AbortSignal, except?: string): Promise<IncomingMessage> {
     const socket = await this.connect('door-control', signal, except);
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
