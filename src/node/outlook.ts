@@ -8,11 +8,11 @@ import type { Logger } from '../lib/logger.ts';
 import { systemRandom } from '../lib/random.ts';
 import type { Manifest } from '../machinery/manifests/reading.ts';
 import { badRequest } from '../machinery/status.ts';
-import { MachineFailures } from '../why/failures.ts';
-import { whatIf } from '../why/what-if.ts';
-import { whatIfApplied } from '../why/what-if-applied.ts';
+import { MachineFailures } from '../why/what-if/failures.ts';
+import { whatIf } from '../why/what-if/what-if.ts';
+import { whatIfApplied } from '../why/what-if/what-if-applied.ts';
 import type { MemberAdministration } from './members/voting/administration.ts';
-import { fencedAfterMs } from './peer/lease.ts';
+import { fencedAfterMs } from './peer/lease/lease.ts';
 import type { FollowedSettings } from './settings/followed-settings.ts';
 
 export interface OutlookOptions {

@@ -5,8 +5,8 @@ import * as r from '../machinery/resources.ts';
 import { isReason, StatusError } from '../machinery/status.ts';
 import type { KubeObject, Namespace } from '../machinery/types.ts';
 import { counted, listed, plain, sinceText, solved } from '../machinery/words.ts';
-import { missingBackends } from './backends.ts';
 import type { Explanation } from './explanation.ts';
+import { missingBackends } from './network/backends.ts';
 import type { Sources } from './sources.ts';
 
 /** One thing that keeps the object. */

@@ -10,13 +10,13 @@ import type { UsageAnswer } from '../machinery/usage.ts';
 import { counted, sinceText } from '../machinery/words.ts';
 import { fewAtOnce, type Question } from './at-once.ts';
 import { explainCluster, type Trouble } from './cluster.ts';
-import { explainConnection } from './connection.ts';
 import { decisionText } from './decision-text.ts';
 import type { Explanation, MachineFailure, MachineTrouble } from './explanation.ts';
-import { failuresText } from './failures.ts';
+import { explainConnection } from './network/connection.ts';
+import { type Entrance, entrances } from './network/ways.ts';
 import { objectAsked } from './question.ts';
 import { Sources } from './sources.ts';
-import { type Entrance, entrances } from './ways.ts';
+import { failuresText } from './what-if/failures.ts';
 
 export interface ExplainerOptions {
   /** Reads the journal, and gives what it has on an object's key. */

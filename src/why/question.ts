@@ -3,26 +3,26 @@ import * as r from '../machinery/resources.ts';
 import { badRequest } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import { ingressRoutes } from '../routing/traefik/types.ts';
-import { explainAutoscaler } from './autoscaler.ts';
-import { explainBudget } from './budget.ts';
-import { explainClaim } from './claim.ts';
 import { explainDefinition, explainNamespace } from './departure.ts';
 import type { Explanation } from './explanation.ts';
-import { explainIngress } from './ingress.ts';
-import { explainIngressRoute } from './ingress-route.ts';
-import { explainCronJob, explainJob } from './jobs.ts';
-import { withLocalNames } from './local-names.ts';
 import { explainMachine } from './machine.ts';
-import { explainPod } from './pod.ts';
-import { explainService } from './service.ts';
+import { explainIngress } from './network/ingress.ts';
+import { explainIngressRoute } from './network/ingress-route.ts';
+import { withLocalNames } from './network/local-names.ts';
+import { explainService } from './network/service.ts';
+import { explainPod } from './pods/pod.ts';
 import type { Sources } from './sources.ts';
+import { explainClaim } from './volumes/claim.ts';
+import { explainAutoscaler } from './workloads/autoscaler.ts';
+import { explainBudget } from './workloads/budget.ts';
+import { explainCronJob, explainJob } from './workloads/jobs.ts';
 import {
   explainDaemonSet,
   explainDeployment,
   explainReplicaSet,
   explainReplicationController,
   explainStatefulSet,
-} from './workloads.ts';
+} from './workloads/workloads.ts';
 
 export interface Explained {
   resource: r.Resource;

@@ -1,8 +1,8 @@
 /** `kontiki what-if`. */
 
 import type { Command } from 'commander';
-import type { WhatIfAnswer } from '../../why/what-if-answer.ts';
-import type { AppliedAnswer } from '../../why/what-if-applied.ts';
+import type { WhatIfAnswer } from '../../why/what-if/what-if-answer.ts';
+import type { AppliedAnswer } from '../../why/what-if/what-if-applied.ts';
 import { type AccessOptions, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { askCluster } from '../client/cluster-question.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';

@@ -1,7 +1,7 @@
 /** Says which machine, or which connection, makes the network bad, and whose disk is slow. Pure. */
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { MachineTrouble } from '../../why/explanation.ts';
-import { slowMs } from '../peer/slow-disk.ts';
+import { slowMs } from '../peer/hand-over/slow-disk.ts';
 import type { AlertBook, Trouble } from './alert.ts';
 
 /** Less is often a backup or an update. */

@@ -10,7 +10,7 @@ import type { Resource } from '../../machinery/resources.ts';
 import { isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { plain } from '../../machinery/words.ts';
-import { type Copy, orAnew, tryManifest } from '../../why/tried-manifests.ts';
+import { type Copy, orAnew, tryManifest } from '../../why/what-if/tried-manifests.ts';
 import type { AppliedSource, MadeObject } from './applied-sources.ts';
 import { hashOf } from './saved-files.ts';
 

@@ -7,9 +7,9 @@ import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { StateHash } from '../../store/types.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 import type { LogPlace } from '../records/cluster-records.ts';
-import type { EntryBatch } from './entry-batch.ts';
-import type { ReturnedLog } from './log-loan.ts';
-import type { StateJudgement } from './state-exchange.ts';
+import type { EntryBatch } from './log/entry-batch.ts';
+import type { ReturnedLog } from './log/log-loan.ts';
+import type { StateJudgement } from './log/state-exchange.ts';
 
 /** A member, as far as the peer thread needs to know it. */
 export interface Member extends PeerAddress {

@@ -17,13 +17,13 @@ import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { StateHash, Store } from '../../store/index.ts';
 import { endThread } from '../entry.ts';
 import { NodeError } from '../errors.ts';
-import { unpackEntries } from './entry-batch.ts';
+import { SolePeriod } from './lease/sole-leader.ts';
 import { loadPeerThread } from './loading-thread.ts';
-import { LogBorrower } from './log-loan.ts';
+import { unpackEntries } from './log/entry-batch.ts';
+import { LogBorrower } from './log/log-loan.ts';
+import type { StateJudgement } from './log/state-exchange.ts';
+import { StateStreams } from './log/thread-snapshots.ts';
 import type { MainCalls, MainNotices, Member, PeerCalls, PeerThreadOptions } from './peer-protocol.ts';
-import { SolePeriod } from './sole-leader.ts';
-import type { StateJudgement } from './state-exchange.ts';
-import { StateStreams } from './thread-snapshots.ts';
 
 export interface PeerThreadEvents {
   /** Applies entries to the store. Resolves when more may come. */

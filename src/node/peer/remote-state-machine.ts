@@ -2,7 +2,7 @@
 import type { Entry, StateMachine } from '../../consensus/types.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
 import { ownBytes } from '../../lib/thread-rpc.ts';
-import { packEntries } from './entry-batch.ts';
+import { packEntries } from './log/entry-batch.ts';
 import type { MainCalls } from './peer-protocol.ts';
 
 type MainCaller = <Method extends keyof MainCalls>(

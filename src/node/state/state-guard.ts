@@ -8,9 +8,9 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Store } from '../../store/index.ts';
 import { NodeError } from '../errors.ts';
-import { fetchState } from '../peer/peer-snapshot.ts';
-import type { OfferedSnapshot } from '../peer/snapshot-head.ts';
-import type { StateJudgement } from '../peer/state-exchange.ts';
+import { fetchState } from '../peer/log/peer-snapshot.ts';
+import type { OfferedSnapshot } from '../peer/log/snapshot-head.ts';
+import type { StateJudgement } from '../peer/log/state-exchange.ts';
 import { StateRepair } from './state-repair.ts';
 
 export interface StateGuardOptions {

@@ -9,7 +9,7 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { abortable, type Deferred, deferred } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { LogPosition } from '../../store/store.ts';
-import type { OfferedSnapshot } from '../peer/snapshot-head.ts';
+import type { OfferedSnapshot } from '../peer/log/snapshot-head.ts';
 
 /** Entries that arrive during an attempt wait here. When there are more, the attempt is given up and started again. */
 const heldEntriesMax = 20_000;

@@ -13,7 +13,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Store } from '../../store/index.ts';
-import { handOver } from '../peer/last-hand-over.ts';
+import { handOver } from '../peer/hand-over/last-hand-over.ts';
 import type { LoadingThread } from '../peer/loading-thread.ts';
 import type { PeerThreadOptions } from '../peer/peer-protocol.ts';
 import { PeerThread, type PeerThreadEvents } from '../peer/peer-thread-handle.ts';

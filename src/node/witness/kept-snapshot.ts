@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { syncNow } from '../../lib/sync.ts';
-import { type OfferedSnapshot, readHead, snapshotHead, snapshotHeadBytes } from '../peer/snapshot-head.ts';
+import { type OfferedSnapshot, readHead, snapshotHead, snapshotHeadBytes } from '../peer/log/snapshot-head.ts';
 
 type Position = { index: number; term: number };
 

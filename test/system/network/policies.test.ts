@@ -6,8 +6,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isolationsOf, type PlacedPod } from '../../../src/agent/policies/isolation.ts';
 import type { NetworkPolicy } from '../../../src/machinery/kind-types.ts';
-import { judge } from '../../../src/why/connection.ts';
-import type { End } from '../../../src/why/connection-ends.ts';
+import { judge } from '../../../src/why/network/connection.ts';
+import type { End } from '../../../src/why/network/connection-ends.ts';
 import { namespaces, packetCases, placedPod, podNames } from '../../unit/agent/policies/policy-cases.ts';
 import { type TestMachine, TestMachines } from './test-machines.ts';
 

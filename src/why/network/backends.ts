@@ -1,0 +1,117 @@
+/** Whether a ready pod stands behind a Service, or behind one of its ports, and why none does. */
+
+import { leadsTo, otherName, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
+import { namedPort } from '../../machinery/pods/named-port.ts';
+import * as r from '../../machinery/resources.ts';
+import type { EndpointSlice, Pod, Service } from '../../machinery/types.ts';
+import { counted, listed } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import { unreadyPods } from '../pods/missing-pods.ts';
+import type { Sources } from '../sources.ts';
+
+export async function slicesOf(namespace: string, name: string, sources: Sources): Promise<EndpointSlice[]> {
+  return (await sources.list(r.endpointSlices, { namespace, labelSelector: `${serviceNameLabel}=${name}` })) ?? [];
+}
+
+export interface MissingBackends extends Explanation {
+  /** Pods may be ready, but none has the port. */
+  isPortDead?: true;
+}
+
+/** Why a port of the service leads nowhere; undefined when none does. With `only`, the others do not matter. */
+export async function missingBackends(
+  service: Service,
+  sources: Sources,
+  only?: ServicePort,
+): Promise<MissingBackends | undefined> {
+  const { metadata, spec } = service;
+  const { namespace = '', name } = metadata;
+  const slices = (await slicesOf(namespace, name, sources)).filter(({ endpoints }) =>
+    endpoints?.some(({ conditions }) => conditions?.ready !== false),
+  );
+  const ports = only ? [only] : (spec?.ports ?? []);
+  const dead = ports.filter((port) => !slices.some((slice) => leadsTo(slice, port)));
+  if (slices.length > 0 && dead.length === 0) return undefined;
+  const selector = Object.entries(spec?.selector ?? {}).map(([key, value]) => `${key}=${value}`);
+  if (selector.length === 0) {
+    if (slices.length > 0) return deadPorts(dead, ports, (port) => otherName(port, slices));
+    return {
+      state: 'no endpoints',
+      why: ['it has neither a selector nor endpoints'],
+      cures: ['give it a selector, or EndpointSlices of its own'],
+    };
+  }
+  const state = 'no ready pod';
+  const pods = await sources.list(r.pods, { namespace, labelSelector: selector.join(',') });
+  if (!pods) return { state, why: ['none of the pods that it selects is ready'], cures: [] };
+  if (pods.length === 0) {
+    const why = `no pod in ${namespace} has the labels ${selector.join(', ')}`;
+    return { state, why: [why], cures: ['make its selector match the labels of its pods (kubectl get pods --show-labels)'] };
+  }
+  const nameless = dead.filter((port) => !pods.some((pod) => hasTarget(pod, port)));
+  if (nameless.length > 0 && pods.some(isReady)) return deadPorts(nameless, ports, (port) => unknownTarget(port, pods));
+  const { why, cures } = await unreadyPods(pods, sources);
+  return { state, why: [`none of the ${counted(pods.length, 'pod')} that it selects is ready`, ...why], cures };
+}
+
+function deadPorts(
+  dead: readonly ServicePort[],
+  all: readonly ServicePort[],
+  reason: (port: ServicePort) => { why: string; cure: string },
+): MissingBackends {
+  const numbers = listed(dead.map(({ port }) => String(port)));
+  const found = dead.map(reason);
+  return {
+    isPortDead: true,
+    state: dead.length < all.length ? `working, but not port ${numbers}` : 'leads nowhere',
+    why: found.map(({ why }) => why),
+    cures: [...new Set(found.map(({ cure }) => cure))],
+  };
+}
+
+const hasTarget = (pod: Pod, { targetPort, protocol = 'TCP' }: ServicePort) =>
+  typeof targetPort !== 'string' || namedPort(pod, targetPort, protocol) !== undefined;
+
+function unknownTarget({ port, targetPort }: ServicePort, pods: readonly Pod[]): { why: string; cure: string } {
+  const names = [...new Set(pods.flatMap((pod) => containerPorts(pod).flatMap(({ name }) => name ?? [])))];
+  const known = names.length > 0 ? `; they have ${listed(names)}` : '';
+  return {
+    why: `port ${port} leads to the port "${targetPort}", which none of its pods has${known}`,
+    cure: 'set its targetPort to a number, or to the name of a port of these pods',
+  };
+}
+
+const containerPorts = (pod: Pod | undefined) => (pod?.spec?.containers ?? []).flatMap(({ ports = [] }) => ports);
+
+const isReady = ({ status }: Pod) => status?.conditions?.some((each) => each.type === 'Ready' && each.status === 'True') ?? false;
+
+/** What a ready pod does with connections to a port. `closed`: no program gets them. */
+export async function programAt(
+  pod: Pod | undefined,
+  name: string,
+  port: number,
+  protocol: string,
+  sources: Sources,
+): Promise<{ closed: boolean; why: string[] }> {
+  const answer = pod && protocol.toUpperCase() === 'TCP' ? await sources.knock(pod, port) : undefined;
+  if (answer === 'open') return { closed: false, why: [] };
+  if (answer === 'refused') {
+    const why = `no program in ${name} listens at port ${port}, or only at 127.0.0.1`;
+    return { closed: true, why: [`${why}${declared(pod, protocol, (known) => `; it declares ${known}`)}`] };
+  }
+  // Containers may listen at ports that they do not declare, so this is no more than a hint.
+  const isDeclared = containerPorts(pod).some((one) => one.containerPort === port);
+  const hint = isDeclared
+    ? ''
+    : declared(pod, protocol, (known) => `${name} declares no port ${port}, only ${known}: perhaps no program listens on it`);
+  return { closed: false, why: hint ? [hint] : [] };
+}
+
+export const programCure = 'set its targetPort to the port at which the program listens';
+
+/** Empty when the pod declares no port of the protocol. */
+function declared(pod: Pod | undefined, protocol: string, text: (known: string) => string): string {
+  const same = containerPorts(pod).filter((each) => (each.protocol ?? 'TCP') === protocol.toUpperCase());
+  return same.length > 0 ? text(listed(same.map(({ containerPort }) => String(containerPort)))) : '';
+}

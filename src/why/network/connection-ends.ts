@@ -1,0 +1,119 @@
+/** Who a connection is from and to, by the names that people write. */
+import { isIP } from 'node:net';
+import type { PolicyView } from '../../agent/policies/isolation.ts';
+import type { Packet } from '../../agent/policies/passage.ts';
+import { ownOf } from '../../lib/own.ts';
+import * as r from '../../machinery/resources.ts';
+import { notFound } from '../../machinery/status.ts';
+import type { Node, Pod, Service } from '../../machinery/types.ts';
+
+/** Where packets come from or go to. */
+export interface End {
+  name: string;
+  /** Undefined: anywhere outside. */
+  ip?: string;
+  /** A pod with an address of its own: policies are about these alone. */
+  pod?: Pod;
+  /** The machine that it is, or is on. */
+  node?: string;
+}
+
+export interface Asked {
+  from: string;
+  to: string;
+  port: string;
+  protocol: Packet['protocol'];
+  namespace: string;
+}
+
+export type Cluster = PolicyView & { all: Pod[]; nodes: Node[]; services: Service[] };
+
+export const nodeOf = ({ node }: End, { nodes }: Cluster) => nodes.find(({ metadata }) => metadata.name === node);
+
+/** A sentence when it cannot send anything. */
+export function sourceOf({ from, namespace }: Asked, cluster: Cluster): End | string {
+  if (from === 'outside') return { name: 'outside' };
+  const [kind, name] = prefixOf(from);
+  const pod = kind === 'node' ? undefined : podNamed(name, namespace, cluster.all);
+  if (pod) return endOf(pod, cluster);
+  const node = kind === 'pod' ? undefined : cluster.nodes.find(({ metadata }) => metadata.name === name);
+  if (node) return machineEnd(node);
+  throw kind === 'node' ? notFound(r.nodes, name) : notFound(r.pods, name);
+}
+
+export function serviceOf({ to, namespace }: Asked, { services }: Cluster): Service | undefined {
+  const [kind, name] = prefixOf(to);
+  if (kind === 'pod' || kind === 'node') return undefined;
+  const [own = '', other = namespace] = name.includes('/') ? name.split('/').reverse() : name.split('.');
+  const found = services.find(({ metadata, spec, status }) => {
+    const isNamed = metadata.name === own && metadata.namespace === other;
+    const balanced = status?.loadBalancer?.ingress?.some(({ ip }) => ip === name);
+    return isNamed || (spec?.clusterIPs ?? []).includes(name) || spec?.externalIPs?.includes(name) || balanced;
+  });
+  if (!found && kind === 'service') throw notFound(r.services, own);
+  return found;
+}
+
+export function targetOf({ to, namespace }: Asked, cluster: Cluster): End | string {
+  const [kind, name] = prefixOf(to);
+  if (isIP(name)) return endAt(name, cluster);
+  const pod = kind === 'node' ? undefined : podNamed(name, namespace, cluster.all);
+  if (pod) return endOf(pod, cluster);
+  const node = cluster.nodes.find(({ metadata }) => metadata.name === name);
+  if (node) return machineEnd(node);
+  throw notFound(kind === 'node' ? r.nodes : kind === 'pod' ? r.pods : r.services, name);
+}
+
+const prefixes: Record<string, string> = {
+  pod: 'pod',
+  pods: 'pod',
+  po: 'pod',
+  node: 'node',
+  nodes: 'node',
+  no: 'node',
+  service: 'service',
+  services: 'service',
+  svc: 'service',
+};
+
+/** `svc/web` names its kind; in `shop/web` the first part is the namespace. */
+function prefixOf(text: string): [kind: string | undefined, name: string] {
+  const at = text.indexOf('/');
+  const kind = at < 0 ? undefined : ownOf(prefixes, text.slice(0, at));
+  return [kind, kind ? text.slice(at + 1) : text];
+}
+
+function podNamed(text: string, namespace: string, pods: readonly Pod[]): Pod | undefined {
+  const [name = '', other = namespace] = text.split('/').reverse();
+  return pods.find(({ metadata }) => metadata.name === name && metadata.namespace === other);
+}
+
+function endOf(pod: Pod, { pods, nodes }: Cluster): End | string {
+  const { namespace, name } = pod.metadata;
+  const placed = pods.find((each) => each.pod === pod);
+  const node = pod.spec?.nodeName;
+  if (placed) return { name: `${namespace}/${name}`, ip: placed.ip, pod, ...(node && { node }) };
+  const machine = nodes.find(({ metadata }) => metadata.name === node);
+  if (pod.spec?.hostNetwork && machine) return { ...machineEnd(machine), name: `${namespace}/${name}` };
+  return `pod ${namespace}/${name} has no address: it is ${pod.status?.phase ?? 'Pending'} (kontiki why pod/${name} -n ${namespace})`;
+}
+
+function machineEnd({ metadata, status }: Node): End {
+  const ip = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? '';
+  return { name: `machine ${metadata.name}`, ip, node: metadata.name };
+}
+
+export function endAt(ip: string, { pods, nodes }: Cluster): End {
+  const placed = pods.find((each) => each.ip === ip);
+  if (placed) {
+    const { metadata, spec } = placed.pod;
+    return {
+      name: `${metadata.namespace}/${metadata.name}`,
+      ip,
+      pod: placed.pod,
+      ...(spec?.nodeName && { node: spec.nodeName }),
+    };
+  }
+  const node = nodes.find(({ status }) => status?.addresses?.some(({ address }) => address === ip));
+  return { name: node ? `machine ${node.metadata.name}` : ip, ip, ...(node && { node: node.metadata.name }) };
+}

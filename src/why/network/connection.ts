@@ -1,0 +1,195 @@
+/**
+ * Whether a connection passes, and what stands in its way: a policy, a service without ready pods, a port that nobody has. Where a service
+ * leads and what policies allow is asked of the plans that the machines' rules are made from.
+ */
+
+import { dnsPods, isDnsService } from '../../agent/dns/own-service.ts';
+import { isolationsOf, type PlacedPod, type PolicyView } from '../../agent/policies/isolation.ts';
+import { lets, type Packet } from '../../agent/policies/passage.ts';
+import { frontendsOf } from '../../agent/services/frontends.ts';
+import { zoneLabel } from '../../agent/services/service-proxy.ts';
+import { familyOf } from '../../lib/addresses.ts';
+import { leavesPolicies } from '../../machinery/network/policy-enforcement.ts';
+import { podAddresses } from '../../machinery/pods/addresses.ts';
+import * as r from '../../machinery/resources.ts';
+import { badRequest } from '../../machinery/status.ts';
+import type { Node, Service } from '../../machinery/types.ts';
+import { counted, listed, plain } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+import { missingBackends, programAt, programCure, slicesOf } from './backends.ts';
+import { type Asked, type Cluster, type End, endAt, nodeOf, serviceOf, sourceOf, targetOf } from './connection-ends.ts';
+import { furtherNetworkAt } from './further-networks.ts';
+
+export async function explainConnection(asked: Asked, sources: Sources): Promise<Explanation> {
+  const cluster = await lookAround(sources);
+  const from = sourceOf(asked, cluster);
+  if (typeof from === 'string') return { state: 'refused', why: [from], cures: ['get that pod to run'] };
+  const service = serviceOf(asked, cluster);
+  if (service) return throughService(from, service, asked, cluster, sources);
+  const to = targetOf(asked, cluster);
+  if (typeof to === 'string') return { state: 'refused', why: [to], cures: ['get that pod to run'] };
+  const port = Number(asked.port);
+  if (!(port > 0 && port < 65_536)) throw badRequest(`a pod or an address needs the number of a port, not "${asked.port}"`);
+  if (from.ip === undefined && to.pod) {
+    const why = 'addresses of pods cannot be reached from outside of the cluster';
+    return { state: 'refused', why: [why], cures: ['use a service of type LoadBalancer or NodePort, or an Ingress'] };
+  }
+  const further = to.pod ? undefined : await furtherNetworkAt(to.ip, from, cluster.all, sources);
+  if (further?.blocked) return further.blocked;
+  const verdict = judge(from, to, { protocol: asked.protocol, port }, cluster);
+  if (further) verdict.why.unshift(further.note);
+  if (verdict.state !== 'passes') return verdict;
+  const program = await programAt(to.pod, to.name, port, asked.protocol, sources);
+  const why = [...verdict.why, ...program.why];
+  return program.closed ? { state: 'refused', why, cures: ['start a program that listens there'] } : { ...verdict, why };
+}
+
+async function lookAround(sources: Sources): Promise<Cluster> {
+  const [policies, namespaces, all, nodes, services] = await Promise.all([
+    sources.need(r.networkPolicies),
+    sources.need(r.namespaces),
+    sources.need(r.pods),
+    sources.need(r.nodes),
+    sources.need(r.services),
+  ]);
+  const pods = all.flatMap((pod) => podAddresses(pod).map((ip) => ({ pod, ip })));
+  return { policies, namespaces, pods, all, nodes, services };
+}
+
+/** The policies that isolate a pod in a direction, and whether each lets the packet pass. What they allow adds up. */
+function policiesOn(end: PlacedPod, direction: 'ingress' | 'egress', peer: string | undefined, packet: Packet, view: PolicyView) {
+  return view.policies.flatMap((policy) => {
+    const [isolation] = isolationsOf([end], { ...view, policies: [policy] });
+    const allowances = isolation?.[direction];
+    return allowances ? [{ name: policy.metadata.name, lets: lets(allowances, peer, packet) }] : [];
+  });
+}
+
+interface Verdict extends Explanation {
+  state: 'passes' | 'refused';
+}
+
+/** `to.ip` is the address at the end, behind any service. */
+export function judge(from: End, to: End, packet: Packet, view: PolicyView & { nodes?: readonly Node[] }): Verdict {
+  const same = from.pod !== undefined && from.ip === to.ip;
+  const byMachine = !from.pod && from.node !== undefined && to.pod !== undefined;
+  const toOwnMachine = from.pod !== undefined && !to.pod && to.node !== undefined && from.node === to.node;
+  const always =
+    (same && 'a pod always reaches itself') ||
+    (byMachine && 'machines always reach pods, for their probes and Ingresses') ||
+    (toOwnMachine && 'a pod always reaches its own machine');
+  if (always) return { state: 'passes', why: [always], cures: [] };
+  const passedBy: string[] = [];
+  for (const [end, peer, direction] of [
+    [from, to, 'egress'],
+    [to, from, 'ingress'],
+  ] as const) {
+    if (!end.pod || end.ip === undefined) continue;
+    const policies = policiesOn({ pod: end.pod, ip: end.ip }, direction, peer.ip, packet, view);
+    if (policies.length === 0) continue;
+    const allowing = policies.filter((policy) => policy.lets).map(({ name }) => name);
+    const { namespace } = end.pod.metadata;
+    if (allowing.length === 0) {
+      const names = listed(policies.map(({ name }) => `${namespace}/${name}`));
+      const several = policies.length > 1;
+      const side = direction === 'egress' ? 'out of' : 'into';
+      const why = `network ${several ? 'policies' : 'policy'} ${names} ${several ? 'allow' : 'allows'} no ${packet.protocol.toUpperCase()} to port ${packet.port} ${side} ${end.name}${direction === 'egress' ? ` to ${peer.name}` : ` from ${peer.name}`}`;
+      const cure = `allow it in a policy in ${namespace}, as ${direction}`;
+      return { state: 'refused', why: [why], cures: [cure] };
+    }
+    passedBy.push(`policy ${namespace}/${allowing[0]} allows it ${direction === 'egress' ? 'out of' : 'into'} ${end.name}`);
+  }
+  const why = passedBy.length > 0 ? passedBy : ['no network policy applies to it'];
+  const left = view.nodes?.find(
+    (node) => leavesPolicies(node) && [from, to].some((end) => end.pod && end.node === node.metadata.name),
+  );
+  if (left) why.push(`${left.metadata.name} leaves policies to its CNI plugins, which may have others of their own`);
+  return { state: 'passes', why, cures: [] };
+}
+
+async function throughService(
+  from: End,
+  service: Service,
+  asked: Asked,
+  cluster: Cluster,
+  sources: Sources,
+): Promise<Explanation> {
+  const { metadata, spec } = service;
+  const { namespace = '', name } = metadata;
+  const ports = spec?.ports ?? [];
+  const protocol = asked.protocol.toUpperCase();
+  if (spec?.type === 'ExternalName') {
+    return {
+      state: 'leaves the cluster',
+      why: [`the name of ${name} leads to ${spec.externalName}, outside of the cluster`],
+      cures: [],
+    };
+  }
+  const port = ports.find(
+    (each) => (each.name === asked.port || String(each.port) === asked.port) && (each.protocol ?? 'TCP') === protocol,
+  );
+  if (!port) {
+    const has = ports.map(
+      (each) =>
+        `${each.port}${each.name ? ` (${each.name})` : ''}${(each.protocol ?? 'TCP') === 'TCP' ? '' : `/${each.protocol}`}`,
+    );
+    const why = `service ${name} has no ${protocol} port ${asked.port}; it has ${listed(has) || 'none'}`;
+    return { state: 'refused', why: [why], cures: ['use one of its ports'] };
+  }
+  const own = dnsPods(isDnsService(service) ? service : undefined, nodeOf(from, cluster));
+  const answering = own.find(({ ip }) => from.ip !== undefined && familyOf(ip) === familyOf(from.ip));
+  if (answering) {
+    const to: End = { name: `${namespace}/${name}`, ip: answering.ip };
+    const view = { ...cluster, pods: [...cluster.pods, ...own] };
+    const verdict = judge(from, to, { protocol: asked.protocol, port: port.port }, view);
+    return { ...verdict, why: [...verdict.why, `each machine answers requests to ${name} itself`] };
+  }
+  const slices = await slicesOf(namespace, name, sources);
+  const isHeadless = !spec?.clusterIP || spec.clusterIP === 'None';
+  const zone = nodeOf(from, cluster)?.metadata.labels?.[zoneLabel];
+  const frontends = frontendsOf(service, slices, { nodeName: from.node ?? '', zone });
+  const isOutside = from.ip === undefined;
+  const frontend = isOutside
+    ? frontends.find((each) => each.public && (each.port === port.port || each.port === port.nodePort))
+    : frontends.find((each) => each.ip === spec?.clusterIP && each.port === port.port && each.protocol === asked.protocol);
+  if (isOutside && !frontend) {
+    const why = `service ${name} is of type ${spec?.type ?? 'ClusterIP'}: its address works only inside the cluster`;
+    return { state: 'refused', why: [why], cures: ['make it of type LoadBalancer or NodePort, or add an Ingress'] };
+  }
+  const direct = slices.flatMap(({ endpoints, ports }) => {
+    const number = ports?.find((each) => (each.name ?? '') === (port.name ?? ''))?.port;
+    const ready = (endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false);
+    return number ? ready.flatMap(({ addresses }) => (addresses[0] ? [{ ip: addresses[0], port: number }] : [])) : [];
+  });
+  const backends = isHeadless ? direct : (frontend?.backends ?? []);
+  if (backends.length === 0) {
+    if (frontend?.drop) {
+      const why = `service ${name} uses only pods on the caller's machine (internalTrafficPolicy Local), and ${from.node} has no ready one`;
+      return { state: 'gets no answer', why: [why], cures: [`run a ready pod of it on ${from.node}`] };
+    }
+    const missing = await missingBackends(service, sources, port);
+    const why = missing?.why.map(plain) ?? ['none of its pods is ready'];
+    return { state: 'refused', why: [`service ${name} leads nowhere: ${why[0]}`, ...why.slice(1)], cures: missing?.cures ?? [] };
+  }
+  const verdicts = backends.map((backend) => {
+    const end = endAt(backend.ip, cluster);
+    return {
+      name: end.name,
+      isPod: end.pod !== undefined,
+      ...judge(from, end, { protocol: asked.protocol, port: backend.port }, cluster),
+    };
+  });
+  const refused = verdicts.filter(({ state }) => state === 'refused');
+  const what = verdicts.some(({ isPod }) => isPod) ? 'ready pod' : 'endpoint';
+  const leads = `service ${name} leads to ${counted(backends.length, what)}, port ${backends[0]?.port}`;
+  if (refused.length === 0) {
+    const [first] = backends;
+    const end = first && endAt(first.ip, cluster);
+    const program = await programAt(end?.pod, end?.name ?? '', first?.port ?? 0, asked.protocol, sources);
+    const why = [leads, ...(verdicts[0]?.why ?? []), ...program.why];
+    return { state: program.closed ? 'refused' : 'passes', why, cures: program.closed ? [programCure] : [] };
+  }
+  const state = refused.length === verdicts.length ? 'refused' : `refused by ${refused.length} of ${verdicts.length} pods`;
+  return { state, why: [...(refused[0]?.why ?? []), leads], cures: refused[0]?.cures ?? [] };
+}

@@ -1,0 +1,53 @@
+/** Whose address in a further network it is, and whether the caller reaches it. Services and policies know nothing of such addresses. */
+import { parseNetwork } from '../../agent/cni/network-list.ts';
+import { readNetworkStatus } from '../../agent/cni/network-status.ts';
+import { networkAttachmentDefinitions } from '../../machinery/network/network-attachments.ts';
+import type { Pod } from '../../machinery/types.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+
+interface Caller {
+  pod?: Pod;
+  /** The machine that it is, or is on. */
+  node?: string;
+}
+
+/** The kernel forwards nothing between these devices and the network card below them. */
+const separated = ['macvlan', 'ipvlan'];
+
+const furtherOf = (pod: Pod) => readNetworkStatus(pod).filter((network) => !network.default);
+
+/** `note` tells whose address it is. Undefined: no pod has it in a further network. */
+export async function furtherNetworkAt(
+  ip: string | undefined,
+  caller: Caller,
+  pods: readonly Pod[],
+  sources: Sources,
+): Promise<{ note: string; blocked?: Explanation } | undefined> {
+  const has = (pod: Pod) => furtherOf(pod).find(({ ips = [] }) => ip !== undefined && ips.includes(ip));
+  const owner = pods.find(has);
+  const network = owner && has(owner);
+  if (!network) return undefined;
+  const { metadata, spec, status } = owner;
+  const note = `${ip} is the address of pod ${metadata.namespace}/${metadata.name} in the network ${network.name}`;
+  const isNeighbour =
+    caller.node !== undefined && caller.node === spec?.nodeName && !(caller.pod && furtherOf(caller.pod).length > 0);
+  const type = isNeighbour ? await typeOf(network.name, sources) : undefined;
+  if (type === undefined || !separated.includes(type)) return { note };
+  const why = `the caller is on its machine ${caller.node}, where the kernel separates the network card from its ${type} devices`;
+  const own = status?.podIP ? ` (${status.podIP})` : '';
+  const cures = [`use a service, or the pod's address in the cluster${own}`, 'make that network a bridge'];
+  return { note, blocked: { state: 'gets no answer', why: [note, why], cures } };
+}
+
+/** The type of the first plugin; undefined: unknown, or the caller may not read it. */
+async function typeOf(network: string, sources: Sources): Promise<string | undefined> {
+  const [namespace, name = ''] = network.split('/');
+  const config = (await sources.find(networkAttachmentDefinitions, namespace, name))?.spec?.config;
+  try {
+    return config ? parseNetwork(config, network, name).plugins[0]?.type : undefined;
+  } catch {
+    // Changed since, and wrong: the pod's events say so.
+    return undefined;
+  }
+}

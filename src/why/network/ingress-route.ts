@@ -1,0 +1,51 @@
+/** Why an IngressRoute, Traefik's form of an Ingress, leads nowhere. */
+import * as r from '../../machinery/resources.ts';
+import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
+import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
+import type { IngressRoute } from '../../routing/traefik/types.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+import { missingBackends } from './backends.ts';
+import { traefikOf } from './referred-objects.ts';
+import { knownProblems, readSecrets } from './routing-problems.ts';
+
+export async function explainIngressRoute(route: IngressRoute, sources: Sources): Promise<Explanation> {
+  const namespace = route.metadata.namespace ?? '';
+  const classes = (await sources.list(r.ingressClasses)) ?? [];
+  if (!ownClassOfRoute(route, classes)) {
+    const cures = [
+      'name a class that the cluster serves in its annotation kubernetes.io/ingress.class: kubectl get ingressclasses',
+    ];
+    return { state: 'not served here', why: ['it belongs to Traefik, or to another class'], cures };
+  }
+  const traefik = await traefikOf(sources);
+  if (!traefik) return { state: 'perhaps not served', why: ['you may not read Middlewares and TLSOptions'], cures: [] };
+  const view = { ...traefik, routes: [route] };
+  const services = await sources.list(r.services, { namespace });
+  if (!services) return { state: 'perhaps not served', why: ['you may not read Services'], cures: [] };
+  const serviceOf = (of: string, name: string) =>
+    of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
+  const secrets = await readSecrets(secretsOfRoutes(view), sources);
+  const problems = knownProblems(traefikRouting(view, secrets.find, serviceOf).problems, secrets);
+  const wanted = (route.spec?.routes ?? []).flatMap(({ services = [] }) => services);
+  const looked = await Promise.all(
+    wanted.map(async ({ name, port }) => {
+      const service = serviceOf(namespace, name);
+      const found = service?.spec?.ports?.find((one) => one.port === Number(port) || one.name === port);
+      const missing = service && found && (await missingBackends(service, sources, found));
+      return missing ? [{ name, ...missing }] : [];
+    }),
+  );
+  const failing = looked.flat();
+  const why = [...problems.why, ...failing.map(({ name, why }) => `clients of the service ${name} get status 503: ${why[0]}`)];
+  if (why.length > 0) {
+    const cures = [...problems.cures, ...failing.flatMap(({ cures }) => cures)];
+    return { state: 'not wholly served', why: [...why, ...problems.open], cures: [...new Set(cures)] };
+  }
+  const names = [...new Set(wanted.map(({ name }) => name))].join(', ');
+  return {
+    state: problems.isPerhapsClosed ? 'perhaps not served' : 'served',
+    why: [...problems.open, `requests go to ${names || 'no service'}`],
+    cures: [],
+  };
+}

@@ -1,0 +1,110 @@
+/** Why an Ingress leads nowhere. */
+import { problemsOf } from '../../controllers/ingress/plan.ts';
+import type { Ingress } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import { listed } from '../../machinery/words.ts';
+import { classAnnotation, classNameOf } from '../../routing/class-name.ts';
+import { isServed, secretsOf } from '../../routing/ingress/classes.ts';
+import { pluginsOf } from '../../routing/kong/view.ts';
+import { namesObjects } from '../../routing/traefik/view.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+import { missingBackends, programCure, slicesOf } from './backends.ts';
+import { ingressPortsMissing } from './machine-ports.ts';
+import { kongOf, traefikOf } from './referred-objects.ts';
+import { groupedByService, knownProblems, type OfServices, readSecrets } from './routing-problems.ts';
+import { silentPorts } from './service.ts';
+
+export interface IngressExplanation extends Explanation {
+  /** Whether it is served, as far as the caller may know. */
+  isServed: boolean;
+  ofServices?: OfServices;
+}
+
+export async function explainIngress(ingress: Ingress, sources: Sources): Promise<IngressExplanation> {
+  const namespace = ingress.metadata.namespace ?? '';
+  const classes = (await sources.list(r.ingressClasses)) ?? [];
+  const annotated = ingress.metadata.annotations?.[classAnnotation];
+  const className = classNameOf(ingress);
+  if (!isServed(ingress, classes)) {
+    const found = classes.find(({ metadata }) => metadata.name === className);
+    const why = !className
+      ? 'it names no class, and the cluster has no default one'
+      : found
+        ? `its class ${className} is served by ${found.spec?.controller}, not by the cluster`
+        : `there is no class ${className}`;
+    return {
+      state: 'not served here',
+      isServed: false,
+      why: [annotated ? `${why}; its annotation ${classAnnotation} names it` : why],
+      cures: [`name one that is served in its ${annotated ? 'annotation' : 'ingressClassName'}: kubectl get ingressclasses`],
+    };
+  }
+  const services = await sources.list(r.services, { namespace });
+  if (!services) return { state: 'perhaps not served', isServed: false, why: ['you may not read Services'], cures: [] };
+  const neighbours = ((await sources.list(r.ingresses, { namespace })) ?? []).filter(
+    (one) => one.metadata.uid !== ingress.metadata.uid,
+  );
+  const serviceOf = (of: string, name: string) =>
+    of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
+  const traefik = await traefikOf(sources);
+  const kong = await kongOf(sources, classes);
+  const unread =
+    namesObjects(ingress) && !traefik ? 'Middlewares or TLSOptions' : pluginsOf(ingress).length > 0 && !kong ? 'KongPlugins' : '';
+  if (unread) {
+    const why = [`its annotations name ${unread}, which you may not read`];
+    return { state: 'perhaps not served', isServed: false, why, cures: [] };
+  }
+  const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
+  const secrets = await readSecrets(
+    [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf)),
+    sources,
+  );
+  const problems = knownProblems(problemsOf(ingress, neighbours, secrets.find, serviceOf, referred), secrets);
+  const paths = (ingress.spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []);
+  const backends = [...paths.map(({ backend }) => backend), ingress.spec?.defaultBackend].flatMap((backend) => {
+    const { name, port: wanted = {} } = backend?.service ?? {};
+    const service = services.find(({ metadata }) => metadata.name === name);
+    const port = service?.spec?.ports?.find((each) => (wanted.name ? each.name === wanted.name : each.port === wanted.number));
+    return service && port ? [{ service, port }] : [];
+  });
+  const unique = new Map(backends.map((backend) => [`${backend.service.metadata.name}:${backend.port.port}`, backend]));
+  const looked = await Promise.all(
+    [...unique.values()].map(async ({ service, port }) => ({
+      name: service.metadata.name,
+      missing: await missingBackends(service, sources, port),
+    })),
+  );
+  const failing = looked.flatMap(({ name, missing }) => (missing ? [{ name, ...missing }] : []));
+  const taken = await ingressPortsMissing(ingress, classes, sources);
+  const dead = failing.map(({ name, isPortDead, state, why }) => ({
+    service: name,
+    why: `service ${name} ${isPortDead ? state : `has ${state}`}, so its clients get status 503: ${why[0]}`,
+  }));
+  const why = [...problems.why, ...taken, ...dead.map((one) => one.why)];
+  if (why.length > 0) {
+    const cures = [
+      ...problems.cures,
+      ...failing.flatMap((each) => each.cures),
+      ...(taken.length > 0 ? ['free the port there'] : []),
+    ];
+    const ofServices = { ...problems.ofServices };
+    for (const [service, reasons] of Object.entries(groupedByService(dead))) {
+      ofServices[service] = [...(ofServices[service] ?? []), ...reasons];
+    }
+    const state = 'not fully served';
+    return { state, isServed: false, ofServices, why: [...why, ...problems.open], cures: [...new Set(cures)] };
+  }
+  const addresses = (ingress.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
+  const behind = [...new Set(backends.map(({ service }) => service))];
+  const silent = await Promise.all(
+    behind.map(async (service) => silentPorts(service, await slicesOf(namespace, service.metadata.name, sources), sources)),
+  );
+  const isClosed = silent.some(({ closed }) => closed);
+  return {
+    state: isClosed ? 'not fully served' : problems.isPerhapsClosed ? 'perhaps not served' : 'served',
+    isServed: !isClosed && !problems.isPerhapsClosed,
+    why: [...problems.open, `requests come in at ${listed(addresses) || 'no address yet'}`, ...silent.flatMap(({ why }) => why)],
+    cures: isClosed ? [programCure] : [],
+  };
+}

@@ -1,0 +1,40 @@
+/** The objects of other controllers that annotations of Ingresses name. */
+import type { IngressClass } from '../../machinery/kind-types.ts';
+import type * as r from '../../machinery/resources.ts';
+import { isReason } from '../../machinery/status.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+import { kongClusterPlugins, kongConsumers, kongPlugins } from '../../routing/kong/types.ts';
+import type { KongView } from '../../routing/kong/view.ts';
+import { middlewares, tlsOptions } from '../../routing/traefik/types.ts';
+import type { TraefikView } from '../../routing/traefik/view.ts';
+import type { Sources } from '../sources.ts';
+
+/** Undefined: the caller may not read them, or nobody has defined them. */
+export async function traefikOf(sources: Sources): Promise<TraefikView | undefined> {
+  const list = async <T extends KubeObject>(resources: readonly r.Resource<T>[]) => {
+    const found = await Promise.all(resources.map((one) => sources.list(one)));
+    return found.some((one) => one) ? found.flatMap((one) => one ?? []) : undefined;
+  };
+  const [found, options] = [await list(middlewares), await list(tlsOptions)];
+  return found && options && { routes: [], middlewares: found, options };
+}
+
+/** Undefined: the caller may not read them. Where nobody has defined them there are none. */
+export async function kongOf(sources: Sources, classes: readonly IngressClass[]): Promise<KongView | undefined> {
+  const list = <T extends KubeObject>(resource: r.Resource<T>) =>
+    sources.need(resource).catch((error) => {
+      if (isReason(error, 'NotFound')) return [];
+      throw error;
+    });
+  try {
+    const [plugins, clusterPlugins, consumers] = [
+      await list(kongPlugins),
+      await list(kongClusterPlugins),
+      await list(kongConsumers),
+    ];
+    return { plugins, clusterPlugins, consumers, classes: classes.map(({ metadata }) => metadata.name) };
+  } catch (error) {
+    if (isReason(error, 'Forbidden')) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,86 @@
+/** What is wrong with an Ingress or a route, as far as the caller may know it. */
+import * as r from '../../machinery/resources.ts';
+import { isReason } from '../../machinery/status.ts';
+import type { Secret } from '../../machinery/types.ts';
+import { listed } from '../../machinery/words.ts';
+import type { FindSecret } from '../../routing/finders.ts';
+import type { Cause, RoutingProblem } from '../../routing/problems.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+
+export interface ReadSecrets {
+  find: FindSecret;
+  /** The Secrets, as `NAMESPACE/NAME`. The caller may not even know whether they exist. */
+  unread: ReadonlySet<string>;
+}
+
+/** `keys`: the Secrets that a server needs, as `NAMESPACE/NAME`. */
+export async function readSecrets(keys: readonly string[], sources: Sources): Promise<ReadSecrets> {
+  const found = new Map<string, Secret>();
+  const unread = new Set<string>();
+  for (const key of new Set(keys)) {
+    const [namespace = '', name = ''] = key.split('/');
+    try {
+      found.set(key, await sources.get(r.secrets, namespace, name));
+    } catch (error) {
+      if (isReason(error, 'Forbidden')) unread.add(key);
+      else if (!isReason(error, 'NotFound')) throw error;
+    }
+  }
+  return { find: (namespace, name) => found.get(`${namespace}/${name}`), unread };
+}
+
+/** The reasons that are about a service's clients alone, by service. */
+export type OfServices = Record<string, string[]>;
+
+export interface KnownProblems extends Pick<Explanation, 'why' | 'cures'> {
+  ofServices: OfServices;
+  /** What only those can tell who may read the Secrets. */
+  open: string[];
+  /** Perhaps nobody may come in. */
+  isPerhapsClosed: boolean;
+}
+
+export function knownProblems(problems: readonly RoutingProblem[], { unread }: ReadSecrets): KnownProblems {
+  const unreadOf = ({ cause }: RoutingProblem) => secretsOf(cause).filter((key) => unread.has(key));
+  const known = problems.filter((one) => unreadOf(one).length === 0);
+  const hidden = problems.filter((one) => !known.includes(one));
+  const open = hidden.map((one) => {
+    const secrets = listed(unreadOf(one));
+    return one.cause?.type === 'certificate'
+      ? `its certificate is in the Secret ${secrets}, which you may not read: if it is not valid, clients get a self-signed one`
+      : `who may come in is in Secrets that you may not read, so perhaps nobody may: ${secrets}`;
+  });
+  return {
+    why: known.map(({ message }) => message),
+    ofServices: groupedByService(known.map(({ cause, message }) => ({ service: serviceOf(cause), why: message }))),
+    cures: known.flatMap(({ cause }) => cureOf(cause)),
+    open: [...new Set(open)],
+    isPerhapsClosed: hidden.some(({ cause }) => cause?.type === 'visitors'),
+  };
+}
+
+function serviceOf(cause: Cause | undefined): string | undefined {
+  if (cause?.type === 'service') return cause.name;
+  return cause?.type === 'port' ? cause.service : undefined;
+}
+
+export function groupedByService(reasons: readonly { service: string | undefined; why: string }[]): OfServices {
+  const found: OfServices = {};
+  for (const { service, why } of reasons) if (service !== undefined) found[service] = [...(found[service] ?? []), why];
+  return found;
+}
+
+function secretsOf(cause: Cause | undefined): readonly string[] {
+  if (cause?.type === 'certificate') return [cause.secret];
+  return cause?.type === 'visitors' ? cause.secrets : [];
+}
+
+function cureOf(cause: Cause | undefined): string[] {
+  if (cause?.type === 'service') return [`create the service ${cause.name}, or name another`];
+  if (cause?.type === 'port') return [`name a port that ${cause.service} has: ${listed(cause.ports.map(String))}`];
+  const names = secretsOf(cause).map((key) => key.slice(key.indexOf('/') + 1));
+  if (names.length === 0) return [];
+  if (cause?.type === 'visitors') return [`say who may come in, in the Secret ${listed(names, 'or')}`];
+  return [`put a certificate and its key into the Secret ${names[0]} (kubectl create secret tls)`];
+}

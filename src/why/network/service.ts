@@ -1,0 +1,68 @@
+/** Why a Service leads nowhere. */
+import * as r from '../../machinery/resources.ts';
+import type { EndpointSlice, Service } from '../../machinery/types.ts';
+import { counted, listed } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+import { missingBackends, programAt, programCure, slicesOf } from './backends.ts';
+import { portsMissing } from './machine-ports.ts';
+
+export async function explainService(service: Service, sources: Sources): Promise<Explanation> {
+  const { metadata, spec, status } = service;
+  if (spec?.type === 'ExternalName') {
+    return {
+      state: 'an alias (ExternalName)',
+      why: [`its name leads to ${spec.externalName}, outside of the cluster`],
+      cures: [],
+    };
+  }
+  const missing = await missingBackends(service, sources);
+  const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, hostname }) => ip ?? hostname ?? []);
+  const pending = spec?.type === 'LoadBalancer' && balanced.length === 0;
+  const own = !spec?.loadBalancerClass;
+  const address = pending
+    ? [
+        own
+          ? 'it has no address for clients outside yet'
+          : `it waits for an address from ${spec?.loadBalancerClass}, which is not part of the cluster`,
+      ]
+    : [];
+  const slices = await slicesOf(metadata.namespace ?? '', metadata.name, sources);
+  const taken = own ? await portsMissing(service, slices, sources) : [];
+  const cures = taken.length > 0 ? ['free the port there, or use another one'] : [];
+  if (missing) return { ...missing, why: [...missing.why, ...address, ...taken], cures: [...missing.cures, ...cures] };
+  const endpoints = slices.flatMap(({ endpoints }) => endpoints ?? []);
+  const ready = endpoints.filter(({ conditions }) => conditions?.ready !== false);
+  const ips = listed([...new Set(ready.flatMap(({ addresses }) => addresses[0] ?? []))]);
+  const where = spec?.clusterIP && spec.clusterIP !== 'None' ? `${spec.clusterIP} leads` : 'its name leads';
+  const others = endpoints.length - ready.length;
+  const what = ready.some(({ targetRef }) => targetRef?.kind === 'Pod') ? 'ready pod' : 'endpoint';
+  const programs = await silentPorts(service, slices, sources);
+  const working = taken.length > 0 ? 'working, but not on every machine' : 'working';
+  return {
+    state: programs.closed ? 'leads to a port at which no program listens' : pending ? 'no address outside yet' : working,
+    why: [
+      ...address,
+      ...taken,
+      `${where} to ${counted(ready.length, what)}: ${ips}`,
+      ...(others > 0 ? [`${others} not ready`] : []),
+      ...programs.why,
+    ],
+    cures: programs.closed ? [...cures, programCure] : cures,
+  };
+}
+
+type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
+
+/** Ports at which nobody listens, surely (`closed`) or perhaps. */
+export async function silentPorts({ metadata }: Service, slices: readonly EndpointSlice[], sources: Sources) {
+  const isReady = ({ targetRef, conditions }: Endpoint) => targetRef?.kind === 'Pod' && conditions?.ready !== false;
+  const ready = slices.find(({ endpoints }) => endpoints?.some(isReady));
+  const name = ready?.endpoints?.find(isReady)?.targetRef?.name;
+  const pod = name ? await sources.find(r.pods, metadata.namespace, name) : undefined;
+  const ports = ready?.ports ?? [];
+  const programs = await Promise.all(
+    ports.map(({ port = 0, protocol = 'TCP' }) => programAt(pod, `pod ${name}`, port, protocol, sources)),
+  );
+  return { closed: programs.some(({ closed }) => closed), why: programs.flatMap(({ why }) => why) };
+}

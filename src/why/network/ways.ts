@@ -1,0 +1,200 @@
+/** The ways from outside to the pods of applications: over which address, Ingress or route, and Service, and what is broken on each. */
+
+import type { Ingress } from '../../machinery/kind-types.ts';
+import { leadsTo, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
+import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
+import * as r from '../../machinery/resources.ts';
+import type { EndpointSlice, KubeObject, Service } from '../../machinery/types.ts';
+import { plain } from '../../machinery/words.ts';
+import { gateways as gatewayResource, routeResources } from '../../routing/gateway/resources.ts';
+import type { Gateway, GatewayCondition, GatewayRoute, Listener } from '../../routing/gateway/types.ts';
+import type { Sources } from '../sources.ts';
+import { missingBackends } from './backends.ts';
+import { explainIngress } from './ingress.ts';
+import { groupedByService, type OfServices } from './routing-problems.ts';
+
+export interface Way {
+  /** The address as in a browser, such as `https://shop.example.com/cart`. The host `*` is any name that leads to the machines. */
+  address: string;
+  /** The namespace, which may be another than that of the entrance. */
+  namespace: string;
+  service: string;
+  port: string;
+  /** Pods, or other endpoints, that answer there. */
+  ready: number;
+}
+
+/** An object that lets clients in. */
+export interface Entrance {
+  /** The resource, as in `kubectl get RESOURCE`. */
+  resource: string;
+  kind: string;
+  namespace: string;
+  name: string;
+  ways: Way[];
+  problems: string[];
+  /** The problems that are about the ways to one service alone, by service. */
+  problemsOf?: OfServices;
+}
+
+/** Further ones are left out. */
+const entrancesMax = 200;
+const usualPorts: Record<string, number> = { http: 80, https: 443 };
+
+/** `namespace`: only its own. */
+export async function entrances(
+  namespace: string | undefined,
+  sources: Sources,
+): Promise<{ entrances: Entrance[]; more: number }> {
+  const options = namespace ? { namespace } : {};
+  const list = async <T extends KubeObject>(resource: r.Resource<T>) => (await sources.list(resource, options)) ?? [];
+  const [services, slices, ingresses, gateways] = await Promise.all([
+    list(r.services),
+    list(r.endpointSlices),
+    list(r.ingresses),
+    sources.list(gatewayResource),
+  ]);
+  const routes = gateways
+    ? (
+        await Promise.all(routeResources.map(async (resource) => (await list(resource)).map((route) => ({ resource, route }))))
+      ).flat()
+    : [];
+  const behind = new Behind(services, slices);
+  const open = services.filter(({ spec }) => spec?.type === 'LoadBalancer' || spec?.type === 'NodePort');
+  const all = [
+    ...ingresses.map((ingress) => () => ofIngress(ingress, behind, sources)),
+    ...routes.map((one) => () => ofRoute(one, gateways ?? [], behind, sources)),
+    ...open.map((service) => () => ofService(service, behind, sources)),
+  ];
+  const found: Entrance[] = [];
+  for (const look of all.slice(0, entrancesMax)) found.push(await look());
+  return { entrances: found, more: Math.max(0, all.length - entrancesMax) };
+}
+
+/** Services and what answers behind them. */
+class Behind {
+  readonly #services: ReadonlyMap<string, Service>;
+  readonly #slices: ReadonlyMap<string, readonly EndpointSlice[]>;
+
+  constructor(services: readonly Service[], slices: readonly EndpointSlice[]) {
+    this.#services = new Map(services.map((service) => [`${service.metadata.namespace}/${service.metadata.name}`, service]));
+    this.#slices = Map.groupBy(slices, serviceKeyOf);
+  }
+
+  port(
+    namespace: string,
+    name: string,
+    wanted: string | number | undefined,
+  ): { service: Service; port: ServicePort } | undefined {
+    const service = this.#services.get(`${namespace}/${name}`);
+    const port = service?.spec?.ports?.find((one) => one.name === wanted || one.port === wanted);
+    return service && port ? { service, port } : undefined;
+  }
+
+  way(address: string, namespace: string, service: string, wanted: string | number | undefined): Way {
+    const found = this.port(namespace, service, wanted);
+    const slices = (this.#slices.get(`${namespace}/${service}`) ?? []).filter((slice) => found && leadsTo(slice, found.port));
+    const ready = new Set(
+      slices.flatMap(({ endpoints }) =>
+        (endpoints ?? []).flatMap(({ addresses, conditions }) => (conditions?.ready === false ? [] : (addresses[0] ?? []))),
+      ),
+    );
+    return { address, namespace, service, port: String(wanted ?? ''), ready: ready.size };
+  }
+}
+
+const named = ({ metadata }: KubeObject, { group, resource, kind }: r.Resource) => ({
+  resource: group ? `${resource}.${group}` : resource,
+  kind,
+  namespace: metadata.namespace ?? '',
+  name: metadata.name,
+});
+
+async function ofIngress(ingress: Ingress, behind: Behind, sources: Sources): Promise<Entrance> {
+  const { spec, metadata } = ingress;
+  const secure = new Set((spec?.tls ?? []).flatMap(({ hosts = [] }) => hosts));
+  const place = (host = '*', path = '/') => `${secure.has(host) ? 'https' : 'http'}://${host}${path}`;
+  const paths = (spec?.rules ?? []).flatMap(({ host, http }) =>
+    (http?.paths ?? []).map(({ path, backend }) => ({ address: place(host, path), backend })),
+  );
+  if (spec?.defaultBackend) paths.push({ address: place(), backend: spec.defaultBackend });
+  const ways = paths.flatMap(({ address, backend: { service } }) =>
+    service ? [behind.way(address, metadata.namespace ?? '', service.name, service.port?.name ?? service.port?.number)] : [],
+  );
+  const { isServed, why, ofServices } = await explainIngress(ingress, sources);
+  return { ...named(ingress, r.ingresses), ways, problems: isServed ? [] : why, ...(ofServices && { problemsOf: ofServices }) };
+}
+
+async function ofRoute(
+  { resource, route }: { resource: r.Resource<GatewayRoute>; route: GatewayRoute },
+  gateways: readonly Gateway[],
+  behind: Behind,
+  sources: Sources,
+): Promise<Entrance> {
+  const { namespace = '' } = route.metadata;
+  const { parentRefs = [], hostnames, rules = [] } = route.spec;
+  const parents = parentRefs.flatMap((parent) => {
+    const gateway = gateways.find(
+      ({ metadata }) => metadata.name === parent.name && metadata.namespace === (parent.namespace ?? namespace),
+    );
+    const listeners = (gateway?.spec.listeners ?? []).filter(
+      ({ name, port }) => (parent.sectionName ?? name) === name && (parent.port ?? port) === port,
+    );
+    return gateway ? [{ gateway, listeners }] : [];
+  });
+  const origins = [
+    ...new Set(parents.flatMap(({ listeners }) => listeners.flatMap((listener) => originsOf(listener, hostnames)))),
+  ];
+  const ways: Way[] = [];
+  const dead = new Map<string, string>();
+  const problems = new Set([
+    ...refusals(route.status?.parents.flatMap(({ conditions }) => conditions)),
+    ...parents.flatMap(listenerProblems),
+  ]);
+  if (parents.length === 0) problems.add('none of its parentRefs is a Gateway that exists and that you may read');
+  for (const { matches = [], backendRefs = [] } of rules) {
+    const paths = [...new Set(matches.length > 0 ? matches.map(({ path }) => path?.value ?? '') : [''])];
+    for (const { name, port, kind = 'Service', namespace: home = namespace } of backendRefs) {
+      if (kind !== 'Service') continue;
+      for (const origin of origins) for (const path of paths) ways.push(behind.way(origin + path, home, name, port));
+      const found = behind.port(home, name, port);
+      const missing = found && (await missingBackends(found.service, sources, found.port));
+      if (missing) dead.set(name, `service ${name} ${missing.isPortDead ? '' : 'has '}${missing.state}: ${missing.why[0]}`);
+    }
+  }
+  const problemsOf = groupedByService([...dead].map(([service, why]) => ({ service, why })));
+  return { ...named(route, resource), ways, problems: [...problems, ...dead.values()], problemsOf };
+}
+
+function originsOf({ protocol, hostname, port }: Listener, hostnames: readonly string[] | undefined): string[] {
+  const scheme = protocol.toLowerCase();
+  const suffix = usualPorts[scheme] === port ? '' : `:${port}`;
+  return (hostnames?.length ? hostnames : [hostname || '*']).map((host) => `${scheme}://${host}${suffix}`);
+}
+
+/** The conditions that must hold. */
+const needed = ['Accepted', 'ResolvedRefs', 'Programmed'];
+
+const refusals = (conditions: readonly GatewayCondition[] = []) =>
+  conditions.flatMap(({ type, status, message }) => (needed.includes(type) && status === 'False' ? [plain(message)] : []));
+
+const listenerProblems = ({ gateway, listeners }: { gateway: Gateway; listeners: readonly Listener[] }) =>
+  listeners.flatMap(({ name }) =>
+    refusals(gateway.status?.listeners?.find((one) => one.name === name)?.conditions).map(
+      (message) => `listener ${name} of Gateway ${gateway.metadata.name}: ${message}`,
+    ),
+  );
+
+async function ofService(service: Service, behind: Behind, sources: Sources): Promise<Entrance> {
+  const { metadata, spec, status } = service;
+  const { namespace = '', name } = metadata;
+  const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, hostname }) => ip ?? hostname ?? []);
+  const ways = (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = 'TCP' }) => {
+    const scheme = protocol.toLowerCase();
+    const addresses = balanced.map((address) => `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port}`);
+    if (addresses.length === 0 && nodePort) addresses.push(`${scheme}://*:${nodePort}`);
+    return addresses.map((address) => behind.way(address, namespace, name, port));
+  });
+  const missing = await missingBackends(service, sources);
+  return { ...named(service, r.services), ways, problems: missing ? [`${missing.state}: ${missing.why[0]}`] : [] };
+}

@@ -1,0 +1,132 @@
+/** Why a container of a pod does not run, and what would mend it. Pure. */
+import { isAgentError } from '../../agent/errors.ts';
+import { formatReference, parseReference } from '../../agent/images/reference.ts';
+import { failedProbe } from '../../controllers/decision-records/failed-probe.ts';
+import { type Finding, findingOn } from '../../machinery/findings.ts';
+import type { Container, ContainerStatus, Event, Pod } from '../../machinery/types.ts';
+import { durationText, plain, sinceText } from '../../machinery/words.ts';
+import { exitText } from '../decision-text.ts';
+import { findingCure } from '../finding-cures.ts';
+
+/** Why a container waits, and what would mend it. `images`: the names of those that its machine has. */
+export function stuckContainer(
+  { metadata, spec }: Pod,
+  container: ContainerStatus,
+  { events, images, nowMs }: { events: readonly Event[]; images: readonly string[]; nowMs: number },
+) {
+  const { name, image, state, restartCount } = container;
+  const logs = `kubectl logs ${metadata.name} -c ${name} -n ${metadata.namespace}`;
+  const { reason = '', message = '' } = state?.waiting ?? {};
+  switch (reason) {
+    case 'CrashLoopBackOff': {
+      const delay = findingsOn(events, 'restart-delayed').find((one) => one.container === name);
+      const next = delay ? `${durationText(delay.seconds)} after its last end` : 'delayed';
+      const why = `container ${restartWords(container, events, nowMs)}; the next start is ${next}`;
+      const inits = spec?.initContainers ?? [];
+      const own = [...(spec?.containers ?? []), ...inits].find((each) => each.name === name);
+      const wanted = inits.some((each) => each === own && each.restartPolicy !== 'Always') ? 'succeed' : 'keep running';
+      return { state: reason, why, cure: crashCure(container, own, failedProbe(events, name), wanted, logs) };
+    }
+    case 'ErrImagePull':
+    case 'ImagePullBackOff':
+    case 'InvalidImageName':
+    case 'ErrImageNeverPull': {
+      const wanted = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].find((each) => each.name === name);
+      const failure = findingsOn(events, 'image-not-pulled').find((one) => one.image === wanted?.image);
+      const why = plain(failure?.why ?? message);
+      if (wanted?.imagePullPolicy === 'Always' && images.includes(fullName(wanted.image ?? ''))) {
+        return {
+          state: reason,
+          why: `${spec?.nodeName} has the image ${wanted.image}, but by its imagePullPolicy Always container ${name} waits for the registry, too: ${why}`,
+          cure: 'set its imagePullPolicy to IfNotPresent, or push the image to the registry',
+        };
+      }
+      return {
+        state: reason,
+        why: `the image ${image} of container ${name} is not available: ${why}`,
+        cure: 'check its name, its registry and imagePullSecrets',
+      };
+    }
+    case 'ContainerCreating': {
+      const event = warningOf(events);
+      const why = event
+        ? `container ${name} is not created yet: ${plain(event.message ?? '')}`
+        : `container ${name} is being created`;
+      return {
+        state: 'starting',
+        why,
+        cure: event ? findingCure(findingOn(event), metadata.namespace ?? '') : 'wait until its machine has created it',
+      };
+    }
+    default: {
+      const why = `container ${name} waits: ${[reason, plain(message)].filter(Boolean).join(': ')}`;
+      const place = ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `spec.${list}{${name}}`);
+      const own = events.find(({ type, involvedObject: { fieldPath = '' } }) => type === 'Warning' && place.includes(fieldPath));
+      const failure = own && findingOn(own);
+      return {
+        state: reason || 'starting',
+        why,
+        cure: restartCount > 0 ? 'make its program keep running' : findingCure(failure, metadata.namespace ?? ''),
+      };
+    }
+  }
+}
+
+/** The name as machines list their images. A name that is none is on no list. */
+function fullName(image: string): string {
+  try {
+    return formatReference(parseReference(image));
+  } catch (error) {
+    if (isAgentError(error, 'InvalidImageName')) return image;
+    throw error;
+  }
+}
+
+function crashCure(
+  { name, lastState }: ContainerStatus,
+  own: Container | undefined,
+  probe: string | undefined,
+  wanted: string,
+  logs: string,
+): string {
+  const { exitCode, reason } = lastState?.terminated ?? {};
+  if (reason === 'OOMKilled') {
+    const limit = own?.resources?.limits?.memory;
+    return limit ? `raise its memory limit of ${limit}, or make ${name} use less` : `make ${name} use less memory`;
+  }
+  if (reason === 'StartError') return 'name a program in its command that the image contains';
+  if (probe) return `make its ${probe} probe succeed, or let it wait longer (initialDelaySeconds, failureThreshold)`;
+  if (exitCode === 0) return `make the program in ${name} keep running (a program that finishes belongs in a Job)`;
+  return `make the program in ${name} ${wanted}: ${logs} --previous shows its last output`;
+}
+
+/** `web has ended 3 times, last 5 s ago with exit code 1 after 2 s`. */
+export function restartWords(
+  { name, restartCount, lastState, state }: ContainerStatus,
+  events: readonly Event[],
+  nowMs: number,
+): string {
+  const last = lastState?.terminated ?? state?.terminated;
+  const times = restartCount === 1 ? 'once' : `${restartCount} times`;
+  if (!last) return `${name} was restarted ${times}`;
+  const { exitCode, reason, startedAt, finishedAt, message } = last;
+  const seconds = (Date.parse(finishedAt ?? '') - Date.parse(startedAt ?? '')) / 1_000;
+  const ran = Number.isNaN(seconds) ? '' : ` after ${durationText(seconds)}`;
+  const probe = failedProbe(events, name);
+  const failure = findingsOn(events, 'probe-failed').find((one) => one.probe === probe && one.container === name);
+  const answer = failure ? ` (${plain(failure.answer)})` : '';
+  const because = probe ? ` because its ${probe} probe failed${answer}` : '';
+  const said = reason === 'StartError' && message ? `: ${plain(message)}` : '';
+  return `${name} was restarted ${times}; it last ended ${sinceText(finishedAt, nowMs)} ago with ${exitText(exitCode, reason)}${ran}${because}${said}`;
+}
+
+/** The latest first, like the events. */
+function findingsOn<T extends Finding['type']>(events: readonly Event[], type: T): Extract<Finding, { type: T }>[] {
+  const isOne = (one: Finding | undefined): one is Extract<Finding, { type: T }> => one?.type === type;
+  return events.map(findingOn).filter(isOne);
+}
+
+/** What goes wrong now. */
+export function warningOf(events: readonly Event[]): Event | undefined {
+  return events.find(({ type, reason }) => type === 'Warning' && reason !== 'FailedScheduling');
+}

@@ -1,0 +1,32 @@
+/** Who has the devices that a pod does not get for its ResourceClaims. */
+import type { Refusal } from '../../machinery/decisions.ts';
+import * as r from '../../machinery/resources.ts';
+import { listed } from '../../machinery/words.ts';
+import type { Sources } from '../sources.ts';
+
+/** Only the first are told, since the others are of the same kind. */
+const toldMax = 5;
+
+/** The pods that have devices of the classes that are short. */
+export async function deviceUsers(refusals: readonly Refusal[], sources: Sources): Promise<string[]> {
+  const classes = new Set(
+    refusals.flatMap(({ devices }) => (devices && devices.free < devices.matching ? devices.deviceClass : [])),
+  );
+  const claims = classes.size > 0 ? await sources.list(r.resourceClaims) : undefined;
+  return [...classes].flatMap((name) => {
+    const told = (claims ?? []).flatMap(({ metadata, spec, status }) => {
+      const requests = (spec.devices?.requests ?? []).flatMap(({ name: request, exactly, firstAvailable = [] }) =>
+        exactly?.deviceClassName === name || firstAvailable.some(({ deviceClassName }) => deviceClassName === name)
+          ? request
+          : [],
+      );
+      const users = (status?.reservedFor ?? []).map((user) => `${metadata.namespace}/${user.name}`);
+      return (status?.allocation?.devices?.results ?? [])
+        .filter(({ request }) => requests.includes(request.split('/')[0] as string))
+        .map(({ pool, device }) => `${device} of ${pool} is used by ${listed(users)}`);
+    });
+    const left = told.length - toldMax;
+    if (told.length === 0) return [];
+    return [`${name}: ${told.slice(0, toldMax).join(', ')}${left > 0 ? `, and ${left} more` : ''}`];
+  });
+}

@@ -1,0 +1,34 @@
+/** How the memory of a pod grew before one of its containers was killed for it. */
+import type { Pod } from '../../machinery/types.ts';
+import type { UsageAnswer } from '../../machinery/usage.ts';
+import { amountText, durationText } from '../../machinery/words.ts';
+
+/** A container that crashes again and again is killed soon after each start, so the time before counts as well. */
+const beforeMs = 6 * 3_600_000;
+
+/** When it happened last; undefined when it did not. */
+export function memoryKillOf({ status }: Pod): number | undefined {
+  const kills = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+    .flatMap(({ state, lastState }) => [state?.terminated, lastState?.terminated])
+    .flatMap((end) => (end?.reason === 'OOMKilled' ? Date.parse(end.finishedAt ?? '') : []))
+    .filter((endedMs) => !Number.isNaN(endedMs));
+  return kills.length > 0 ? Math.max(...kills) : undefined;
+}
+
+export const windowOf = (killedMs: number) => ({ fromMs: killedMs - beforeMs, toMs: killedMs });
+
+/** Undefined when it did not grow, as far as is known. */
+export function memoryWords({ metadata }: Pod, killedMs: number, { items }: UsageAnswer): string | undefined {
+  const { fromMs, toMs } = windowOf(killedMs);
+  const own = items.find(({ uid }) => uid === metadata.uid);
+  const before = (own?.at ?? []).flatMap((seconds, index) => {
+    const bytes = own?.memory?.[index];
+    return typeof bytes === 'number' && seconds * 1_000 >= fromMs && seconds * 1_000 <= toMs ? [{ seconds, bytes }] : [];
+  });
+  const [first] = before;
+  const most = before.reduce((most, one) => (one.bytes > most.bytes ? one : most), first ?? { seconds: 0, bytes: 0 });
+  if (!first || most.bytes === first.bytes) return undefined;
+  const [from, to] = [first, most].map(({ bytes }) => amountText('memory', bytes));
+  const shown = `kontiki top pod ${metadata.name} -n ${metadata.namespace}`;
+  return `before it was killed, the pod used ${from}, and ${to} ${durationText(most.seconds - first.seconds)} later: ${shown} shows the curve`;
+}

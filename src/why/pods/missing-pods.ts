@@ -1,0 +1,65 @@
+/** Why workloads lack pods: those that cannot be created, and those that are not ready. */
+import { isFinished } from '../../controllers/pod-state.ts';
+import { findingOn } from '../../machinery/findings.ts';
+import * as r from '../../machinery/resources.ts';
+import { formatLabelSelector } from '../../machinery/selectors.ts';
+import type { KubeObject, LabelSelector, Pod } from '../../machinery/types.ts';
+import { counted, listed, plain } from '../../machinery/words.ts';
+import type { Sources } from '../sources.ts';
+import { explainPod } from './pod.ts';
+
+/** Pods whose reasons are looked for; the others are counted. */
+const lookedAtMax = 4;
+
+/** Events tell that the last pod could not be made, for workloads that lack pods and whose status does not say why. */
+export async function whyNotMade(owner: KubeObject, sources: Sources, what = 'pods'): Promise<string | undefined> {
+  const last = (await sources.events(owner)).find(({ reason }) => reason === 'FailedCreate' || reason === 'SuccessfulCreate');
+  if (last?.reason !== 'FailedCreate') return undefined;
+  const finding = findingOn(last);
+  return `${what} cannot be created: ${plain(finding?.type === 'not-created' ? finding.why : (last.message ?? ''))}`;
+}
+
+/**
+ * The pods that the selector names. Finished ones have been replaced, so the latest that failed only counts while there are too few
+ * others.
+ */
+export async function ownPods(
+  { metadata }: KubeObject,
+  selector: LabelSelector | undefined,
+  wanted: number,
+  sources: Sources,
+): Promise<Pod[] | undefined> {
+  const options = { namespace: metadata.namespace ?? '', labelSelector: formatLabelSelector(selector) };
+  const all = await sources.list(r.pods, options);
+  const present = all?.filter((pod) => !isFinished(pod));
+  if (!all || !present || present.length >= wanted) return present;
+  const createdMs = (pod: Pod) => Date.parse(pod.metadata.creationTimestamp ?? '');
+  const failed = all.filter(({ status }) => status?.phase === 'Failed').sort((a, b) => createdMs(b) - createdMs(a));
+  return [...present, ...failed.slice(0, 1)];
+}
+
+/**
+ * Why some pods are not ready. Those with equal reasons are told together. `areAwaited`: another pod can only come when one that is being
+ * deleted is gone.
+ */
+export async function unreadyPods(
+  pods: readonly Pod[] | undefined,
+  sources: Sources,
+  areAwaited = false,
+): Promise<{ why: string[]; cures: string[] }> {
+  const unready = (pods ?? []).filter(({ status, metadata }) => {
+    if (metadata.deletionTimestamp) return areAwaited;
+    const ready = status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
+    return !ready && status?.phase !== 'Succeeded';
+  });
+  const looked = await Promise.all(
+    unready.slice(0, lookedAtMax).map(async (pod) => ({ name: pod.metadata.name, ...(await explainPod(pod, sources)) })),
+  );
+  const groups = Map.groupBy(looked, ({ state, why }) => `${state}: ${why[0] ?? ''}`);
+  const why = [...groups].map(
+    ([text, same]) => `${listed(same.map(({ name }) => name))} ${same.length === 1 ? 'is' : 'are'} ${text}`,
+  );
+  const others = unready.length - looked.length;
+  if (others > 0) why.push(`${counted(others, 'other pod')} not ready either`);
+  return { why, cures: [...new Set(looked.flatMap(({ cures }) => cures.slice(0, 2)))].slice(0, 3) };
+}

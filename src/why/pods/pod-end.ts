@@ -1,0 +1,45 @@
+/** Why a pod has ended, or is still there after its deletion. */
+import { needsLease } from '../../machinery/pods/lease-loss.ts';
+import type { Pod } from '../../machinery/types.ts';
+import { durationText, listed, plain } from '../../machinery/words.ts';
+import { exitText } from '../decision-text.ts';
+import type { Explanation } from '../explanation.ts';
+
+export function leaving(pod: Pod, lost: boolean, nowMs: number): Explanation {
+  const { metadata, spec } = pod;
+  const state = 'being deleted';
+  const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds = 0 } = metadata;
+  if (lost) {
+    const why = `its machine ${spec?.nodeName} is silent, so it is unknown whether the pod has stopped`;
+    if (needsLease(pod))
+      return {
+        state,
+        why: [why],
+        cures: ['bring that machine back, or wait until its lease has expired (a few seconds after it fell silent)'],
+      };
+    return { state, why: [why], cures: ['bring the machine back, or remove it: kubectl delete node, kontiki member remove'] };
+  }
+  const leftMs = Date.parse(deletionTimestamp ?? '') - nowMs;
+  if (leftMs > 0) {
+    const why = `its containers have ${durationText(leftMs / 1_000)} left to stop (grace period ${deletionGracePeriodSeconds} s)`;
+    return { state, why: [why], cures: [] };
+  }
+  if (finalizers.length > 0) {
+    return { state, why: [`finalizers delay the deletion: ${listed(finalizers)}`], cures: ['let whoever set them remove them'] };
+  }
+  return { state, why: [`${spec?.nodeName ?? 'its machine'} has not reported its end yet`], cures: [] };
+}
+
+export function ended({ status }: Pod): Explanation {
+  const { phase = '', reason, message } = status ?? {};
+  const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+  const failed = containers.flatMap(({ name, state }) => {
+    const { exitCode = 0, reason: why, message: said } = state?.terminated ?? {};
+    return exitCode === 0 ? [] : [`container ${name} ended with ${exitText(exitCode, why)}${said ? `: ${plain(said)}` : ''}`];
+  });
+  const own = [reason, message].filter((text) => text !== undefined && text !== '').map((text) => plain(text as string));
+  const why = [...(own.length > 0 ? [own.join(': ')] : []), ...failed];
+  if (phase === 'Succeeded') return { state: phase, why: ['all of its containers have ended with exit code 0'], cures: [] };
+  const cures = ['create it again, best by a controller such as a Job: a failed pod is not restarted'];
+  return { state: phase, why: why.length > 0 ? why : ['it has failed'], cures };
+}

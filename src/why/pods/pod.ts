@@ -1,0 +1,120 @@
+/** Why a pod is as it is: where it goes, what its containers wait for, why they ended, why it gets no connections. */
+import { findingOn } from '../../machinery/findings.ts';
+import { afterExit } from '../../machinery/pods/after-exit.ts';
+import * as r from '../../machinery/resources.ts';
+import type { ContainerStatus, Event, Pod } from '../../machinery/types.ts';
+import { counted, listed, plain, sinceText } from '../../machinery/words.ts';
+import { exitText } from '../decision-text.ts';
+import type { Explanation } from '../explanation.ts';
+import { findingCure } from '../finding-cures.ts';
+import type { Sources } from '../sources.ts';
+import { restartWords, stuckContainer, warningOf } from './containers.ts';
+import { memoryKillOf, memoryWords, windowOf } from './memory-kill.ts';
+import { ended, leaving } from './pod-end.ts';
+import { pendingClaim, waiting } from './unplaced-pod.ts';
+
+export async function explainPod(pod: Pod, sources: Sources): Promise<Explanation> {
+  const explanation = await presentState(pod, sources);
+  const killedMs = memoryKillOf(pod);
+  const words = killedMs && memoryWords(pod, killedMs, await sources.usage(pod, windowOf(killedMs).fromMs));
+  return words ? { ...explanation, why: [...explanation.why, words] } : explanation;
+}
+
+async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
+  const { spec, status, metadata } = pod;
+  const phase = status?.phase ?? 'Pending';
+  const node = spec?.nodeName ? await sources.find(r.nodes, undefined, spec.nodeName) : undefined;
+  const ready = node?.status?.conditions?.find(({ type }) => type === 'Ready');
+  const lost = ready?.status === 'Unknown';
+  if (metadata.deletionTimestamp) return leaving(pod, lost, sources.nowMs);
+  if (!spec?.nodeName) return phase === 'Failed' ? ended(pod) : await waiting(pod, sources);
+  if (phase === 'Succeeded' || phase === 'Failed') return ended(pod);
+  if (lost) {
+    const since = sinceText(ready.lastTransitionTime, sources.nowMs);
+    const isDaemon = metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === 'DaemonSet');
+    return {
+      state: 'unknown',
+      why: [`its machine ${spec.nodeName} has been silent for ${since}`],
+      cures: [`bring the machine back${isDaemon ? '' : '; otherwise its controller, if it has one, replaces the pod elsewhere'}`],
+    };
+  }
+  const events = await sources.events(pod);
+  const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+  const stuck = containers.filter(({ state }) => state?.waiting && !['PodInitializing'].includes(state.waiting.reason ?? ''));
+  const restarted = containers.filter(({ restartCount }) => restartCount > 0);
+  const sidecars = new Set(spec.initContainers?.flatMap(({ name, restartPolicy }) => (restartPolicy === 'Always' ? [name] : [])));
+  const initializing = status?.initContainerStatuses?.find(({ name, state }) => state?.running && !sidecars.has(name));
+  if (initializing) {
+    const since = sinceText(initializing.state?.running?.startedAt, sources.nowMs);
+    return {
+      state: phase,
+      why: [`its init container ${initializing.name} has run for ${since}`],
+      cures: [`wait until that container has ended: kubectl logs ${metadata.name} -c ${initializing.name} shows what it does`],
+    };
+  }
+  const isStarting = containers.length === 0 || stuck.some(({ state }) => state?.waiting?.reason === 'ContainerCreating');
+  const claim = isStarting ? await pendingClaim(pod, sources) : undefined;
+  if (claim) return { state: phase, why: [claim.why], cures: claim.cures };
+  if (stuck.length > 0) {
+    const machine = await sources.find(r.nodes, undefined, spec.nodeName);
+    const images = machine?.status?.images?.flatMap(({ names }) => names ?? []) ?? [];
+    const found = stuck.map((container) => stuckContainer(pod, container, { events, images, nowMs: sources.nowMs }));
+    return {
+      state: found[0]?.state ?? phase,
+      why: found.map(({ why }) => why),
+      cures: [...new Set(found.map(({ cure }) => cure))],
+    };
+  }
+  if (containers.length === 0) {
+    const event = warningOf(events);
+    const why = event ? plain(event.message ?? '') : `${spec.nodeName} has not started it yet`;
+    return { state: phase, why: [why], cures: event ? [findingCure(findingOn(event), metadata.namespace ?? '')] : [] };
+  }
+  const restarts = restarted.map((container) => `container ${restartWords(container, events, sources.nowMs)}`);
+  const isOver = ({ name, state }: ContainerStatus) => {
+    const container = [...(spec.initContainers ?? []), ...spec.containers].find((each) => each.name === name);
+    return container && state?.terminated && afterExit(spec, container, state.terminated.exitCode) === 'stays ended';
+  };
+  const kept = containers.filter((each) => sidecars.has(each.name) || status?.containerStatuses?.includes(each));
+  const unready = kept.filter((each) => !each.ready && !isOver(each) && each.state?.waiting?.reason !== 'PodInitializing');
+  if (unready.length > 0) {
+    const { event, probe } = failedCheck(events) ?? {};
+    const names = listed(unready.map(({ name }) => name));
+    const said = probe ? `its ${probe.probe} probe failed: ${plain(probe.answer)}` : plain(event?.message ?? '');
+    const why = event
+      ? `${counted(unready.length, 'container')} not ready (${names}): ${said}`
+      : `${counted(unready.length, 'container')} not ready yet: ${names}`;
+    const isProbed = [...(spec.containers ?? []), ...(spec.initContainers ?? [])].some(
+      (each) => (each.readinessProbe || each.startupProbe) && unready.some(({ name }) => name === each.name),
+    );
+    const cures = isProbed || event ? [`make its ${probe?.probe ?? 'readiness'} probe succeed`] : [];
+    return { state: 'running, not ready', why: [why, ...restarts], cures };
+  }
+  const over = kept.filter(isOver);
+  const left = listed(kept.flatMap((each) => (each.state?.running && !sidecars.has(each.name) ? [each.name] : [])));
+  if (over.length > 0 && left) {
+    const ends = over.map(({ name, state }) => `${name} has ended with ${exitText(state?.terminated?.exitCode ?? 0, undefined)}`);
+    return {
+      state: 'running',
+      why: [`${listed(ends)}, and the pod still runs ${left}`, ...restarts],
+      cures: [`end ${left}, too`],
+    };
+  }
+  const notReady = status?.conditions?.find(({ type, status }) => type === 'Ready' && status !== 'True');
+  if (notReady) {
+    const why = plain(notReady.message ?? notReady.reason ?? 'its condition Ready is not true');
+    return { state: 'running, not ready', why: [why, ...restarts], cures: [] };
+  }
+  const since = sinceText(status?.startTime, sources.nowMs);
+  return { state: 'running and ready', why: [`it has been on ${spec.nodeName} for ${since}`, ...restarts], cures: [] };
+}
+
+/** The latest failure of a startup or readiness probe. Events of earlier releases only have words for it. */
+function failedCheck(events: readonly Event[]): { event: Event; probe?: { probe: string; answer: string } } | undefined {
+  for (const event of events) {
+    const finding = findingOn(event);
+    const probe = finding?.type === 'probe-failed' ? finding : undefined;
+    if (event.reason === 'Unhealthy' && probe?.probe !== 'liveness') return { event, ...(probe && { probe }) };
+  }
+  return undefined;
+}

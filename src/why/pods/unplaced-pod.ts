@@ -1,0 +1,91 @@
+/** Why a pod has no machine yet, or waits there for its claims. */
+
+import { awaitedBy, isHeldBack, startAfter } from '../../machinery/pods/start-after.ts';
+import * as r from '../../machinery/resources.ts';
+import type { Pod } from '../../machinery/types.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { counted, listed, plain, solved } from '../../machinery/words.ts';
+import { placementWords } from '../../scheduler/placement-words.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+import { lookAtClaim, lossOfClaim } from '../volumes/claim.ts';
+import { deviceUsers } from './device-claims.ts';
+import { deviceWords } from './devices.ts';
+
+/** What keeps back the first claim of the pod that waits for something else than the pod. */
+export async function pendingClaim(pod: Pod, sources: Sources): Promise<{ why: string; cures: string[] } | undefined> {
+  for (const name of claimNamesOf(pod)) {
+    const claim = await sources.find(r.persistentVolumeClaims, pod.metadata.namespace, name);
+    if (!claim || (claim.status?.phase === 'Bound' && !(await lossOfClaim(claim, sources)))) continue;
+    const { why, cures, awaitsPod } = await lookAtClaim(claim, sources);
+    if (!awaitsPod) return { why: `claim ${name}: ${why[0]}`, cures };
+  }
+  return undefined;
+}
+
+export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> {
+  const { spec, status } = pod;
+  const state = 'Pending';
+  if (isHeldBack(pod) && spec?.schedulingGates?.length === 1) {
+    const awaited = awaitedBy(pod);
+    const names = awaited.map(({ name }) => name);
+    const why = `it starts after ${listed(awaited.map(({ name, state }) => `${name} is ${state}`))}`;
+    return {
+      state,
+      why: [why],
+      cures: [
+        `find out what keeps ${listed(names, 'or')} back, or remove the annotation ${startAfter} and the scheduling gate from the template`,
+      ],
+    };
+  }
+  const gates = (spec?.schedulingGates ?? []).map(({ name }) => name);
+  if (gates.length > 0) {
+    const keep = gates.length === 1 ? 'keeps' : 'keep';
+    const why = `${counted(gates.length, 'scheduling gate')} ${keep} it back: ${listed(gates)}`;
+    return { state, why: [why], cures: ['let whoever set the gates remove them'] };
+  }
+  const scheduler = spec?.schedulerName ?? 'default-scheduler';
+  if (scheduler !== 'default-scheduler') {
+    return {
+      state,
+      why: [`it waits for the scheduler ${scheduler}, which is not part of the cluster`],
+      cures: ['start that scheduler'],
+    };
+  }
+  const records = await sources.decisions(r.pods, pod);
+  const last = records.findLast(({ decision }) => ['unplaced', 'binding-failed', 'placed'].includes(decision.type))?.decision;
+  const room = status?.nominatedNodeName ? [`pods of lower priority make room for it on ${status.nominatedNodeName}`] : [];
+  if (last?.type === 'unplaced') {
+    const { why, cures } = placementWords(last);
+    const filters = new Set(last.refusals.map(({ filter }) => filter));
+    const labels = Object.entries(spec?.nodeSelector ?? {}).map(([key, value]) => `${key}=${value}`);
+    const asked = filters.has('NodeAffinity') && labels.length > 0 ? `; its nodeSelector asks for ${listed(labels)}` : '';
+    const claim = filters.has('VolumeBinding') ? await pendingClaim(pod, sources) : undefined;
+    const lacking = new Set(last.refusals.flatMap(({ short }) => (short?.resource.includes('/') ? short.resource : [])));
+    const machines = lacking.size > 0 ? await sources.list(r.nodes) : undefined;
+    const devices = [...lacking].flatMap((resource) => deviceWords(resource, machines ?? []) ?? []);
+    devices.push(...(await deviceUsers(last.refusals, sources)));
+    const placed = `${why}${asked}${claim ? `: ${claim.why}` : ''}`;
+    return { state, why: [placed, ...devices, ...room], cures: claim?.cures ?? cures };
+  }
+  if (last?.type === 'binding-failed') {
+    return {
+      state,
+      why: [`it could not be bound to ${last.node}: ${plain(last.message)}`],
+      cures: [solved],
+    };
+  }
+  const claims = claimNamesOf(pod);
+  if (last?.type === 'placed' && claims.length > 0) {
+    const volumes = claims.length === 1 ? 'volume' : 'volumes';
+    return {
+      state,
+      why: [`it goes to ${last.node} as soon as its ${volumes} can be used there`],
+      cures: [
+        `find out what its ${volumes} ${claims.length === 1 ? 'waits' : 'wait'} for: ${claims.map((name) => `kontiki why pvc/${name}`).join(', ')}`,
+      ],
+    };
+  }
+  const told = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False')?.message;
+  return { state, why: [told ? plain(told) : 'the scheduler has not tried it yet', ...room], cures: [] };
+}

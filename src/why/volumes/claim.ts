@@ -1,0 +1,125 @@
+/** Why a claim has no volume. */
+
+import { readiness } from '../../controllers/node-lifecycle/plan.ts';
+import { whyNotLocal } from '../../controllers/persistent-volume/local-volume.ts';
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import { storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
+import { selectedNode } from '../../machinery/volumes/binding.ts';
+import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { fullInMs, fullText } from '../../machinery/volumes/filling-up.ts';
+import { localProvisioner, localVolumeOf } from '../../machinery/volumes/local.ts';
+import { isMissing, lossCures, lossOf } from '../../machinery/volumes/lost.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { dataSourceOf, sourceVolume } from '../../machinery/volumes/snapshots.ts';
+import { listed, plain } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import type { Sources } from '../sources.ts';
+import { copiesWords } from './volume-copies.ts';
+
+export async function explainClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<Explanation> {
+  const { awaitsPod: _, ...explanation } = await lookAtClaim(claim, sources);
+  return explanation;
+}
+
+/** `awaitsPod`: it gets its volume when a pod that uses it is placed, so it keeps none back. */
+export async function lookAtClaim(
+  claim: PersistentVolumeClaim,
+  sources: Sources,
+): Promise<Explanation & { awaitsPod?: boolean }> {
+  const { metadata, spec, status } = claim;
+  const state = status?.phase ?? 'Pending';
+  const pods = await sources.list(r.pods, { namespace: metadata.namespace ?? '' });
+  const users = (pods ?? []).filter((pod) => claimNamesOf(pod).includes(metadata.name)).map((pod) => pod.metadata.name);
+  if (metadata.deletionTimestamp) {
+    const why =
+      users.length > 0
+        ? `pods still use it: ${listed(users)}`
+        : `finalizers delay the deletion: ${listed(metadata.finalizers ?? [])}`;
+    return { state: 'being deleted', why: [why], cures: users.length > 0 ? ['delete these pods'] : [] };
+  }
+  if (state === 'Bound') {
+    const lost = await lossOfClaim(claim, sources);
+    const volume = await volumeOf(claim, sources);
+    const copies = await copiesOfVolume(claim, volume, sources);
+    if (lost) {
+      const cures = [...(copies?.cures.slice(1) ?? []), ...lossCures(metadata.namespace ?? '', metadata.name)];
+      return { state: 'Lost', why: [`its volume ${lost}`], cures };
+    }
+    const used = users.length > 0 ? `used by ${listed(users)}` : 'no pod uses it';
+    const fullMs = volume && fullInMs(volume, sources.nowMs);
+    return {
+      state,
+      why: [
+        ...(fullMs === undefined ? [] : [`its volume ${fullText(fullMs)}`]),
+        `it has the volume ${spec?.volumeName}`,
+        ...(copies?.why ?? []),
+        used,
+      ],
+      cures: [
+        ...(fullMs === undefined ? [] : ['delete what is not needed, or ask for more in its resources.requests.storage']),
+        ...(copies?.cures ?? []),
+      ],
+    };
+  }
+  if (state === 'Lost') return { state, why: [`its volume ${spec?.volumeName} is gone`], cures: ['restore the volume'] };
+  const name = storageClassOf(claim);
+  const storageClass = name ? await sources.find(r.storageClasses, undefined, name) : undefined;
+  const event = (await sources.events(claim))[0];
+  const told = event ? [plain(event.message ?? '')] : [];
+  if (name && !storageClass) {
+    return {
+      state,
+      why: [`there is no storage class ${name}`, ...told],
+      cures: [`create the class ${name}, or a volume with that class`],
+    };
+  }
+  const impossible = storageClass?.provisioner === localProvisioner && (await whyNever(claim, storageClass, sources));
+  if (impossible) {
+    const cures = ['create it again, with settings that this class supports or with another class'];
+    return { state, why: [`class ${name} cannot give it a volume: ${impossible}`], cures };
+  }
+  const isAwaited = waitsForPod(storageClass) && !metadata.annotations?.[selectedNode];
+  if (isAwaited) return { ...awaiting(users, name), awaitsPod: true };
+  const why = name ? `class ${name} has not given it a volume yet` : 'it names no storage class, and no existing volume fits';
+  return { state, why: [why, ...told], cures: ['create a volume that fits its size, access modes and selector'] };
+}
+
+function awaiting([first, ...others]: readonly string[], storageClass: string | undefined): Explanation {
+  const why = first
+    ? `it waits until ${listed([first, ...others])} is placed on a machine`
+    : 'it gets a volume when a pod uses it';
+  return {
+    state: 'Pending',
+    why: [`${why} (class ${storageClass}: WaitForFirstConsumer)`],
+    cures: [first ? `find out what that pod waits for: kontiki why pod/${first}` : 'start a pod that uses it'],
+  };
+}
+
+/** Undefined also when the volume or the machines may not be looked at. */
+export async function lossOfClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<string | undefined> {
+  const volume = await volumeOf(claim, sources);
+  const machines = volume && localVolumeOf(volume) ? await sources.list(r.nodes) : undefined;
+  return volume && machines && lossOf(volume, (name) => machines.some(({ metadata }) => metadata.name === name));
+}
+
+/** Undefined for volumes without copies, and when the machines may not be looked at. */
+async function copiesOfVolume({ metadata }: PersistentVolumeClaim, volume: PersistentVolume | undefined, sources: Sources) {
+  const copies = volume && copiesOf(volume);
+  const machines = copies && (await sources.list(r.nodes));
+  if (!machines) return undefined;
+  const ready = new Set(machines.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
+  if (isMissing(volume)) ready.delete(localVolumeOf(volume)?.node ?? '');
+  const claim = { namespace: metadata.namespace ?? '', name: metadata.name };
+  return copiesWords(claim, copies, (name) => ready.has(name), sources.nowMs);
+}
+
+async function volumeOf({ spec }: PersistentVolumeClaim, sources: Sources): Promise<PersistentVolume | undefined> {
+  return spec?.volumeName ? sources.find(r.persistentVolumes, undefined, spec.volumeName) : undefined;
+}
+
+/** No pod and no machine would help. Undefined also when its source may not be looked at. */
+async function whyNever(claim: PersistentVolumeClaim, storageClass: StorageClass, sources: Sources): Promise<string | undefined> {
+  const volumes = dataSourceOf(claim) ? await sources.list(r.persistentVolumes, {}) : [];
+  return volumes && whyNotLocal(claim, storageClass, sourceVolume(claim, volumes));
+}

@@ -1,0 +1,67 @@
+/** What would happen if one of the machines failed now, in words. It is tried with the scheduler's own decisions. */
+import type { Clock } from '../../lib/clock.ts';
+import { listed } from '../../machinery/words.ts';
+import type { MachineFailure } from '../explanation.ts';
+import { type Effects, effectsOf, lives, lookAround, type MachinesOptions } from './machine-effects.ts';
+
+/** An answer is good for so long, and for longer where it took long: looking takes at most a fiftieth of the time. */
+const freshMs = 5_000;
+const freshTimes = 50;
+const lookMsMax = 60_000;
+const namedMax = 4;
+const linesMax = 8;
+
+export class MachineFailures {
+  readonly #options: MachinesOptions;
+  readonly #clock: Clock;
+  #latest: { untilMs: number; answer: Promise<MachineFailure[]> } | undefined;
+
+  constructor(options: MachinesOptions) {
+    this.#options = options;
+    this.#clock = options.clock;
+  }
+
+  /** The worst first; machines that have failed already are left out. */
+  look(): Promise<MachineFailure[]> {
+    const beginMs = this.#clock.monotonicMs();
+    if (this.#latest && this.#latest.untilMs > beginMs) return this.#latest.answer;
+    const latest = { untilMs: Number.POSITIVE_INFINITY, answer: this.#look(AbortSignal.timeout(lookMsMax)) };
+    this.#latest = latest;
+    latest.answer.then(
+      () => {
+        const nowMs = this.#clock.monotonicMs();
+        latest.untilMs = nowMs + Math.max(freshMs, freshTimes * (nowMs - beginMs));
+      },
+      () => {
+        this.#latest = undefined;
+      },
+    );
+    return latest.answer;
+  }
+
+  async #look(signal: AbortSignal): Promise<MachineFailure[]> {
+    const known = await lookAround(this.#options, signal);
+    const found: Effects[] = [];
+    for (const machine of known.rehearsal.nodes.filter(lives)) {
+      signal.throwIfAborted();
+      found.push(effectsOf(machine, await known.rehearsal.failing(machine), known));
+    }
+    return found
+      .sort((a, b) => b.weight - a.weight || a.machine.localeCompare(b.machine, 'en', { numeric: true }))
+      .map(({ machine, effects, harm }) => ({ machine, effects, harm }));
+  }
+}
+
+/** Lines for people: machines with the same effects together, the worst first. */
+export function failuresText(failures: readonly MachineFailure[]): string {
+  const together = [...Map.groupBy(failures, ({ effects }) => effects.join('; '))];
+  const lines = together.slice(0, linesMax).map(([effects, machines]) => {
+    return `  ${listed(
+      machines.map(({ machine }) => machine),
+      'or',
+      namedMax,
+    )}: ${effects}`;
+  });
+  if (together.length > linesMax) lines.push(`  and ${together.length - linesMax} more with less harm`);
+  return lines.length > 0 ? `If a machine failed now:\n${lines.join('\n')}\n` : '';
+}

@@ -1,0 +1,175 @@
+/** What the loss or the emptying of a machine does, in words: the outcome of a rehearsal, and what the scheduler does not know. */
+import { isReady } from '../../controllers/pod-state.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { Turns } from '../../lib/turns.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import { isReachable } from '../../machinery/volumes/binding.ts';
+import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { counted, listed } from '../../machinery/words.ts';
+import { placementWords } from '../../scheduler/placement-words.ts';
+import { Rehearsal, type RehearsalOptions } from '../../scheduler/rehearsal.ts';
+import { controllerOf, type Homeless, isReplaced, type Outcome } from '../../scheduler/trial.ts';
+import type { MachineFailure } from '../explanation.ts';
+
+export interface Voter {
+  name: string;
+  lives: boolean;
+}
+
+export interface MachinesOptions extends Omit<RehearsalOptions, 'client'> {
+  /** The system's client: answers are only for callers who may read all that they name. */
+  readonly client: () => Client;
+  readonly voters: () => Promise<readonly Voter[]>;
+}
+
+const namedMax = 4;
+
+/** The cluster at one moment. */
+export interface Known {
+  rehearsal: Rehearsal;
+  voting: readonly Voter[];
+  /** Volumes by the only machine that can reach them. */
+  volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
+  /** The machines with ready pods of each workload. */
+  copies: ReadonlyMap<string, ReadonlySet<string>>;
+}
+
+export async function lookAround({ voters, client, ...options }: MachinesOptions, signal: AbortSignal): Promise<Known> {
+  const rehearsal = await Rehearsal.open({ ...options, client: client() }, signal);
+  const volumes = (await client().list(r.persistentVolumes, { signal })).items;
+  return {
+    rehearsal,
+    voting: await voters(),
+    volumes: Map.groupBy(volumes, (volume) => onlyPlaceOf(volume, rehearsal.nodes)),
+    copies: await copiesIn(rehearsal, options.clock),
+  };
+}
+
+/** The machines that have a ready pod of each workload. */
+async function copiesIn(rehearsal: Rehearsal, clock: Clock): Promise<Map<string, Set<string>>> {
+  const turns = new Turns(clock);
+  const copies = new Map<string, Set<string>>();
+  for (const { metadata } of rehearsal.nodes) {
+    for (const pod of rehearsal.podsOn(metadata.name).filter(isReady)) {
+      const machines = copies.get(workloadOf(pod)) ?? new Set();
+      copies.set(workloadOf(pod), machines.add(metadata.name));
+    }
+    if (turns.over()) await turns.next();
+  }
+  return copies;
+}
+
+/** The machine that alone can reach the volume of a claim. */
+function onlyPlaceOf(volume: PersistentVolume, nodes: readonly Node[]): string | undefined {
+  if (!volume.spec?.claimRef || !volume.spec.nodeAffinity) return undefined;
+  if ((copiesOf(volume)?.current.length ?? 0) > 1) return undefined;
+  const local = localVolumeOf(volume);
+  if (local) return local.node;
+  const places = nodes.filter((node) => isReachable(volume, node));
+  return places.length === 1 ? places[0]?.metadata.name : undefined;
+}
+
+export const lives = ({ status }: Node) =>
+  status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false;
+
+export interface Effects extends MachineFailure {
+  /** The worst machine has the most. */
+  weight: number;
+  /** Pods that wait for volumes on the machine's disk. */
+  forDisk: readonly Pod[];
+}
+
+/** `staying`: pods that are not replaced although their machine is away. Left out: the machine is emptied, and answers. */
+export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: Known): Effects {
+  const { rehearsal, volumes, voting, copies } = known;
+  const { homeless, gone, kept, staying } = outcome;
+  const { name } = machine.metadata;
+  const isAway = staying !== undefined;
+  if (isAway && !rehearsal.nodes.some((node) => node !== machine && lives(node))) {
+    const effects = ['everything would stop, as no other machine runs'];
+    return { machine: name, effects, harm: 'all', weight: Number.POSITIVE_INFINITY, forDisk: [] };
+  }
+  const majority = isAway ? lostMajority(name, voting) : [];
+  const pods = rehearsal.podsOn(name).filter(({ metadata }) => !metadata.deletionTimestamp);
+  const onDisk = volumes.get(name) ?? [];
+  const claims = new Set(onDisk.map(claimOf));
+  const needsDisk = ({ pod }: Homeless) => claimNamesOf(pod).some((claim) => claims.has(`${pod.metadata.namespace}/${claim}`));
+  const forDisk = homeless.filter(needsDisk).map(({ pod }) => pod);
+  const crowded = homeless.filter((one) => !needsDisk(one));
+  const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
+  for (const pod of staying ?? []) lost.add(workloadOf(pod));
+  const leaving = pods.filter((pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && copies.get(workloadOf(pod))?.has(name));
+  const down = leaving.filter((pod) => copies.get(workloadOf(pod))?.size === 1);
+  const tell = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+  const back = isAway ? 'it is back' : 'it takes pods again';
+  const effects = [
+    ...majority,
+    ...tell(
+      crowded.map(({ pod }) => pod),
+      `would find no place elsewhere: ${crowded[0] && placementWords(crowded[0].decision).why}`,
+    ),
+    ...tell(forDisk, `would be down until ${back}, for volumes on its disk`),
+    ...tell(staying ?? [], 'would be down until it is back, as they tolerate that it is away'),
+    ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
+      tell(
+        held.map(({ pod }) => pod),
+        `would stay and hold up the drain: ${why}`,
+      ),
+    ),
+    ...tell(gone, `would be gone: no controller starts a new one${isAway ? '' : ' (a drain needs --force for this)'}`),
+    ...(isAway && onDisk.length > 0
+      ? [
+          `${counted(onDisk.length, 'volume')} would be missing, only on its disk: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
+        ]
+      : []),
+    ...tell(down, 'would be down until started elsewhere, with no copy on another machine'),
+  ];
+  const lasting = homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isAway ? onDisk.length : 0);
+  return {
+    machine: name,
+    effects: effects.length > 0 ? effects : ['all would go on'],
+    harm: majority.length > 0 ? 'all' : lasting > 0 ? 'some' : 'none',
+    weight: majority.length * 1e9 + lasting * 1e3 + down.length,
+    forDisk,
+  };
+}
+
+function whyKept(budgets: readonly PodDisruptionBudget[]): string {
+  const names = listed(budgets.map(nameOf));
+  if (budgets.length > 1) return `evictions are refused while several disruption budgets protect a pod, here ${names}`;
+  return `the disruption budget ${names} lets no more of them go`;
+}
+
+function lostMajority(name: string, voting: readonly Voter[]): string[] {
+  if (!voting.some((voter) => voter.name === name)) return [];
+  const needed = Math.floor(voting.length / 2) + 1;
+  const left = voting.filter((voter) => voter.lives && voter.name !== name).length;
+  if (left >= needed) return [];
+  return [
+    `nothing could be changed or started until it is back: ${left} of ${voting.length} voting machines would be left, ${needed} are needed`,
+  ];
+}
+
+/** The workload of a pod as people know it: a Deployment and not its ReplicaSet. */
+export function workloadOf(pod: Pod): string {
+  const { namespace, name, labels = {} } = pod.metadata;
+  const owner = controllerOf(pod);
+  const hash = owner?.kind === 'ReplicaSet' ? `-${labels['pod-template-hash']}` : '';
+  const full = owner?.name ?? name;
+  return `${namespace}/${hash && full.endsWith(hash) ? full.slice(0, -hash.length) : full}`;
+}
+
+export function namesOf(pods: readonly Pod[]): string {
+  const counts = new Map<string, number>();
+  for (const pod of pods) counts.set(workloadOf(pod), (counts.get(workloadOf(pod)) ?? 0) + 1);
+  const names = [...counts].map(([name, count]) => (count > 1 ? `${name} (${count} pods)` : name));
+  return listed(names, 'and', namedMax);
+}
+
+const nameOf = ({ metadata }: { metadata: { namespace?: string; name: string } }) => `${metadata.namespace}/${metadata.name}`;
+const claimOf = ({ spec }: PersistentVolume) => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;

@@ -1,0 +1,141 @@
+/** The pods that a workload would get if it were larger, as its controller makes them and admission changes them. Nothing is written. */
+import { sameTemplate } from '../../controllers/deployment/template.ts';
+import { podFromTemplate } from '../../controllers/owned-pods.ts';
+import { claimsOf, podOf } from '../../controllers/statefulset/identity.ts';
+import type { Client, NewObject } from '../../machinery/client/client.ts';
+import type { PersistentVolumeClaim, ResourceQuota, StatefulSet } from '../../machinery/kind-types.ts';
+import { addAmounts } from '../../machinery/pods/pod-resources.ts';
+import { inScopes, maskAmounts } from '../../machinery/pods/quota.ts';
+import { usageOf } from '../../machinery/pods/quota-usage.ts';
+import { compareQuantities } from '../../machinery/quantity.ts';
+import * as r from '../../machinery/resources.ts';
+import { badRequest, isReason } from '../../machinery/status.ts';
+import type { Deployment, KubeObject, Pod, ReplicaSet } from '../../machinery/types.ts';
+import { plain } from '../../machinery/words.ts';
+
+export interface NewPods {
+  pods: Pod[];
+  claims: PersistentVolumeClaim[];
+  /** Why the others are not created. Undefined: all are. */
+  refusal?: string;
+}
+
+interface Asked {
+  resource: r.Resource;
+  workload: KubeObject;
+  /** How many there are, and how many there would be. */
+  from: number;
+  to: number;
+  /** The system's client, as controllers have it. */
+  client: Client;
+  nowMs: number;
+  signal: AbortSignal;
+}
+
+export async function newPods({ resource, workload, from, to, client, nowMs, signal }: Asked): Promise<NewPods> {
+  const namespace = workload.metadata.namespace ?? '';
+  const options = { namespace, signal, dryRun: true };
+  const planOf = await plans(resource, workload, client, signal);
+  const first = planOf(from);
+  if (first.pod.spec?.resourceClaims?.some(({ resourceClaimTemplateName }) => resourceClaimTemplateName)) {
+    throw badRequest('pods that get devices by a resourceClaimTemplateName cannot be tried yet');
+  }
+  const nameOf = ({ metadata }: NewObject<Pod>, index: number) =>
+    metadata.name ?? `${metadata.generateName}new-${index - from + 1}`;
+  const uidOf = (index: number) => `${workload.metadata.uid}-${index}`;
+  let admitted: Pod;
+  const specs: PersistentVolumeClaim['spec'][] = [];
+  try {
+    // They are tried under generated names, since claims stay when their pods go.
+    for (const { spec, metadata } of claimsFor(first, nameOf(first.pod, from), uidOf(from))) {
+      const { name: _, ownerReferences: __, ...rest } = metadata;
+      const claim = { metadata: { ...rest, generateName: 'what-if-' }, ...(spec && { spec }) };
+      specs.push((await client.create(r.persistentVolumeClaims, claim, options)).spec);
+    }
+    const { name: _, ...metadata } = first.pod.metadata;
+    admitted = await client.create(r.pods, { ...first.pod, metadata }, options);
+  } catch (error) {
+    // What the controller would be told, too.
+    if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
+    return { pods: [], claims: [], refusal: plain(error.message) };
+  }
+  const quotas = (await client.list(r.resourceQuotas, { namespace, signal })).items;
+  const { room, quota } = roomFor(admitted, to - from, quotas, nowMs);
+  const made: NewPods = {
+    pods: [],
+    claims: [],
+    ...(quota && { refusal: `the quota ${namespace}/${quota} has no room for them` }),
+  };
+  for (let index = from; index < from + room; index++) {
+    const plan = planOf(index);
+    const [name, uid] = [nameOf(plan.pod, index), uidOf(index)];
+    const volumes = plan.pod.spec?.volumes ?? [];
+    // Admission adds volumes, such as tokens, and changes none.
+    const added = admitted.spec?.volumes?.filter((one) => !volumes.some((known) => known.name === one.name)) ?? [];
+    const metadata = { ...admitted.metadata, labels: plan.pod.metadata.labels ?? {}, name, namespace, uid };
+    made.pods.push({ ...admitted, metadata, spec: { ...admitted.spec!, volumes: [...volumes, ...added] } });
+    for (const [at, claim] of claimsFor(plan, name, uid).entries()) {
+      const identity = { name: claim.metadata.name ?? '', namespace, uid: `${uid}-${at}` };
+      made.claims.push({ metadata: { ...claim.metadata, ...identity }, spec: specs[at] } as PersistentVolumeClaim);
+    }
+  }
+  return made;
+}
+
+/** The claims of a pod, also those of its ephemeral volumes. */
+export function claimsFor({ pod, claims }: PlannedPod, name: string, uid: string): NewObject<PersistentVolumeClaim>[] {
+  const owner = { apiVersion: 'v1', kind: 'Pod', name, uid, controller: true };
+  const own = (pod.spec?.volumes ?? []).flatMap(({ name: volume, ephemeral }) => {
+    const { metadata, spec } = ephemeral?.volumeClaimTemplate ?? {};
+    return spec ? [{ metadata: { ...metadata, name: `${name}-${volume}`, ownerReferences: [owner] }, spec }] : [];
+  });
+  return [...claims, ...own];
+}
+
+export interface PlannedPod {
+  pod: NewObject<Pod>;
+  claims: NewObject<PersistentVolumeClaim>[];
+}
+
+/** What the controller creates for the pod of this number. */
+async function plans(resource: r.Resource, workload: KubeObject, client: Client, signal: AbortSignal) {
+  if (resource === r.statefulSets) {
+    const set = workload as StatefulSet;
+    const start = set.spec?.ordinals?.start ?? 0;
+    return (index: number): PlannedPod => ({
+      pod: podOf(set, start + index, set.spec?.template, set.status?.updateRevision ?? ''),
+      claims: claimsOf(set, start + index),
+    });
+  }
+  const set = resource === r.deployments ? await currentSet(workload as Deployment, client, signal) : (workload as ReplicaSet);
+  return (): PlannedPod => ({ pod: podFromTemplate(set, r.replicaSets, set.spec?.template), claims: [] });
+}
+
+async function currentSet({ metadata, spec }: Deployment, client: Client, signal: AbortSignal): Promise<ReplicaSet> {
+  const { items } = await client.list(r.replicaSets, { namespace: metadata.namespace ?? '', signal });
+  const found = items.find(
+    (set) =>
+      set.metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === metadata.uid) &&
+      sameTemplate(set.spec?.template, spec?.template),
+  );
+  if (!found) throw badRequest(`the Deployment ${metadata.name} has just changed, and has no ReplicaSet for that yet: try again`);
+  return found;
+}
+
+/** How many of these pods the quotas of the namespace allow, and which one allows no more. */
+function roomFor(pod: Pod, wanted: number, quotas: readonly ResourceQuota[], nowMs: number): { room: number; quota?: string } {
+  const of = { group: '', resource: 'pods' };
+  const mine = quotas.filter((quota) => inScopes(quota, of, pod));
+  const limits = mine.map(({ metadata, spec, status }) => {
+    const hard = spec?.hard ?? {};
+    return { name: metadata.name, hard, used: { ...status?.used }, each: maskAmounts(usageOf(of, pod, nowMs), hard) };
+  });
+  for (let room = 0; room < wanted; room++) {
+    for (const { name, hard, used, each } of limits) {
+      addAmounts(used, each);
+      const isExceeded = Object.keys(each).some((key) => compareQuantities(used[key] as string, hard[key] as string) > 0);
+      if (isExceeded) return { room, quota: name };
+    }
+  }
+  return { room: wanted };
+}

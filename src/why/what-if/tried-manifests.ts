@@ -1,0 +1,128 @@
+/** Applies manifests to a copy of the cluster, which has the whole API before it (src/api/supposition.ts), to learn what it says. */
+import type { Clock } from '../../lib/clock.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
+import { planStatus } from '../../machinery/custom/definition-status.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
+import { resourceOf } from '../../machinery/manifests/order.ts';
+import type { Manifest } from '../../machinery/manifests/reading.ts';
+import { lastAppliedAnnotation } from '../../machinery/patches/apply/last-applied.ts';
+import * as r from '../../machinery/resources.ts';
+import { sameJson } from '../../machinery/same-json.ts';
+import { ifFound, isReason, StatusError } from '../../machinery/status.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+import { plain } from '../../machinery/words.ts';
+
+/** A copy of the cluster, in which everything may be written. */
+export interface Copy {
+  /** Has the rights of whoever asks. */
+  readonly caller: Client;
+  readonly system: Client;
+  kinds(): readonly KindDefinition[];
+  close(): void;
+}
+
+/** What becomes of an object. */
+export interface AppliedObject {
+  /** Such as `Deployment shop/web`. */
+  object: string;
+  change: 'created' | 'changed' | 'unchanged' | 'refused';
+  /** Why it is refused. */
+  why?: string;
+  file: string;
+  line: number;
+}
+
+export interface TriedManifest extends AppliedObject {
+  resource?: r.Resource;
+  before?: KubeObject | undefined;
+  after?: KubeObject;
+}
+
+export interface Trial {
+  copy: Copy;
+  /** The namespace for objects that name none. */
+  namespace: string;
+  /** `kubectl`: as `kubectl apply` does it. */
+  fieldManager: string;
+  /** Whether a Job that cannot be changed is made anew. */
+  replacesJobs?: boolean;
+  clock: Clock;
+  signal: AbortSignal;
+}
+
+export async function tryManifest({ object, file, line, lineOf }: Manifest, trial: Trial): Promise<TriedManifest> {
+  const { copy, fieldManager, signal } = trial;
+  const { caller, system, kinds } = copy;
+  const resource = resourceOf(kinds(), object);
+  const { name } = object.metadata;
+  const namespace = resource?.namespaced === false ? undefined : object.metadata.namespace || trial.namespace;
+  const shown = {
+    object: `${object.kind} ${namespace ? `${namespace}/` : ''}${name ?? object.metadata.generateName}`,
+    file,
+    line,
+  };
+  if (!resource) return { ...shown, change: 'refused', why: `the cluster has no kind ${object.kind} in ${object.apiVersion}` };
+  const of = { ...(namespace && { namespace }), signal };
+  try {
+    const before = name ? await ifFound(caller.get(resource, name, of)) : undefined;
+    if (!before) {
+      const after = await caller.create(resource, object as never, of);
+      await settle(resource, after, trial);
+      return { ...shown, resource, after, change: 'created' };
+    }
+    const managedFields = (before.metadata.managedFields ?? []).map(asApplied);
+    if (fieldManager === 'kubectl' && !sameJson(managedFields, before.metadata.managedFields)) {
+      await system.patch(resource, name, 'merge', { metadata: { managedFields } }, of);
+    }
+    const apply = () => caller.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true });
+    const after = await (trial.replacesJobs ? orAnew(caller, { resource, name, of }, apply) : apply());
+    return { ...shown, resource, before, after, change: sameJson(content(before), content(after)) ? 'unchanged' : 'changed' };
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error;
+    const field = error.status.details?.causes?.find((cause) => cause.field)?.field;
+    const at = (field !== undefined && lineOf?.(field)) || line;
+    return { ...shown, line: at, resource, change: 'refused', why: plain(error.message) };
+  }
+}
+
+interface Place {
+  resource: r.Resource;
+  name: string;
+  of: { namespace?: string; signal: AbortSignal };
+}
+
+/** The pods of a Job cannot be changed, so a new one takes its place. */
+export async function orAnew<T>(client: Client, { resource, name, of }: Place, write: () => Promise<T>): Promise<T> {
+  try {
+    return await write();
+  } catch (error) {
+    if (resource.kind !== 'Job' || !isReason(error, 'Invalid')) throw error;
+    await client.delete(resource, name, { ...of, propagationPolicy: 'Background' });
+    return write();
+  }
+}
+
+/** What control loops do at once, and what later objects need. */
+async function settle(resource: r.Resource, object: KubeObject, { copy: { system }, clock, signal }: Trial): Promise<void> {
+  const { name } = object.metadata;
+  if (resource.kind === 'Namespace') {
+    await system.create(r.serviceAccounts, { metadata: { name: 'default' } }, { namespace: name, signal });
+  }
+  if (resource.kind !== 'CustomResourceDefinition') return;
+  const status = planStatus(object as CustomResourceDefinition, { resources: new Set(), kinds: new Set() }, clock.wallMs());
+  await system.patch(r.customResourceDefinitions, name, 'merge', { status }, { subresource: 'status', signal });
+}
+
+/** What client-side apply has written belongs to kubectl, as if it had been applied by the server: so what is no longer said goes. */
+function asApplied(entry: unknown): unknown {
+  const { manager, operation, subresource } = entry as { manager?: string; operation?: string; subresource?: string };
+  const isOfClient = manager === 'kubectl-client-side-apply' && operation === 'Update' && !subresource;
+  return isOfClient ? { ...(entry as object), manager: 'kubectl', operation: 'Apply' } : entry;
+}
+
+function content({ metadata, ...rest }: KubeObject): unknown {
+  const { managedFields: _, resourceVersion: _version, generation: _generation, annotations = {}, ...others } = metadata;
+  const { [lastAppliedAnnotation]: _applied, ...own } = annotations;
+  return { ...rest, metadata: { ...others, annotations: own } };
+}

@@ -1,0 +1,270 @@
+/**
+ * Answers `kontiki what-if apply`: applies manifests to a copy of the cluster that has the whole API before it, makes the pods that the control
+ * loops would make, and has the scheduler place them. Nothing is written.
+ */
+import { planQuota } from '../../controllers/resource-quota/plan.ts';
+import { inOrder } from '../../machinery/manifests/order.ts';
+import type { Manifest } from '../../machinery/manifests/reading.ts';
+import { countedResources } from '../../machinery/pods/quota.ts';
+import * as r from '../../machinery/resources.ts';
+import { badRequest, type GroupResource, isReason } from '../../machinery/status.ts';
+import type { KubeObject, Pod } from '../../machinery/types.ts';
+import { counted, listed, plain } from '../../machinery/words.ts';
+import { placementWords } from '../../scheduler/placement-words.ts';
+import { Rehearsal, type RehearsalOptions } from '../../scheduler/rehearsal.ts';
+import { fewAtOnce } from '../at-once.ts';
+import { demandMachines } from '../rights.ts';
+import { type Around, type Replacement, replacementOf } from './changed-workloads.ts';
+import { claimsFor, type PlannedPod } from './new-pods.ts';
+import { type AppliedObject, type Copy, type TriedManifest, tryManifest } from './tried-manifests.ts';
+import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
+
+export interface AppliedAnswer extends WhatIfAnswer {
+  objects: AppliedObject[];
+}
+
+interface Question {
+  manifests: readonly Manifest[];
+  /** The namespace for objects that name none. */
+  namespace: string;
+  copy: (signal: AbortSignal) => Promise<Copy>;
+  signal: AbortSignal;
+}
+
+export type AppliedOptions = Omit<RehearsalOptions, 'client'>;
+
+const manifestsMax = 5_000;
+/** More would take too long to try. */
+const podsMax = 2_000;
+const namedMax = 6;
+
+export function whatIfApplied(options: AppliedOptions): (asked: Question) => Promise<AppliedAnswer> {
+  return fewAtOnce(async ({ manifests, namespace, copy, signal }) => {
+    if (manifests.length > manifestsMax) throw badRequest(`at most ${manifestsMax} objects can be tried at once`);
+    const cluster = await copy(signal);
+    try {
+      await demandMachines(cluster.caller, signal);
+      return await new Attempt(cluster, options, signal).answer(manifests, namespace);
+    } finally {
+      cluster.close();
+    }
+  });
+}
+
+interface Rolled extends Replacement {
+  name: string;
+  after: KubeObject;
+}
+
+interface Stuck {
+  of: Rolled;
+  waiting: Pod[];
+  why: string;
+  cures: string[];
+}
+
+class Attempt {
+  readonly #copy: Copy;
+  readonly #options: AppliedOptions;
+  readonly #signal: AbortSignal;
+
+  constructor(copy: Copy, options: AppliedOptions, signal: AbortSignal) {
+    this.#copy = copy;
+    this.#options = options;
+    this.#signal = signal;
+  }
+
+  async answer(manifests: readonly Manifest[], namespace: string): Promise<AppliedAnswer> {
+    const written: TriedManifest[] = [];
+    const { clock } = this.#options;
+    const trial = { copy: this.#copy, namespace, fieldManager: 'kubectl', clock, signal: this.#signal };
+    for (const manifest of inOrder(manifests)) written.push(await tryManifest(manifest, trial));
+    const rolled = await this.#replacements(written.filter(({ change }) => change === 'created' || change === 'changed'));
+    const stuck = await this.#stuck(rolled);
+    const going = rolled.filter((one) => !stuck.some(({ of }) => of === one));
+    const ending = going.flatMap((one) => one.ending);
+    const { made, refusals } = await this.#replace(going, ending);
+    const lone = written.flatMap(({ resource, change, after }) =>
+      resource?.kind === 'Pod' && change === 'created' && !(after as Pod).spec?.nodeName ? [after as Pod] : [],
+    );
+    const rehearsal = await this.#rehearsal();
+    const outcome = await rehearsal.adding([...made, ...lone], []);
+    const placed = effectsOnNew(outcome, [...made, ...lone]);
+    const refused = written.filter(({ change }) => change === 'refused');
+    const problems = [
+      ...refused.map(({ object, why, file, line }) => `${object} would be refused: ${why} (${file}:${line})`),
+      ...stuck.map(({ of, why }) => `the roll-out of ${of.name} would not get on: ${why}`),
+      ...refusals,
+      ...placed.effects,
+    ];
+    const down = going.filter((one) => one.down > 0);
+    const cures = [...new Set([...stuck.flatMap((one) => one.cures), ...placed.cures])];
+    const found = {
+      about: `If ${sourceOf(manifests)} were applied now`,
+      effects: [...summaryOf(written), ...problems, ...going.flatMap(rolloutText)],
+      harm: problems.length > 0 || down.length > 0 ? ('some' as const) : ('none' as const),
+      cures,
+    };
+    const fates = [
+      ...fatesOf(outcome, () => 0),
+      ...stuck.flatMap(({ waiting, why }) => waiting.map((pod) => ({ pod: fullName(pod), fate: 'waits' as const, why }))),
+      ...ending.map((pod) => ({
+        pod: fullName(pod),
+        ...fromOf(pod),
+        fate: 'ends' as const,
+        why: 'it is replaced, or no longer wanted',
+      })),
+    ];
+    const objects = written.map(({ object, change, why, file, line }) => ({ object, change, ...(why && { why }), file, line }));
+    return { ...found, objects, pods: fates, text: textOf(found, outcome, () => 0) };
+  }
+
+  async #replacements(changed: readonly TriedManifest[]): Promise<Rolled[]> {
+    const { system } = this.#copy;
+    const signal = this.#signal;
+    const nodes = (await system.list(r.nodes, { signal })).items;
+    const known = new Map<string, Around>();
+    const found: Rolled[] = [];
+    for (const { resource, before, after } of changed) {
+      const namespace = after?.metadata.namespace;
+      if (!resource || !after || !namespace) continue;
+      const around = known.get(namespace) ?? {
+        nodes,
+        pods: (await system.list(r.pods, { namespace, signal })).items,
+        sets: (await system.list(r.replicaSets, { namespace, signal })).items,
+      };
+      known.set(namespace, around);
+      const replacement = replacementOf(resource.kind, before, after, around);
+      const { ending, coming } = replacement;
+      if (ending.length + coming.length > 0) found.push({ ...replacement, after, name: `${namespace}/${after.metadata.name}` });
+    }
+    const count = found.reduce((sum, { coming }) => sum + coming.length, 0);
+    if (count > podsMax) throw badRequest(`${count} pods would be created; at most ${podsMax} can be tried`);
+    return found;
+  }
+
+  /** Roll-outs that wait for a first new pod while all old ones stay, and whose pods find no place beside them. */
+  async #stuck(rolled: readonly Rolled[]): Promise<Stuck[]> {
+    const careful = rolled.filter(({ surge = 0, coming: [first] }) => surge > 0 && !first?.pod.spec?.volumes?.some(isEphemeral));
+    if (careful.length === 0) return [];
+    const rehearsal = await this.#rehearsal();
+    const found: Stuck[] = [];
+    for (const of of careful) {
+      const first = of.coming.slice(0, of.surge);
+      const { made, refusal } = await this.#create(of, first, true);
+      const { homeless } = await rehearsal.adding(made, []);
+      const waiting = homeless.filter(({ pod }) => made.includes(pod));
+      if (waiting.length < made.length || (made.length === 0 && refusal === undefined)) continue;
+      const { why, cures } = waiting[0] ? placementWords(waiting[0].decision) : { why: '', cures: [] };
+      const reason = waiting[0] ? `a new pod would find no place beside the old ones: ${why}` : (refusal ?? '');
+      // They count for quotas while they wait.
+      found.push({ of, waiting: (await this.#create(of, first)).made, why: reason, cures: [...cures] });
+    }
+    return found;
+  }
+
+  /** Gives the new pods, and what refused the others. */
+  async #replace(rolled: readonly Rolled[], ending: readonly Pod[]): Promise<{ made: Pod[]; refusals: string[] }> {
+    await this.#remove(ending);
+    for (const namespace of new Set(rolled.map(({ after }) => after.metadata.namespace ?? ''))) await this.#recount(namespace);
+    const all: Pod[] = [];
+    const refusals: string[] = [];
+    // Each pod of a roll-out takes the place of one that ends, before somebody else can.
+    for (const one of rolled.toSorted((a, b) => Number(b.ending.length > 0) - Number(a.ending.length > 0))) {
+      const { made, refusal } = await this.#create(one, one.coming);
+      all.push(...made);
+      const missing = counted(one.coming.length - made.length, 'pod');
+      if (refusal !== undefined) refusals.push(`${missing} of ${one.name} would not be created: ${refusal}`);
+    }
+    return { made: all, refusals };
+  }
+
+  /** Creates pods as control loops do: until the API refuses one. `dryRun`: not even the copy has them then. */
+  async #create({ after }: Rolled, coming: readonly PlannedPod[], dryRun = false): Promise<{ made: Pod[]; refusal?: string }> {
+    const { system } = this.#copy;
+    const of = { namespace: after.metadata.namespace ?? '', dryRun, signal: this.#signal };
+    const made: Pod[] = [];
+    for (const plan of coming) {
+      try {
+        made.push(await system.create(r.pods, plan.pod, of));
+      } catch (error) {
+        if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
+        return { made, refusal: plain(error.message) };
+      }
+      const { name, uid = '' } = made.at(-1)!.metadata;
+      for (const claim of claimsFor(plan, name, uid)) {
+        await system.create(r.persistentVolumeClaims, claim, of).catch((error: unknown) => {
+          // That of a former pod goes on.
+          if (!isReason(error, 'AlreadyExists')) throw error;
+        });
+      }
+    }
+    return { made };
+  }
+
+  async #remove(pods: readonly Pod[]): Promise<void> {
+    for (const { metadata } of pods) {
+      const { name, namespace = '' } = metadata;
+      await this.#copy.system.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, signal: this.#signal });
+    }
+  }
+
+  /** Quotas know what has ended, and new ones what is there. */
+  async #recount(namespace: string): Promise<void> {
+    const { system, kinds } = this.#copy;
+    const signal = this.#signal;
+    for (const quota of (await system.list(r.resourceQuotas, { namespace, signal })).items) {
+      const found = new Map<string, readonly KubeObject[]>();
+      const keyOf = ({ group, resource }: GroupResource) => `${group}/${resource}`;
+      for (const of of countedResources(quota.spec?.hard ?? {})) {
+        const kind = kinds().find(({ group, plural }) => group === of.group && plural === of.resource);
+        if (!kind) continue;
+        const resource = { ...of, version: kind.versions[0].name, kind: kind.kind, namespaced: true };
+        found.set(keyOf(of), (await system.list(resource, { namespace, signal })).items);
+      }
+      const { status } = planQuota(quota, (of) => found.get(keyOf(of)) ?? [], this.#options.clock.wallMs());
+      await system.patch(
+        r.resourceQuotas,
+        quota.metadata.name,
+        'merge',
+        { status },
+        { namespace, subresource: 'status', signal },
+      );
+    }
+  }
+
+  #rehearsal(): Promise<Rehearsal> {
+    return Rehearsal.open({ ...this.#options, client: this.#copy.system }, this.#signal);
+  }
+}
+
+function sourceOf(manifests: readonly Manifest[]): string {
+  const files = [...new Set(manifests.map(({ file }) => file))];
+  return files.length === 0 ? 'nothing' : listed(files, 'and', 3);
+}
+
+function summaryOf(written: readonly TriedManifest[]): string[] {
+  const named = (change: AppliedObject['change'], text: string) => {
+    const objects = written.filter((one) => one.change === change).map(({ object }) => object);
+    return objects.length > 0 ? [`${listed(objects, 'and', namedMax)} would be ${text}`] : [];
+  };
+  const same = written.filter(({ change }) => change === 'unchanged').length;
+  return [
+    ...named('created', 'created'),
+    ...named('changed', 'changed'),
+    ...(same > 0 ? [`${counted(same, 'object')} would stay as ${same === 1 ? 'it is' : 'they are'}`] : []),
+  ];
+}
+
+function rolloutText({ name, ending, coming, down }: Rolled): string[] {
+  if (ending.length === 0) return [];
+  const pods = counted(ending.length, 'pod');
+  if (coming.length === 0) return [`${pods} of ${name} would end`];
+  if (down === 0) return [`${pods} of ${name} would be replaced, each after its successor is ready`];
+  const all = down >= ending.length;
+  return [`${pods} of ${name} would be replaced, ${all ? 'and be down meanwhile' : `${down} at a time down meanwhile`}`];
+}
+
+const isEphemeral = ({ ephemeral }: { ephemeral?: unknown }) => ephemeral !== undefined;
+const fullName = ({ metadata }: Pod) => `${metadata.namespace}/${metadata.name}`;
+const fromOf = ({ spec }: Pod) => (spec?.nodeName ? { from: spec.nodeName } : {});

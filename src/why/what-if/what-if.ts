@@ -1,0 +1,111 @@
+/** Answers `kontiki what-if`: tries a change with the scheduler's own decisions on a copy of the cluster. Nothing is written. */
+import type { Client } from '../../machinery/client/client.ts';
+import { needsLease } from '../../machinery/pods/lease-loss.ts';
+import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
+import * as r from '../../machinery/resources.ts';
+import { badRequest, notFound } from '../../machinery/status.ts';
+import type { KubeObject, Pod } from '../../machinery/types.ts';
+import { counted } from '../../machinery/words.ts';
+import { placementWords } from '../../scheduler/placement-words.ts';
+import { Rehearsal } from '../../scheduler/rehearsal.ts';
+import { fewAtOnce, type Question } from '../at-once.ts';
+import { objectAsked } from '../question.ts';
+import { demandMachines } from '../rights.ts';
+import { effectsOf, lookAround, type MachinesOptions } from './machine-effects.ts';
+import { newPods } from './new-pods.ts';
+import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
+
+export interface WhatIfOptions extends MachinesOptions {
+  /** When a silent machine counts as dead. */
+  readonly deadAfterMs: number;
+  /** How much later it has certainly stopped the pods of which there may be only one. */
+  readonly fencedAfterMs: number;
+}
+
+/** More than the largest cluster runs would only take long. */
+const replicasMax = 10_000;
+
+/** The query has `change`: `fails` or `drain`, and `of`, a machine. Or `scale`, with `of` such as `deploy/web`, `namespace` and `replicas`. */
+export function whatIf(options: WhatIfOptions): (asked: Question) => Promise<WhatIfAnswer> {
+  return fewAtOnce(async ({ query, client, signal }) => {
+    const [change, of] = [query.get('change') ?? '', query.get('of') ?? ''];
+    if (change !== 'fails' && change !== 'drain' && change !== 'scale') {
+      throw badRequest(`"${change}" is no change that can be tried: it is fails, drain or scale`);
+    }
+    await demandMachines(client, signal);
+    return change === 'scale' ? scaling(query, client, options, signal) : machineChange(change, of, options, signal);
+  });
+}
+
+async function machineChange(
+  change: 'fails' | 'drain',
+  name: string,
+  options: WhatIfOptions,
+  signal: AbortSignal,
+): Promise<WhatIfAnswer> {
+  const known = await lookAround(options, signal);
+  const machine = known.rehearsal.nodes.find(({ metadata }) => metadata.name === name);
+  if (!machine) throw notFound({ group: '', resource: 'nodes' }, name);
+  const fails = change === 'fails';
+  const outcome = await known.rehearsal[fails ? 'failing' : 'draining'](machine);
+  const { effects, harm, forDisk } = effectsOf(machine, outcome, known);
+  const delayOf = (pod: Pod) => (fails && pod.spec?.nodeName === name ? secondsUntilReplaced(pod, options) : 0);
+  const cures = outcome.homeless
+    .filter(({ pod }) => !forDisk.includes(pod))
+    .flatMap(({ decision }) => placementWords(decision).cures);
+  const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
+  const found = { about, effects, harm, pods: fatesOf(outcome, delayOf), cures: [...new Set(cures)] };
+  return { ...found, text: textOf(found, outcome, delayOf) };
+}
+
+const scalable: readonly r.Resource[] = [r.deployments, r.statefulSets, r.replicaSets];
+
+async function scaling(
+  query: URLSearchParams,
+  client: Client,
+  options: WhatIfOptions,
+  signal: AbortSignal,
+): Promise<WhatIfAnswer> {
+  const { resource, name } = objectAsked(query.get('of') ?? '');
+  const namespace = query.get('namespace') || 'default';
+  const to = Number(query.get('replicas') || Number.NaN);
+  if (!scalable.includes(resource))
+    throw badRequest(`only deployments, statefulsets and replicasets can be tried, not a ${resource.kind}`);
+  if (!Number.isInteger(to) || to < 0 || to > replicasMax) throw badRequest(`replicas must be a number from 0 to ${replicasMax}`);
+  const workload = await client.get<KubeObject & { spec?: { replicas?: number } }>(resource as never, name, {
+    namespace,
+    signal,
+  });
+  // Whoever may not do it is told so, and admission has its say.
+  await client.patch(
+    resource,
+    name,
+    'merge',
+    { spec: { replicas: to } },
+    { namespace, subresource: 'scale', dryRun: true, signal },
+  );
+  const from = workload.spec?.replicas ?? 1;
+  const about = `If ${resource.kind} ${namespace}/${name} had ${counted(to, 'pod')} now`;
+  if (to <= from) {
+    const effects = [to === from ? 'nothing would change' : `${counted(from - to, 'pod')} would end`];
+    return { about, effects, harm: 'none', pods: [], cures: [], text: `${about}:\n  ${effects}\n` };
+  }
+  const system = options.client();
+  const nowMs = options.clock.wallMs();
+  const { pods, claims, refusal } = await newPods({ resource, workload, from, to, client: system, nowMs, signal });
+  const rehearsal = await Rehearsal.open({ ...options, client: system }, signal);
+  const outcome = await rehearsal.adding(pods, claims);
+  const { effects: onNew, cures } = effectsOnNew(outcome, pods);
+  const refused = to - from - pods.length;
+  const effects = [...(refused > 0 ? [`${counted(refused, 'pod')} would not be created: ${refusal}`] : []), ...onNew];
+  const harm: WhatIfAnswer['harm'] = effects.length > 0 ? 'some' : 'none';
+  const told = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would find a machine`];
+  const found = { about, effects: told, harm, pods: fatesOf(outcome, () => 0), cures };
+  return { ...found, text: textOf(found, outcome, () => 0) };
+}
+
+/** The time until a machine that has failed is given up, and the pod with it. */
+function secondsUntilReplaced(pod: Pod, { deadAfterMs, fencedAfterMs }: WhatIfOptions): number {
+  const toleratedMs = (toleratedSeconds(pod.spec?.tolerations, unreachableTaint) ?? 0) * 1_000;
+  return Math.ceil((deadAfterMs + Math.max(toleratedMs, needsLease(pod) ? fencedAfterMs : 0)) / 1_000);
+}

@@ -1,0 +1,58 @@
+/** Why an autoscaler has its target at the size that it has. */
+import { readMetric } from '../../controllers/decision-records/workloads.ts';
+import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
+import { counted, listed, plain, solved } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+
+const measurable = 'give every container of its pods a request for that resource, and wait until they are ready';
+const served =
+  'install an adapter that serves this metric, such as prometheus-adapter or KEDA, or correct the name of the metric';
+
+/** The cures, by the reason of the condition that is false. */
+const curesByReason: Readonly<Record<string, string>> = {
+  ScalingDisabled: 'give its target a pod',
+  FailedGetScale: 'create its target, or correct spec.scaleTargetRef',
+  InvalidSelector: 'give its target a selector for its pods',
+  AmbiguousSelector: 'keep only one autoscaler for these pods',
+  FailedGetResourceMetric: measurable,
+  FailedGetContainerResourceMetric: measurable,
+  FailedGetPodsMetric: served,
+  FailedGetObjectMetric: served,
+  FailedGetExternalMetric: served,
+};
+
+export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscaler): Promise<Explanation> {
+  const { scaleTargetRef: target, minReplicas = 1, maxReplicas = 0 } = spec ?? {};
+  const { currentReplicas = 0, desiredReplicas = 0, conditions = [] } = status ?? {};
+  const of = (type: string) => conditions.find((condition) => condition.type === type);
+  const measured = (status?.currentMetrics ?? []).flatMap((each, index) => {
+    const { name, amount } = readMetric(each, 'current');
+    const wanted = readMetric(spec?.metrics?.[index], 'target').amount;
+    return amount ? [`${name} at ${amount}, wanted ${wanted}`] : [];
+  });
+  const why: string[] = [];
+  const cures: string[] = [];
+  const broken = [of('AbleToScale'), of('ScalingActive')].find((condition) => condition?.status === 'False');
+  if (broken) {
+    why.push(plain(broken.message ?? broken.reason ?? ''));
+    cures.push(curesByReason[broken.reason ?? ''] ?? solved);
+  }
+  if (measured.length > 0) why.push(listed(measured));
+  const limited = of('ScalingLimited');
+  if (limited?.status === 'True') {
+    // The autoscaler's policies only slow it down.
+    const isSlowed = ['ScaleUpLimit', 'ScaleDownLimit'].includes(limited.reason ?? '');
+    why.push(`${plain(limited.message ?? '')}${isSlowed ? '' : ` (${minReplicas} to ${maxReplicas})`}`);
+    cures.push(isSlowed ? 'allow larger steps in its policies (spec.behavior)' : 'change minReplicas or maxReplicas');
+  }
+  const able = of('AbleToScale');
+  if (able?.status === 'True' && ['ScaleUpStabilized', 'ScaleDownStabilized'].includes(able.reason ?? ''))
+    why.push(plain(able.message ?? ''));
+  if (conditions.length === 0) why.push('the autoscaler has not checked it yet');
+  // While it cannot tell what is needed, it wants nothing.
+  const size =
+    currentReplicas === desiredReplicas || desiredReplicas === 0
+      ? counted(currentReplicas, 'pod')
+      : `from ${currentReplicas} to ${counted(desiredReplicas, 'pod')}`;
+  return { state: `${target?.kind} ${target?.name}: ${size}`, why, cures };
+}

@@ -1,0 +1,35 @@
+/** Why a PodDisruptionBudget lets no pod go. */
+import { isFinished } from '../../controllers/pod-state.ts';
+import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
+import { disruptionCondition } from '../../machinery/pods/disruption-budget.ts';
+import * as r from '../../machinery/resources.ts';
+import { labelSelectorMatches } from '../../machinery/selectors.ts';
+import { counted, listed, plain } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import { unreadyPods } from '../pods/missing-pods.ts';
+import type { Sources } from '../sources.ts';
+
+export async function explainBudget(budget: PodDisruptionBudget, sources: Sources): Promise<Explanation> {
+  const { metadata, spec, status } = budget;
+  const { disruptionsAllowed = 0, currentHealthy = 0, desiredHealthy = 0, disruptedPods = {} } = status ?? {};
+  const all = await sources.list(r.pods, { namespace: metadata.namespace ?? '' });
+  const pods = all?.filter((pod) => labelSelectorMatches(spec?.selector, pod.metadata.labels));
+  if (pods?.length === 0) {
+    return { state: 'protects no pod', why: ['no pod has the labels of its selector'], cures: ['give these labels to its pods'] };
+  }
+  const { reason, message = '' } = disruptionCondition(budget) ?? {};
+  if (reason === 'SyncFailed') {
+    const why = `the expected number of pods is unknown: ${plain(message)}`;
+    return { state: 'no pod may be evicted', why: [why], cures: ['set minAvailable to a number'] };
+  }
+  const why = [`it needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`];
+  const leaving = Object.keys(disruptedPods);
+  if (leaving.length > 0) why.push(`${listed(leaving)} ${leaving.length === 1 ? 'is' : 'are'} being evicted`);
+  if (disruptionsAllowed > 0) return { state: `${counted(disruptionsAllowed, 'pod')} may be evicted now`, why, cures: [] };
+  const unready = await unreadyPods(
+    pods?.filter((pod) => !isFinished(pod)),
+    sources,
+  );
+  const cures = ['run more healthy pods than it needs', 'lower minAvailable or raise maxUnavailable'];
+  return { state: 'no pod may be evicted now', why: [...why, ...unready.why], cures };
+}

@@ -1,0 +1,110 @@
+/** Why a Job is not done, or has failed; when a CronJob runs next, and why it does not. */
+import { lastScheduledMs } from '../../controllers/cronjob/plan.ts';
+import { parseSchedule } from '../../controllers/cronjob/schedule.ts';
+import type { CronJob, Job } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import { formatLabelSelector } from '../../machinery/selectors.ts';
+import type { LabelSelector } from '../../machinery/types.ts';
+import { counted, durationText, listed, plain, sinceText, solved } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import { unreadyPods, whyNotMade } from '../pods/missing-pods.ts';
+import type { Sources } from '../sources.ts';
+
+/** What `managedBy` may name without meaning another controller. */
+const clusterOwn = 'kubernetes.io/job-controller';
+
+export async function explainJob(job: Job, sources: Sources): Promise<Explanation> {
+  const { spec, status, metadata } = job;
+  const { succeeded = 0, failed = 0, active = 0, conditions = [] } = status ?? {};
+  const holds = (type: string) => conditions.find((condition) => condition.type === type && condition.status === 'True');
+  const wanted = spec?.completions ?? 1;
+  const allowed = spec?.backoffLimitPerIndex == null ? ` (backoffLimit allows ${spec?.backoffLimit ?? 6})` : '';
+  const tries = `${counted(failed, 'failure')}${allowed}`;
+  const complete = holds('Complete');
+  if (complete) return { state: 'complete', why: [`${succeeded} of ${counted(wanted, 'pod')} succeeded`], cures: [] };
+  const over = holds('Failed') ?? holds('FailureTarget');
+  if (over) {
+    const why = [over.reason, plain(over.message ?? '')].filter(Boolean).join(': ');
+    return {
+      state: 'failed',
+      why: [why, tries],
+      cures: ['create it again: a failed Job is not restarted'],
+    };
+  }
+  if (spec?.managedBy && spec.managedBy !== clusterOwn) {
+    const why = `it is managed by the controller ${spec.managedBy}, which is not part of the cluster`;
+    return { state: 'running', why: [why], cures: ['let that controller continue it'] };
+  }
+  if (spec?.suspend)
+    return { state: 'suspended', why: ['it is suspended: no pods are created'], cures: ['set spec.suspend to false'] };
+  const pods = await sources.list(r.pods, {
+    namespace: metadata.namespace ?? '',
+    labelSelector: formatLabelSelector(spec?.selector as LabelSelector),
+  });
+  const unready = await unreadyPods(
+    pods?.filter((pod) => pod.status?.phase !== 'Failed'),
+    sources,
+  );
+  const why = `${succeeded} of ${counted(wanted, 'pod')} succeeded, ${active} running, ${tries}`;
+  const unmade = active < Math.min(spec?.parallelism ?? 1, wanted - succeeded) ? await whyNotMade(job, sources) : undefined;
+  const pause = active === 0 && failed > 0 && !unmade ? ['the next try is delayed; the delay doubles with each failure'] : [];
+  return {
+    state: 'running',
+    why: [why, ...(unmade ? [unmade] : []), ...unready.why, ...pause],
+    cures: [...(unmade ? [solved] : []), ...unready.cures],
+  };
+}
+
+export async function explainCronJob(job: CronJob, sources: Sources): Promise<Explanation> {
+  const { schedule = '', timeZone, suspend, concurrencyPolicy = 'Allow' } = job.spec ?? {};
+  const { lastScheduleTime, active = [] } = job.status ?? {};
+  const { nowMs } = sources;
+  const last = lastScheduleTime ? `it last ran ${sinceText(lastScheduleTime as string, nowMs)} ago` : 'it has not run yet';
+  if (suspend) return { state: 'suspended', why: ['it is suspended', last], cures: ['set spec.suspend to false'] };
+  const nextMs = parseSchedule(schedule, timeZone, lastScheduledMs(job)).next(nowMs);
+  const next =
+    nextMs === undefined
+      ? `its schedule "${schedule}" has no future time`
+      : `it is due in ${durationText((nextMs - nowMs) / 1_000)}, by "${schedule}" in ${timeZone ?? 'UTC'}`;
+  const busy = active.length > 0 && concurrencyPolicy !== 'Allow';
+  const names = listed(active.map(({ name = '' }) => name));
+  const rule = concurrencyPolicy === 'Forbid' ? 'the next run is skipped while it is running' : 'the next run replaces it';
+  const unmade = await whyNotMade(job, sources, 'jobs');
+  const latest = await latestRun(job, sources);
+  return {
+    state: active.length > 0 ? 'running' : 'waiting',
+    why: [
+      ...(unmade ? [unmade] : []),
+      ...latest.why,
+      next,
+      last,
+      ...(busy ? [`${names}: ${rule} (concurrencyPolicy ${concurrencyPolicy})`] : []),
+    ],
+    cures: [...(unmade ? [solved] : []), ...latest.cures],
+  };
+}
+
+/** What the pods of its latest run wait for, or why that run failed. */
+async function latestRun({ metadata }: CronJob, sources: Sources): Promise<Pick<Explanation, 'why' | 'cures'>> {
+  const { namespace = '', uid } = metadata;
+  const jobs = (await sources.list(r.jobs, { namespace }))?.filter(({ metadata: { ownerReferences = [] } }) =>
+    ownerReferences.some((owner) => owner.uid === uid),
+  );
+  const startMs = (job: Job) => Date.parse(job.metadata.creationTimestamp ?? '');
+  const [last] = (jobs ?? []).sort((a, b) => startMs(b) - startMs(a));
+  if (!last) return { why: [], cures: [] };
+  const name = last.metadata.name;
+  const failed = last.status?.conditions?.some(({ type, status }) => type === 'Failed' && status === 'True');
+  if (failed) {
+    const { why } = await explainJob(last, sources);
+    return {
+      why: [`its last run ${name} failed: ${why[0]}`],
+      cures: [`make its container succeed: kubectl logs job/${name}`],
+    };
+  }
+  const pods = await sources.list(r.pods, {
+    namespace,
+    labelSelector: formatLabelSelector(last.spec?.selector as LabelSelector),
+  });
+  return unreadyPods(pods, sources);
+}

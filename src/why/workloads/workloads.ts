@@ -1,0 +1,173 @@
+/** Why a Deployment, ReplicaSet, ReplicationController, StatefulSet or DaemonSet has the pods that it has, and how far its rollout is. */
+import { verdictOn } from '../../controllers/daemonset/nodes.ts';
+import { revisionLabel } from '../../controllers/revisions.ts';
+import type { Condition } from '../../machinery/conditions.ts';
+import type { DaemonSet, ReplicationController, StatefulSet } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import type { Deployment, KubeObject, LabelSelector, Node, ReplicaSet } from '../../machinery/types.ts';
+import { counted, listed, plain, sinceText, solved } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
+import { ownPods, unreadyPods, whyNotMade } from '../pods/missing-pods.ts';
+import type { Sources } from '../sources.ts';
+import { rolloutCause } from './rollout-cause.ts';
+import { rolloutCircle } from './rollout-circle.ts';
+
+export async function explainDeployment(deployment: Deployment, sources: Sources): Promise<Explanation> {
+  const { spec, status = {} } = deployment;
+  const { replicas = 1, strategy, paused } = spec ?? {};
+  const { updatedReplicas = 0, replicas: existing = 0, availableReplicas = 0 } = status;
+  const conditions = (status.conditions ?? []) as Condition[];
+  const of = (type: string) => conditions.find((condition) => condition.type === type);
+  const why: string[] = [];
+  const cures: string[] = [];
+  const failure = of('ReplicaFailure');
+  if (failure?.status === 'True') {
+    why.push(`pods cannot be created: ${plain(failure.message ?? '')}`);
+    cures.push(solved);
+  }
+  const progress = of('Progressing');
+  const stuck = progress?.reason === 'ProgressDeadlineExceeded';
+  const rolling = updatedReplicas < replicas || existing > updatedReplicas;
+  if (paused) {
+    why.push('it is paused: changes of its template wait');
+    cures.push('resume it (kubectl rollout resume)');
+  } else if (rolling || stuck) {
+    const { maxSurge = '25%', maxUnavailable = '25%' } = strategy?.rollingUpdate ?? {};
+    const rules =
+      strategy?.type === 'Recreate'
+        ? 'all old pods are deleted before new ones are created (Recreate)'
+        : `up to ${maxSurge} above and ${maxUnavailable} below are allowed meanwhile (maxSurge, maxUnavailable)`;
+    const old = existing - updatedReplicas;
+    why.push(
+      `a rollout ${stuck ? 'is stuck' : 'is in progress'}: ${updatedReplicas} of ${counted(replicas, 'pod')} new, ${old} old; ${rules}`,
+    );
+    if (stuck) cures.push('make the new pods ready, or undo the change (kubectl rollout undo)');
+  }
+  const pods = await ownPods(deployment, spec?.selector, replicas, sources);
+  const unready = await unreadyPods(pods, sources);
+  const circle = rolling ? await rolloutCircle(deployment, pods ?? [], sources) : undefined;
+  const state = stuck ? 'rollout stuck' : rolling && !paused ? 'rolling out' : sizeState(availableReplicas, replicas);
+  return {
+    state: `${state}, ${availableReplicas} of ${replicas} available`,
+    why: [
+      ...why,
+      ...(circle?.why ?? []),
+      ...unready.why,
+      ...(await rolloutCause(r.deployments, deployment, sources)),
+      ...(await scaledBy(deployment, sources)),
+    ],
+    cures: circle?.cures ?? [...cures, ...unready.cures],
+  };
+}
+
+export function explainReplicaSet(set: ReplicaSet, sources: Sources): Promise<Explanation> {
+  return explainReplicas(set, set.spec?.selector, sources);
+}
+
+export function explainReplicationController(set: ReplicationController, sources: Sources): Promise<Explanation> {
+  return explainReplicas(set, { matchLabels: set.spec?.selector ?? {} }, sources);
+}
+
+async function explainReplicas(
+  set: ReplicaSet | ReplicationController,
+  selector: LabelSelector | undefined,
+  sources: Sources,
+): Promise<Explanation> {
+  const wanted = set.spec?.replicas ?? 1;
+  const { readyReplicas = 0, conditions = [] } = set.status ?? {};
+  const failure = (conditions as Condition[]).find(({ type, status }) => type === 'ReplicaFailure' && status === 'True');
+  const unready = await unreadyPods(await ownPods(set, selector, wanted, sources), sources);
+  const owner = set.metadata.ownerReferences?.find(({ controller }) => controller);
+  return {
+    state: `${sizeState(readyReplicas, wanted)}, ${readyReplicas} of ${wanted} ready`,
+    why: [
+      ...(failure ? [`pods cannot be created: ${plain(failure.message ?? '')}`] : []),
+      ...unready.why,
+      ...(owner ? [`its size is set by ${owner.kind} ${owner.name}`] : []),
+      ...(await scaledBy(set, sources)),
+    ],
+    cures: [...(failure ? [solved] : []), ...unready.cures],
+  };
+}
+
+export async function explainStatefulSet(set: StatefulSet, sources: Sources): Promise<Explanation> {
+  const { replicas: wanted = 1, podManagementPolicy, updateStrategy, selector, ordinals } = set.spec ?? {};
+  const { readyReplicas = 0, updatedReplicas = 0, updateRevision, currentRevision } = set.status ?? {};
+  const why: string[] = [];
+  const cures: string[] = [];
+  const pods = await ownPods(set, selector as LabelSelector, wanted, sources);
+  const unready = await unreadyPods(pods, sources, true);
+  // The next pod in order is not even tried before the others are ready.
+  const isNextTried = podManagementPolicy === 'Parallel' || unready.why.length === 0;
+  const unmade = isNextTried && (pods?.length ?? wanted) < wanted ? await whyNotMade(set, sources) : undefined;
+  // After an undo both revisions are the same again, and there still are pods of the one between.
+  const areOld = pods?.some(({ metadata }) => !metadata.deletionTimestamp && metadata.labels?.[revisionLabel] !== updateRevision);
+  if (updateRevision !== currentRevision || areOld) {
+    const partition = updateStrategy?.rollingUpdate?.partition ?? 0;
+    let rule = 'one at a time from the highest number, each when the one before is ready';
+    if (updateStrategy?.type === 'OnDelete') {
+      rule = onDelete;
+      cures.push(oldOnesDeleted);
+    } else if (partition > 0) {
+      rule = `pods below number ${(ordinals?.start ?? 0) + partition} keep the old template (partition)`;
+      cures.push('lower its partition');
+    }
+    why.push(`a rollout is in progress: ${updatedReplicas} of ${counted(wanted, 'pod')} new; ${rule}`);
+  } else if (readyReplicas < wanted && !isNextTried) {
+    why.push('its pods start in order: each waits until the one before is ready');
+  }
+  return {
+    state: `${sizeState(readyReplicas, wanted)}, ${readyReplicas} of ${wanted} ready`,
+    why: [
+      ...(unmade ? [unmade] : []),
+      ...unready.why,
+      ...why,
+      ...(await rolloutCause(r.statefulSets, set, sources)),
+      ...(await scaledBy(set, sources)),
+    ],
+    cures: [...(unmade ? [solved] : []), ...unready.cures, ...cures],
+  };
+}
+
+export async function explainDaemonSet(set: DaemonSet, sources: Sources): Promise<Explanation> {
+  const { desiredNumberScheduled: wanted = 0, currentNumberScheduled: existing = 0 } = set.status ?? {};
+  const { numberReady = 0, updatedNumberScheduled: updated = 0 } = set.status ?? {};
+  const unready = await unreadyPods(await ownPods(set, set.spec?.selector as LabelSelector, wanted, sources), sources, true);
+  const unmade = existing < wanted ? await whyNotMade(set, sources) : undefined;
+  const leftOut = ((await sources.list(r.nodes)) ?? []).filter((node) => verdictOn(set, node) !== 'run');
+  const isLost = ({ status }: Node) => status?.conditions?.some((each) => each.type === 'Ready' && each.status !== 'True');
+  const namesOf = (nodes: readonly Node[]) => listed(nodes.map(({ metadata }) => metadata.name));
+  const [lost, unfit] = [leftOut.filter(isLost), leftOut.filter((node) => !isLost(node))];
+  const waitsForDeletion = updated < existing && set.spec?.updateStrategy?.type === 'OnDelete';
+  return {
+    state: `${sizeState(numberReady, wanted)}, ${numberReady} of ${wanted} ready`,
+    why: [
+      ...(unmade ? [unmade] : []),
+      ...unready.why,
+      ...(updated < existing ? [`${updated} of ${counted(existing, 'pod')} new${waitsForDeletion ? `; ${onDelete}` : ''}`] : []),
+      ...(await rolloutCause(r.daemonSets, set, sources)),
+      ...(lost.length > 0 ? [`it has no new pods for ${namesOf(lost)}: not ready`] : []),
+      ...(unfit.length > 0
+        ? [`it is not for ${namesOf(unfit)}: labels or taints do not fit its node selector, affinity or tolerations`]
+        : []),
+    ],
+    cures: [...(unmade ? [solved] : []), ...unready.cures, ...(waitsForDeletion ? [oldOnesDeleted] : [])],
+  };
+}
+
+const onDelete = 'a pod gets the new template when it is deleted (OnDelete)';
+const oldOnesDeleted = 'delete its old pods';
+
+const sizeState = (has: number, wanted: number) => (has >= wanted ? 'complete' : 'incomplete');
+
+async function scaledBy({ kind, metadata }: KubeObject, sources: Sources): Promise<string[]> {
+  const all = await sources.list(r.horizontalPodAutoscalers, { namespace: metadata.namespace ?? '' });
+  const found = all?.find(({ spec }) => spec?.scaleTargetRef.kind === kind && spec.scaleTargetRef.name === metadata.name);
+  if (!found) return [];
+  const { minReplicas = 1, maxReplicas } = found.spec ?? {};
+  const last = found.status?.lastScaleTime as string | undefined;
+  const when = last ? `, last ${sinceText(last, sources.nowMs)} ago` : '';
+  return [
+    `its size is set by the autoscaler ${found.metadata.name}, from ${minReplicas} to ${maxReplicas}${when}: kontiki why hpa/${found.metadata.name}`,
+  ];
+}

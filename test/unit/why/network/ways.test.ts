@@ -1,0 +1,120 @@
+/** The ways from outside to the pods, by Ingress, route of a Gateway, or a Service alone, with what is broken on them. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import type { KubeObject } from '../../../../src/machinery/types.ts';
+import { gateways, httpRoutes } from '../../../../src/routing/gateway/resources.ts';
+import { ingressController } from '../../../../src/routing/ingress/classes.ts';
+import { explainer, type WaysAnswer } from '../../../../src/why/index.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { serviceNamed } from '../../controllers/cluster.ts';
+import { MemoryClient } from '../../machinery/client/memory-client.ts';
+
+const home = (name: string, more: object = {}) => ({ name, namespace: 'default', ...more });
+
+async function waysAmong(...objects: [r.Resource, object][]): Promise<WaysAnswer & { text: string }> {
+  const clock = new ManualClock();
+  const client = new MemoryClient({ clock, random: seededRandom(1) });
+  for (const [resource, object] of objects) await client.create(resource, object as KubeObject);
+  const explain = explainer({
+    decisions: async () => () => [],
+    knock: async () => undefined,
+    usage: async () => ({ items: [], missing: [] }),
+    namespacedResources: () => [],
+    clock,
+  });
+  const answer = await explain({ query: new URLSearchParams({ of: 'ways' }), client, signal: new AbortController().signal });
+  return answer as unknown as WaysAnswer & { text: string };
+}
+
+const web: [r.Resource, object][] = [
+  [r.services, serviceNamed('web')],
+  [
+    r.endpointSlices,
+    {
+      metadata: home('web', { labels: { 'kubernetes.io/service-name': 'web' } }),
+      addressType: 'IPv4',
+      ports: [{ name: 'web', port: 80 }],
+      endpoints: [{ addresses: ['10.1.1.1'] }, { addresses: ['10.1.1.2'], conditions: { ready: false } }],
+    },
+  ],
+];
+const ingressTo = (name: string, host: string, port: object, tls?: object): [r.Resource, object] => [
+  r.ingresses,
+  {
+    metadata: home(name),
+    spec: {
+      ingressClassName: 'own',
+      rules: [{ host, http: { paths: [{ path: '/cart', pathType: 'Prefix', backend: { service: { name: 'web', port } } }] } }],
+      ...(tls && { tls: [tls] }),
+    },
+  },
+];
+const ownClass: [r.Resource, object] = [r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } }];
+
+test('an Ingress leads over its service to ready pods; a wrong port and a missing certificate are told', async () => {
+  const { entrances, text } = await waysAmong(
+    ownClass,
+    ...web,
+    ingressTo('good', 'shop.example', { name: 'web' }),
+    ingressTo('wrong', 'wrong.example', { name: 'http' }),
+    ingressTo('secret', 'secret.example', { number: 80 }, { hosts: ['secret.example'], secretName: 'none' }),
+  );
+  const [good, wrong, secret] = entrances;
+  assert.equal(good?.ways, [
+    { address: 'http://shop.example/cart', namespace: 'default', service: 'web', port: 'web', ready: 1 },
+  ]);
+  assert.equal(good?.problems, []);
+  assert.is(wrong?.ways[0]?.ready, 0);
+  assert.match(wrong?.problems.join() ?? '', /service web has no port/);
+  assert.equal(wrong?.problemsOf, { web: wrong?.problems });
+  assert.is(secret?.ways[0]?.address, 'https://secret.example/cart');
+  assert.match(secret?.problems.join() ?? '', /Secret none has no usable certificate/);
+  assert.equal(secret?.problemsOf, {}, 'it is about all ways');
+  assert.match(text, 'http://shop.example/cart leads over service web:web to 1 ready pod\n');
+});
+
+test('a route has the scheme, port and refusals of its listener; an open Service has its own address', async () => {
+  const condition = (type: string, status: string, message = '') => ({ type, status, message, reason: 'x' });
+  const open = { ...serviceNamed('open', 'nobody'), status: { loadBalancer: { ingress: [{ ip: '192.0.2.7' }] } } };
+  const { entrances } = await waysAmong(
+    ...web,
+    [r.services, { ...open, spec: { ...open.spec, type: 'LoadBalancer' } }],
+    [
+      gateways,
+      {
+        metadata: home('edge'),
+        spec: { gatewayClassName: 'own', listeners: [{ name: 'tls', protocol: 'HTTPS', port: 8443 }] },
+        status: {
+          listeners: [
+            {
+              name: 'tls',
+              conditions: [condition('ResolvedRefs', 'False', 'no certificate.'), condition('Conflicted', 'False', 'fine')],
+            },
+          ],
+        },
+      },
+    ],
+    [
+      httpRoutes,
+      {
+        metadata: home('web'),
+        spec: {
+          parentRefs: [{ name: 'edge' }],
+          hostnames: ['shop.example'],
+          rules: [{ matches: [{ path: { value: '/a' } }], backendRefs: [{ name: 'web', port: 80 }] }],
+        },
+      },
+    ],
+  );
+  const [route, service] = entrances;
+  assert.equal(route?.ways, [
+    { address: 'https://shop.example:8443/a', namespace: 'default', service: 'web', port: '80', ready: 1 },
+  ]);
+  assert.equal(route?.problems, ['listener tls of Gateway edge: no certificate']);
+  assert.equal([service?.ways[0]?.address, service?.ways[0]?.ready], ['tcp://192.0.2.7:80', 0]);
+  assert.equal(service?.problems, ['no ready pod: no pod in default has the labels app=nobody']);
+});
+
+test.run();

@@ -1,0 +1,160 @@
+/** What the failure of a machine would do, in a small cluster: by the scheduler's own decisions. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import type { KubeObject } from '../../../../src/machinery/types.ts';
+import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
+import { copiesAnnotation, copiesText } from '../../../../src/machinery/volumes/copies.ts';
+import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
+import { failuresText, MachineFailures } from '../../../../src/why/what-if/failures.ts';
+import type { Voter } from '../../../../src/why/what-if/machine-effects.ts';
+import { nodeNamed } from '../../controllers/cluster.ts';
+import { MemoryClient } from '../../machinery/client/memory-client.ts';
+
+type Given = [resource: r.Resource, object: object];
+
+async function lookAt(machines: readonly string[], objects: readonly Given[], dead: readonly string[] = []) {
+  const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
+  for (const name of machines) {
+    const node = nodeNamed(name);
+    const status = dead.includes(name) ? 'Unknown' : 'True';
+    await client.create(r.nodes, { ...node, status: { ...node.status, conditions: [{ type: 'Ready', status }] } } as never);
+  }
+  for (const [resource, object] of objects) await client.create(resource, object as KubeObject);
+  const voters = async (): Promise<Voter[]> => machines.slice(0, 3).map((name) => ({ name, lives: !dead.includes(name) }));
+  const options = { clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] };
+  const failures = new MachineFailures({ ...options, client: () => client, voters });
+  const found = await failures.look();
+  assert.equal(
+    client.calls.filter(({ verb }) => verb !== 'list' && verb !== 'watch').length,
+    machines.length + objects.length,
+    'nothing is written',
+  );
+  return found;
+}
+
+/** A ready pod of a Deployment, whose ReplicaSet has the hash `5d9` in its name. */
+function pod(
+  workload: string,
+  node: string,
+  { cpu = '100m', ...spec }: Record<string, unknown> = {},
+  kind = 'ReplicaSet',
+): Given {
+  const name = kind === 'ReplicaSet' ? `${workload}-5d9` : workload;
+  const ownerReferences = kind ? [{ apiVersion: 'apps/v1', kind, name, uid: `${kind}-${name}`, controller: true }] : [];
+  return [
+    r.pods,
+    {
+      metadata: { generateName: `${name}-`, namespace: 'shop', labels: { 'pod-template-hash': '5d9' }, ownerReferences },
+      spec: {
+        nodeName: node,
+        containers: [{ name: 'c', image: 'c:1', resources: { requests: { cpu, memory: '1Mi' } } }],
+        ...spec,
+      },
+      status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
+    },
+  ];
+}
+
+test('where there is room, only workloads without a copy elsewhere are missed for a moment', async () => {
+  const found = await lookAt(
+    ['a', 'b', 'c'],
+    [pod('web', 'a'), pod('web', 'b'), pod('api', 'a'), pod('log', 'c', {}, 'DaemonSet')],
+  );
+  assert.equal(found, [
+    { machine: 'a', effects: ['shop/api would be down until started elsewhere, with no copy on another machine'], harm: 'none' },
+    { machine: 'b', effects: ['all would go on'], harm: 'none' },
+    { machine: 'c', effects: ['all would go on'], harm: 'none' },
+  ]);
+  assert.match(failuresText(found), /^If a machine failed now:\n {2}a: shop\/api .*\n {2}b or c: all would go on\n$/);
+});
+
+test('pods that fit only together nowhere, those with volumes there, and those that nobody starts again', async () => {
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
+  const claimRef = { namespace: 'shop', name: 'data' };
+  const [worst, ...others] = await lookAt(
+    ['a', 'b', 'c'],
+    [
+      // Each machine has 4 CPUs: one of the two finds room.
+      ...[
+        pod('large', 'a', { cpu: '2' }),
+        pod('large', 'a', { cpu: '2' }),
+        pod('rest', 'b', { cpu: '2' }),
+        pod('rest', 'c', { cpu: '3' }),
+      ],
+      pod('db', 'a', { volumes }, 'StatefulSet'),
+      pod('alone', 'a', {}, ''),
+      [
+        r.persistentVolumeClaims,
+        {
+          metadata: { name: 'data', namespace: 'shop', annotations: { [bindCompleted]: 'yes' } },
+          spec: { volumeName: 'pv' },
+          status: { phase: 'Bound' },
+        },
+      ],
+      [
+        r.persistentVolumes,
+        {
+          metadata: { name: 'pv', annotations: { [localSize]: '1' } },
+          spec: { csi: localSource('pv', 'a'), nodeAffinity: onNode('a'), claimRef },
+        },
+      ],
+    ],
+  );
+  assert.is(worst?.machine, 'a');
+  assert.is(worst?.harm, 'some');
+  const [crowded = '', ...rest] = worst?.effects ?? [];
+  assert.match(crowded, /^shop\/large would find no place elsewhere: 2 machines looked at: all lack cpu/);
+  assert.match(rest[0] ?? '', /^shop\/db would be down until it is back/);
+  assert.match(rest[1] ?? '', /^shop\/alone-.* would be gone/);
+  assert.is(rest[2], '1 volume would be missing, only on its disk: shop/data');
+  assert.equal(
+    others.map(({ harm }) => harm),
+    ['some', 'some'],
+    'what runs there is too large for the others',
+  );
+});
+
+test('a pod with a mirrored volume goes on with the other copy', async () => {
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
+  const copies = { wanted: 2, step: 3, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
+  const spec = { csi: localSource('pv', 'a'), nodeAffinity: onNode('a', 'b'), claimRef: { namespace: 'shop', name: 'data' } };
+  const bound = { name: 'data', namespace: 'shop', annotations: { [bindCompleted]: 'yes' } };
+  const look = (current: string[]) =>
+    lookAt(
+      ['a', 'b', 'c'],
+      [
+        pod('db', 'a', { volumes }, 'StatefulSet'),
+        [r.persistentVolumeClaims, { metadata: bound, spec: { volumeName: 'pv' }, status: { phase: 'Bound' } }],
+        [
+          r.persistentVolumes,
+          { metadata: { name: 'pv', annotations: { [copiesAnnotation]: copiesText({ ...copies, current }) } }, spec },
+        ],
+      ],
+    );
+  const [a] = await look(['a', 'b']);
+  assert.equal(a?.effects, ['shop/db would be down until started elsewhere, with no copy on another machine']);
+  const [alone] = await look(['a']);
+  assert.match(alone?.effects.join() ?? '', /shop\/db would be down until it is back.*1 volume would be missing/);
+});
+
+test('an important pod takes the place of others, which are then without one', async () => {
+  const [a] = await lookAt(['a', 'b'], [pod('urgent', 'a', { cpu: '3', priority: 10 }), pod('idle', 'b', { cpu: '3' })]);
+  assert.match(a?.effects.join() ?? '', 'shop/idle would find no place elsewhere');
+});
+
+test('a cluster without its majority, and the last machine', async () => {
+  const [a, ...none] = await lookAt(['a', 'b', 'c'], [], ['c']);
+  assert.is(a?.harm, 'all');
+  assert.match(
+    a?.effects[0] ?? '',
+    /^nothing could be changed or started until it is back: 1 of 3 voting machines would be left, 2 are needed$/,
+  );
+  assert.is(none.length, 1, 'the dead one has failed already');
+  assert.match((await lookAt(['a'], []))[0]?.effects[0] ?? '', 'everything would stop');
+});
+
+test.run();

@@ -1,0 +1,335 @@
+/** What `kontiki what-if` says of a random cluster is what its control loops and its scheduler then do. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import { isReason } from '../../../../src/machinery/status.ts';
+import type { KubeObject, Pod, PodSpec } from '../../../../src/machinery/types.ts';
+import { whatIf } from '../../../../src/why/what-if/what-if.ts';
+import type { PodFate } from '../../../../src/why/what-if/what-if-answer.ts';
+import { whatIfApplied } from '../../../../src/why/what-if/what-if-applied.ts';
+import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
+
+const seeds = [5, 6, 7, 8];
+const namespace = 'default';
+const hostname = 'kubernetes.io/hostname';
+const zone = 'topology.kubernetes.io/zone';
+
+/** The pickiest come first and are the most important, so that it does not depend on chance who finds a place. */
+const kinds: readonly ((app: string) => Partial<PodSpec>)[] = [
+  () => ({ nodeSelector: { [zone]: 'a' } }),
+  (app) => {
+    const term = { topologyKey: hostname, labelSelector: { matchLabels: { app } } };
+    return { affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } };
+  },
+  (app) => {
+    const labelSelector = { matchLabels: { app } };
+    return {
+      topologySpreadConstraints: [{ maxSkew: 1, topologyKey: hostname, whenUnsatisfiable: 'DoNotSchedule', labelSelector }],
+    };
+  },
+  () => ({}),
+];
+
+/** Machines of 4 CPUs, and Deployments whose pods need one. All have a place. */
+async function fill({ client, clock, addNode }: WholeCluster, random: ReturnType<typeof seededRandom>): Promise<string[]> {
+  const names = ['one', 'two', 'three', 'four', 'five'].slice(0, 3 + random.int(3));
+  for (const name of names.slice(3)) await addNode(name);
+  for (const [index, name] of names.entries()) {
+    await client.patch(r.nodes, name, 'merge', { metadata: { labels: { [zone]: index < 2 ? 'a' : 'b' } } });
+  }
+  for (const [index, specOf] of kinds.entries()) {
+    const app = `app-${index}`;
+    await client.create(r.priorityClasses, { metadata: { name: app }, value: 100 - index });
+    const labels = { app };
+    const container = { name: 'c', image: 'web:1', resources: { requests: { cpu: '1' } } };
+    const template = { metadata: { labels }, spec: { priorityClassName: app, containers: [container], ...specOf(app) } };
+    const most = [3, names.length, names.length, names.length * 2 - 3][index] as number;
+    const replicas = most - random.int(Math.min(most, 3));
+    const spec = { replicas, selector: { matchLabels: labels }, template };
+    await client.create(r.deployments, { metadata: { name: app }, spec } as never, { namespace });
+    const budget = { selector: { matchLabels: labels }, maxUnavailable: random.int(3) };
+    await client.create(r.podDisruptionBudgets, { metadata: { name: app }, spec: budget } as never, { namespace });
+    await clock.advance(5_000);
+  }
+  await clock.advance(30_000);
+  return names;
+}
+
+const appOf = (pod: string) => pod.split('/').at(-1)?.slice(0, 'app-0'.length) ?? '';
+const counts = (apps: readonly string[]) =>
+  Object.fromEntries(
+    Map.groupBy(apps.toSorted(), (app) => app)
+      .entries()
+      .map(([app, { length }]) => [app, length]),
+  );
+
+async function ask({ client, clock }: WholeCluster, asked: Record<string, string>): Promise<PodFate[]> {
+  const options = {
+    clock,
+    random: seededRandom(1),
+    logger: silentLogger,
+    defaultSpread: [],
+    deadAfterMs: 2_500,
+    fencedAfterMs: 4_000,
+  };
+  const answer = whatIf({ ...options, client: () => client, voters: async () => [] });
+  const { pods } = await answer({ query: new URLSearchParams(asked), client, signal: new AbortController().signal });
+  return pods;
+}
+
+const living = (pods: readonly Pod[]) => pods.filter(({ metadata }) => !metadata.deletionTimestamp);
+const waiting = (pods: readonly Pod[]) =>
+  counts(
+    living(pods)
+      .filter(({ spec }) => !spec?.nodeName)
+      .map(({ metadata }) => appOf(metadata.name)),
+  );
+const fated = (fates: readonly PodFate[], fate: PodFate['fate']) =>
+  counts(fates.filter((one) => one.fate === fate).map(({ pod }) => appOf(pod)));
+
+/** Evicts as `kubectl drain` does, until nothing more goes. */
+async function drain({ client, clock, pods }: WholeCluster, machine: string): Promise<void> {
+  await client.patch(r.nodes, machine, 'merge', { spec: { unschedulable: true } });
+  for (let round = 0; round < 12; round++) {
+    for (const { metadata, spec } of living(pods.list(namespace))) {
+      if (spec?.nodeName !== machine) continue;
+      const { name } = metadata;
+      await client
+        .create({ ...r.pods, kind: 'Eviction' }, { metadata: { name, namespace } } as never, {
+          subresource: 'eviction',
+          name,
+          namespace,
+        })
+        .catch((error) => {
+          if (!isReason(error, 'TooManyRequests')) throw error;
+        });
+    }
+    await clock.advance(5_000);
+  }
+}
+
+for (const change of ['fails', 'drain'] as const) {
+  test(`${change}: the same pods wait, and the same stay`, async () => {
+    let [waited, stayed] = [0, 0];
+    for (const seed of seeds) {
+      await withWholeCluster(async (world) => {
+        const { clock, health, pods } = world;
+        const random = seededRandom(seed);
+        const names = await fill(world, random);
+        assert.equal(waiting(pods.list(namespace)), {}, `seed ${seed}: all have a place at first`);
+        const machine = names[random.int(names.length)] as string;
+        const foretold = await ask(world, { change, of: machine });
+        if (change === 'drain') await drain(world, machine);
+        else {
+          health.set(machine, 'dead', false, true);
+          await clock.advance(60_000);
+        }
+        const now = pods.list(namespace);
+        assert.equal(waiting(now), fated(foretold, 'waits'), `seed ${seed}: ${machine} of ${names.length}: who waits`);
+        const left = living(now).filter(({ spec }) => spec?.nodeName === machine);
+        assert.equal(
+          counts(left.map(({ metadata }) => appOf(metadata.name))),
+          fated(foretold, 'stays'),
+          `seed ${seed}: who stays`,
+        );
+        waited += foretold.filter(({ fate }) => fate === 'waits').length;
+        stayed += left.length;
+      }, seed);
+    }
+    assert.ok(waited > 0, 'some waited');
+    if (change === 'drain') assert.ok(stayed > 0, 'some stayed');
+  });
+}
+
+test('scale: the same pods find a machine, wait, and are refused by the quota', async () => {
+  let [waited, refused] = [0, 0];
+  for (const seed of seeds) {
+    await withWholeCluster(async (world) => {
+      const { client, clock, pods } = world;
+      const random = seededRandom(seed);
+      await fill(world, random);
+      const before = living(pods.list(namespace)).length;
+      const spec = { hard: { pods: String(before + 2 + random.int(8)) } };
+      await client.create(r.resourceQuotas, { metadata: { name: 'few' }, spec } as never, { namespace });
+      await clock.advance(5_000);
+      const name = `app-${seed % kinds.length}`;
+      const scale = (await client.get(r.deployments, name, { namespace })).spec?.replicas ?? 0;
+      const replicas = scale + 3 + random.int(6);
+      const foretold = await ask(world, { change: 'scale', of: `deploy/${name}`, replicas: String(replicas), namespace });
+      assert.is(living(pods.list(namespace)).length, before, 'nothing is written');
+      await client.patch(r.deployments, name, 'merge', { spec: { replicas } }, { namespace });
+      await clock.advance(30_000);
+      const now = living(pods.list(namespace));
+      assert.equal(waiting(now), fated(foretold, 'waits'), `seed ${seed}: ${name} from ${scale} to ${replicas}: who waits`);
+      const made = foretold.filter(({ from }) => from === undefined).length;
+      assert.is(now.length - before, made, `seed ${seed}: ${name} from ${scale} to ${replicas}: who is created`);
+      waited += Object.keys(waiting(now)).length;
+      refused += replicas - scale - made;
+    }, seed);
+  }
+  assert.ok(waited > 0 && refused > 0, `some waited (${waited}), some were refused (${refused})`);
+});
+
+const manifest = (object: object) => ({ object: object as KubeObject, file: 'all.yaml', line: 1 });
+
+/** What `kubectl apply` would make of these now. */
+async function tryApply({ api, clock }: WholeCluster, objects: readonly object[]) {
+  const answer = whatIfApplied({ clock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] });
+  const { signal } = new AbortController();
+  return answer({ manifests: objects.map(manifest), namespace, copy: (until) => api.suppose(until), signal });
+}
+
+test('apply: roll-outs, new workloads and quotas end as foretold', async () => {
+  let [waited, refused] = [0, 0];
+  for (const seed of seeds) {
+    await withWholeCluster(async (world) => {
+      const { client, clock, pods, store } = world;
+      const random = seededRandom(seed);
+      await fill(world, random);
+      const before = living(pods.list(namespace)).length;
+      const spec = { hard: { pods: String(before + 3 + random.int(9)) } };
+      await client.create(r.resourceQuotas, { metadata: { name: 'few' }, spec } as never, { namespace });
+      await clock.advance(5_000);
+      const changed = await client.get(r.deployments, `app-${seed % kinds.length}`, { namespace });
+      const template = structuredClone(changed.spec!.template);
+      template.metadata = { ...template.metadata, annotations: { version: '2' } };
+      const { selector } = changed.spec!;
+      const labels = { app: 'new' };
+      const container = { name: 'c', image: 'web:1', resources: { requests: { cpu: '1' } } };
+      const objects = [
+        {
+          apiVersion: 'apps/v1',
+          kind: 'Deployment',
+          metadata: { name: 'new' },
+          spec: {
+            replicas: 4 + random.int(8),
+            selector: { matchLabels: labels },
+            template: { metadata: { labels }, spec: { containers: [container] } },
+          },
+        },
+        {
+          apiVersion: 'apps/v1',
+          kind: 'Deployment',
+          metadata: { name: changed.metadata.name },
+          spec: { replicas: changed.spec?.replicas, selector, template },
+        },
+      ];
+      const revision = store.revision;
+      const foretold = await tryApply(world, objects);
+      assert.is(store.revision, revision, 'nothing is written');
+      assert.equal(
+        foretold.objects.map(({ change }) => change),
+        ['created', 'changed'],
+      );
+      for (const object of objects.toReversed()) {
+        const { name } = object.metadata;
+        const options = { namespace, fieldManager: 'kubectl', force: true };
+        await client.patch(r.deployments, name, 'apply', object, options);
+        await clock.advance(60_000);
+      }
+      const now = living(pods.list(namespace));
+      const of = (fates: readonly PodFate[]) => counts(fates.map(({ pod }) => podApp(pod)));
+      const isNew = ({ from }: PodFate) => from === undefined;
+      const all = foretold.pods.filter((one) => isNew(one) && one.fate !== 'ends');
+      const made = now.filter(({ metadata }) => podApp(metadata.name) === 'new');
+      assert.is(made.length, of(all).new ?? 0, `seed ${seed}: who is created`);
+      const unplaced = now.filter(({ spec }) => !spec?.nodeName).length;
+      assert.is(unplaced, foretold.pods.filter(({ fate }) => fate === 'waits').length, `seed ${seed}: who waits`);
+      waited += unplaced;
+      refused += objects[0]!.spec.replicas! - made.length;
+    }, seed);
+  }
+  assert.ok(waited > 0 && refused > 0, `some waited (${waited}), some were refused (${refused})`);
+});
+
+const podApp = (pod: string) => (pod.split('/').at(-1)?.startsWith('new-') ? 'new' : appOf(pod));
+
+test('apply: objects that need each other, in one file', async () => {
+  await withWholeCluster(async (world) => {
+    const { client, store } = world;
+    const group = 'example.com';
+    const names = { plural: 'boats', singular: 'boat', kind: 'Boat', listKind: 'BoatList' };
+    const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
+    const labels = { app: 'web' };
+    const pod = { containers: [{ name: 'c', image: 'web:1', resources: { requests: { cpu: '1' } } }] };
+    const inShop = (name: string) => ({ name, namespace: 'shop' });
+    const template = { metadata: { labels }, spec: pod };
+    const objects = [
+      { apiVersion: 'example.com/v1', kind: 'Boat', metadata: inShop('one') },
+      {
+        apiVersion: 'apps/v1',
+        kind: 'StatefulSet',
+        metadata: inShop('web'),
+        spec: { replicas: 2, serviceName: 'web', selector: { matchLabels: labels }, template },
+      },
+      {
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: inShop('big'),
+        spec: { containers: [{ ...pod.containers[0], resources: { requests: { cpu: '900' } } }] },
+      },
+      { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'Bad_Name', namespace: 'shop' } },
+      { apiVersion: 'example.com/v2', kind: 'Ship', metadata: inShop('two') },
+      {
+        apiVersion: 'apiextensions.k8s.io/v1',
+        kind: 'CustomResourceDefinition',
+        metadata: { name: `boats.${group}` },
+        spec: { group, scope: 'Namespaced', names, versions: [{ name: 'v1', served: true, storage: true, schema }] },
+      },
+      { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'shop' } },
+    ];
+    const { text, objects: told, pods, harm } = await tryApply(world, objects);
+    assert.is(harm, 'some');
+    assert.match(text, /^If all\.yaml were applied now:\n {2}Namespace shop, CustomResourceDefinition boats\.example\.com, /);
+    assert.match(text, /\n {2}ConfigMap shop\/Bad_Name would be refused: .*\(all\.yaml:1\)\n/);
+    assert.match(text, /\n {2}Ship shop\/two would be refused: the cluster has no kind Ship in example\.com\/v2/);
+    assert.match(text, /\n {2}1 new pod would find no machine: 3 machines looked at: all lack cpu/);
+    assert.is(told.find(({ object }) => object === 'Boat shop/one')?.change, 'created');
+    assert.equal(pods.map(({ pod: name, fate }) => `${name} ${fate}`).sort(), [
+      'shop/big waits',
+      'shop/web-0 moves',
+      'shop/web-1 moves',
+    ]);
+    assert.is(store.get('/registry/core/namespaces/shop'), undefined);
+    const missing = await client.get(r.namespaces, 'shop').catch((error: unknown) => error);
+    assert.ok(isReason(missing, 'NotFound'));
+  });
+});
+
+test('apply: what a roll-out takes down, and one that cannot begin', async () => {
+  await withWholeCluster(async (world) => {
+    const { client, clock } = world;
+    const workload = (kind: string, name: string, image: string, more: object) => {
+      const labels = { app: name };
+      const container = { name: 'c', image, resources: { requests: { cpu: '3' } } };
+      const template = { metadata: { labels }, spec: { containers: [container] } };
+      const spec = { selector: { matchLabels: labels }, template, ...more };
+      return { apiVersion: 'apps/v1', kind, metadata: { name, namespace }, spec };
+    };
+    const careful = { replicas: 1, strategy: { type: 'RollingUpdate', rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } };
+    const all = (image: string) => [
+      workload('Deployment', 'web', image, careful),
+      workload('StatefulSet', 'db', image, { replicas: 2, serviceName: 'db' }),
+    ];
+    const [web, db] = all('web:1');
+    await client.create(r.deployments, web as never, { namespace, fieldManager: 'kubectl-client-side-apply' });
+    await client.create(r.statefulSets, db as never, { namespace, fieldManager: 'kubectl-client-side-apply' });
+    await clock.advance(10_000);
+    const same = await tryApply(world, all('web:1'));
+    assert.is(same.text, 'If all.yaml were applied now:\n  2 objects would stay as they are\n');
+    const { text, pods } = await tryApply(world, all('web:2'));
+    assert.match(
+      text,
+      /roll-out of default\/web would not get on: a new pod would find no place beside the old ones: 3 machines/,
+    );
+    assert.match(text, /\n {2}2 pods of default\/db would be replaced, 1 at a time down meanwhile\n/);
+    assert.equal(
+      pods.filter(({ fate }) => fate === 'waits').map(({ pod }) => pod.slice(0, 'default/web-'.length)),
+      ['default/web-'],
+    );
+  });
+});
+
+test.run();

@@ -1,0 +1,100 @@
+/** What `kontiki what-if` tells people, and whom. That it comes true: what-if-holds.test.ts. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { questionOf } from '../../../../src/cli/monitoring/what-if-command.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import type { Client } from '../../../../src/machinery/client/client.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import { isReason } from '../../../../src/machinery/status.ts';
+import { whatIf } from '../../../../src/why/what-if/what-if.ts';
+import { nodeNamed } from '../../controllers/cluster.ts';
+import { MemoryClient } from '../../machinery/client/memory-client.ts';
+
+/** `allowed`: whether the caller may read what answers name. */
+async function ask(change: string, of: string, { allowed = true } = {}) {
+  const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
+  for (const name of ['a', 'b', 'c']) await client.create(r.nodes, nodeNamed(name));
+  const pod = (app: string, nodeName: string, cpu: string, kind = 'ReplicaSet') => {
+    const ownerReferences = [{ apiVersion: 'apps/v1', kind, name: app, uid: app, controller: true }];
+    const tolerations = [
+      { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 2 },
+    ];
+    const containers = [{ name: 'c', image: 'c:1', resources: { requests: { cpu } } }];
+    return client.create(r.pods, {
+      metadata: { generateName: `${app}-`, namespace: 'shop', labels: { app }, ownerReferences },
+      spec: { nodeName, tolerations, containers },
+      status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
+    } as never);
+  };
+  await pod('web', 'a', '100m');
+  await pod('web', 'b', '100m');
+  await pod('db', 'a', '100m', 'StatefulSet');
+  await pod('big', 'a', '3');
+  await pod('rest', 'b', '2');
+  await pod('rest', 'c', '2');
+  await client.create(r.pods, {
+    metadata: { name: 'alone', namespace: 'shop' },
+    spec: { nodeName: 'a', containers: [{ name: 'c', image: 'c:1' }] },
+    status: { phase: 'Running' },
+  } as never);
+  const budget = { selector: { matchLabels: { app: 'db' } }, minAvailable: 1 };
+  const status = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1 };
+  await client.create(r.podDisruptionBudgets, { metadata: { name: 'db', namespace: 'shop' }, spec: budget, status } as never);
+  const answer = whatIf({
+    ...{ clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] },
+    client: () => client,
+    voters: async () => ['a', 'b'].map((name) => ({ name, lives: true })),
+    deadAfterMs: 2_500,
+    fencedAfterMs: 4_000,
+  });
+  const asker = { create: async () => ({ status: { allowed } }) } as unknown as Client;
+  const query = new URLSearchParams({ change, of });
+  return answer({ query, client: asker, signal: new AbortController().signal });
+}
+
+test('a machine fails: the majority, who waits and why, and where the others start after how long', async () => {
+  const { text, pods, harm, cures } = await ask('fails', 'a');
+  assert.is(harm, 'all');
+  const [about, majority, crowded, gone, down, ...rest] = text.split('\n');
+  assert.is(about, 'If a failed now:');
+  assert.match(majority ?? '', /^ {2}nothing could be changed .* 1 of 2 voting machines would be left, 2 are needed$/);
+  assert.match(crowded ?? '', /^ {2}shop\/big would find no place elsewhere: 2 machines looked at: all lack cpu/);
+  assert.match(gone ?? '', /^ {2}shop\/alone would be gone: no controller starts a new one$/);
+  assert.match(down ?? '', /^ {2}shop\/db would be down until started elsewhere/);
+  assert.is(rest[0], 'Pods would start:');
+  assert.match(
+    text,
+    /\n {2}on [bc], after 7 s: shop\/db\n/,
+    'a StatefulSet waits until its machine has certainly stopped the pod',
+  );
+  assert.match(text, /\n {2}on [bc], after 5 s: shop\/web\n/);
+  assert.ok(cures.length > 0 && text.includes(`To fix it: ${cures[0]}`));
+  assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['ends a', 'moves a', 'moves a', 'waits a']);
+});
+
+test('a machine is drained: budgets hold pods back, and the majority stays', async () => {
+  const { text, harm, pods } = await ask('drain', 'a');
+  assert.is(harm, 'some');
+  assert.match(text, /^If a were drained now:\n {2}shop\/big would find no place elsewhere/);
+  assert.match(text, 'shop/db would stay and hold up the drain: the disruption budget shop/db lets no more of them go');
+  assert.is(pods.find(({ fate }) => fate === 'stays')?.why, 'disruption budget db');
+});
+
+test('only those who may read it all are told; a machine that does not exist', async () => {
+  const refused = (reason: Parameters<typeof isReason>[1]) => (error: unknown) => isReason(error, reason);
+  const outcome = (asked: Promise<unknown>) => asked.then(() => undefined).catch((error: unknown) => error);
+  assert.ok(refused('Forbidden')(await outcome(ask('fails', 'a', { allowed: false }))));
+  assert.ok(refused('NotFound')(await outcome(ask('drain', 'd'))));
+  assert.ok(refused('BadRequest')(await outcome(ask('burns', 'a'))));
+});
+
+test('the words of the command', () => {
+  assert.equal(questionOf(['machine-2', 'fails']), { change: 'fails', of: 'machine-2' });
+  assert.equal(questionOf(['drain', 'node/machine-2']), { change: 'drain', of: 'machine-2' });
+  assert.equal(questionOf(['scale', 'deploy/web', '20']), { change: 'scale', of: 'deploy/web', replicas: '20' });
+  for (const words of [[], ['machine-2'], ['machine-2', 'burns'], ['drain', 'a', 'b']]) assert.is(questionOf(words), undefined);
+});
+
+test.run();
