@@ -31,7 +31,7 @@ All commands except \`kontiki dev\` have the option \`--config FILE\` for the da
 
 **Which cluster.** \`backup key\`, \`compose\`, \`diff\`, \`history\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\` and \`why\` follow your kubeconfig as kubectl does: \`KUBECONFIG\`, which may name several files, else ~/.kube/config. They take kubectl's options \`--kubeconfig\`, \`--context\`, \`--cluster\`, \`--user\`, \`--server\` and \`--token\`. On a machine of the control plane they act as its administrator, unless you set \`KUBECONFIG\` or one of these options.
 
-Other commands that change the cluster, such as \`access\`, ask the daemon of this machine. On a worker, and on a computer without a daemon, they use your kubeconfig. \`access\` also takes \`--kubeconfig\` and \`--context\`.
+\`access\`, \`alerts\`, \`keys\`, \`member\`, \`members\`, \`snapshot save FILE\`, \`token\` and \`upgrade\` are for administrators. They ask the daemon of this machine, also when \`KUBECONFIG\` is set. They use your kubeconfig if you give one of kubectl's options, on a computer without a daemon, and where a worker may not do it. \`access\` takes only \`--kubeconfig\` and \`--context\`. \`version\` asks another cluster only if you give an option.
 
 | command | |
 |---|---|

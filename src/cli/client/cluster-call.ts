@@ -1,9 +1,11 @@
 /**
- * Calls that change the cluster. On a machine of the control plane its daemon answers. Elsewhere the API is asked, with the kubeconfig of whoever
+ * Calls of administrators. On a machine of the control plane its daemon answers. Elsewhere the API is asked, with the kubeconfig of whoever
  * types the command: a worker may not do it, and other computers have no daemon.
  */
+
 import { existsSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
+import { isReason } from '../../machinery/status.ts';
 import { loadConfig, pathsOf } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
@@ -24,7 +26,7 @@ export async function callCluster<T>(
   return daemonOr(
     options,
     () => callDaemon<T>(socketOf(options.config), method, path, body, timeoutMs),
-    () => withApi(options, (api) => api.ask<T>('POST', controlPath, order), sourceOfPerson(options)),
+    () => withApi(options, (api) => api.ask<T>('POST', controlPath, order).catch(refusedBy(api)), sourceOfPerson(options)),
   );
 }
 
@@ -47,9 +49,19 @@ async function streamFrom(api: Api & { close(): void }, order: object): Promise<
     return answer.once('close', () => api.close()) as AsyncIterable<Uint8Array>;
   } catch (error) {
     api.close();
-    throw error;
+    return refusedBy(api)(error);
   }
 }
+
+/** A kubeconfig may well lead to another Kubernetes, which says only that it has not found something. */
+const refusedBy =
+  ({ url }: Api) =>
+  (error: unknown): never => {
+    const cause = (error as Error).cause;
+    if (!isReason(cause, 'NotFound') || cause.status.details?.name) throw error;
+    const cure = 'choose another cluster with --context, or run this as root on one of its machines';
+    throw new CliError('CommandFailed', `the API at ${url} is not that of Kontiki 0.2.0 or later: ${cure}`, {}, error);
+  };
 
 async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, ofApi: () => Promise<T>): Promise<T> {
   if (namesPerson(options)) return ofApi();

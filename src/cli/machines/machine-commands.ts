@@ -12,7 +12,7 @@ import { tokenVariable } from '../../node/members/entering/given-token.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
 import { loadAhead } from '../../node/peer/loading-thread.ts';
 import type { FailuresAnswer } from '../../why/index.ts';
-import { sourceHere, sourceOfPerson } from '../client/api-access.ts';
+import { sourceHere, sourceOfPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { pastText } from '../client/kubeconfig/past.ts';
@@ -81,15 +81,15 @@ export function addMachineCommands(program: Command): void {
       if (answer.only) process.stderr.write(`${oneMachineNote(answer.only)}\n`);
     });
   const keys = program.command('keys').description('keys of the cluster');
-  withConfig(
+  withAccess(
     keys.command('rotate').description('sign service account tokens with a new key; tokens of the last three keys stay valid'),
   )
     .option('--secrets', 'instead, encrypt all secrets with a new key and delete the older keys')
     .option('--authority', 'instead, replace all keys of the cluster: also the certificate authority and cluster.key')
-    .action(async ({ config, secrets, authority }) => {
+    .action(async ({ secrets, authority, ...access }) => {
       if (secrets && authority) throw new CliError('Usage', '--authority includes --secrets');
-      if (authority) return replaceAllKeys(config);
-      const rotated = callCluster({ config }, 'POST', secrets ? '/sealing-keys' : '/service-account-keys');
+      if (authority) return replaceAllKeys(access);
+      const rotated = callCluster(access, 'POST', secrets ? '/sealing-keys' : '/service-account-keys');
       print(await withProgress('changing the key', rotated));
     });
 }

@@ -1,12 +1,13 @@
-/** Commands about the cluster's members and join tokens. They work on every machine of the cluster. */
+/** Commands about the cluster's members and join tokens. They work on every machine of the cluster, and elsewhere by a kubeconfig. */
 import type { Command } from 'commander';
 import { version } from '../../lib/version.ts';
 import type { TokenView } from '../../node/members/tokens.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
+import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, socketOf, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { removeStolen } from './new-keys.ts';
 import { roleText } from './status-text.ts';
@@ -14,32 +15,30 @@ import { roleText } from './status-text.ts';
 /** The daemon gives up earlier, and says why. */
 const changeTimeoutMs = 100_000;
 
-interface ConfigOption {
-  config?: string;
+interface ShowOptions extends AccessOptions {
+  output?: string;
 }
 
-interface AddOptions extends ConfigOption {
+interface AddOptions extends ShowOptions {
   machines: string;
   file?: string;
   witness?: boolean;
   worker?: boolean;
-  output?: string;
 }
 
-interface TokenOptions extends ConfigOption {
+interface TokenOptions extends ShowOptions {
   ttl: string;
   machines?: string;
   worker?: boolean;
-  output?: string;
 }
 
 const workerHelp = "for machines that never vote nor hold the cluster's state and keys, unless promoted";
 
 export function addMemberCommands(program: Command): void {
-  withOutput(withConfig(program.command('members').description('show the machines of the cluster'))).action(
-    async ({ config, ...output }: ConfigOption & { output?: string }) => {
-      const members = await callDaemon<MemberView[]>(socketOf(config), 'GET', '/members');
-      show(output, members, ['NAME', 'ROLE', 'VERDICT', 'LAG', 'STARTS', 'WANTED', 'ADDRESSES', 'ID'], (member) => [
+  withOutput(withAccess(program.command('members').description('show the machines of the cluster'))).action(
+    async (options: ShowOptions) => {
+      const members = await callCluster<MemberView[]>(options, 'GET', '/members');
+      show(options, members, ['NAME', 'ROLE', 'VERDICT', 'LAG', 'STARTS', 'WANTED', 'ADDRESSES', 'ID'], (member) => [
         member.name,
         memberRole(member),
         member.verdict,
@@ -52,10 +51,10 @@ export function addMemberCommands(program: Command): void {
     },
   );
 
-  withOutput(withConfig(program.command('version').description('show the version of this command and of each machine'))).action(
-    async ({ config, ...output }: ConfigOption & { output?: string }) => {
-      const isJson = wantsJson(output);
-      const members = await membersIfRunning(config);
+  withOutput(withAccess(program.command('version').description('show the version of this command and of each machine'))).action(
+    async (options: ShowOptions) => {
+      const isJson = wantsJson(options);
+      const members = await membersIfRunning(options);
       if (isJson)
         return print({ command: version, machines: members.map(({ name, version: runs }) => ({ name, version: runs })) });
       const rows = members.map((one) => [one.name, one.version ?? 'not known']);
@@ -65,21 +64,21 @@ export function addMemberCommands(program: Command): void {
 
   const member = program.command('member').description('add, remove, promote and demote machines, or let the leader choose');
   const adding = 'have other machines join: those that are named, by ssh; without names, print the command for one';
-  withOutput(withConfig(member.command('add [machines...]').description(adding)))
+  withOutput(withAccess(member.command('add [machines...]').description(adding)))
     .option('--machines <number>', 'how many machines may join by the printed command', '1')
     .option('--witness', 'for a computer that only votes, as the third beside two machines')
     .option('--worker', workerHelp)
     .option('--file <file>', 'the program as one file, for machines with another processor; default: this one')
-    .action(async (targets: string[], { config, machines, file, witness, worker, ...output }: AddOptions) => {
-      const isJson = wantsJson(output);
+    .action(async (targets: string[], { machines, file, witness, worker, ...options }: AddOptions) => {
+      const isJson = wantsJson(options);
       if (witness && worker) throw new CliError('Usage', 'a witness votes, and a worker never does: choose one');
       const body = { machines: targets.length || machinesOf(machines), ...(worker && { forWorkers: true }) };
-      const offer = await callCluster<{ address: string; token: string }>({ config }, 'POST', '/members/add', body);
+      const offer = await callCluster<{ address: string; token: string }>(options, 'POST', '/members/add', body);
       if (targets.length > 0) {
         const { addBySsh } = await import('./by-ssh.ts');
         const names = await withProgress(
           'they install Kontiki and join',
-          addBySsh(targets, file, { ...offer, witness }, { config }),
+          addBySsh(targets, file, { ...offer, witness }, options),
         );
         if (isJson) print(names);
         else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
@@ -87,31 +86,31 @@ export function addMemberCommands(program: Command): void {
       else process.stdout.write(joinCommand(offer, witness));
     });
   const force = 'do it even if the loss of one more machine would then stop all writes';
-  withConfig(member.command('remove <name>').description('remove a machine from the cluster; its pods move to others'))
+  withAccess(member.command('remove <name>').description('remove a machine from the cluster; its pods move to others'))
     .option('--force', force)
     .option('--stolen', 'somebody else may have its disk: also replace all keys that it knew')
     .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: when it was last heard')
-    .action((name: string, options: ConfigOption & { force?: boolean; stolen?: boolean; since?: string }) => {
+    .action((name: string, options: AccessOptions & { force?: boolean; stolen?: boolean; since?: string }) => {
       if (options.since !== undefined && !options.stolen) throw new CliError('Usage', '--since needs --stolen');
       return options.stolen ? removeStolen(name, options) : change('remove', name, options);
     });
-  withConfig(member.command('promote <name>').description('make a machine a voter')).action(
-    (name: string, options: ConfigOption) => change('promote', name, options),
+  withAccess(member.command('promote <name>').description('make a machine a voter')).action(
+    (name: string, options: AccessOptions) => change('promote', name, options),
   );
-  withConfig(member.command('demote <name>').description("take away a machine's vote and its copy of the state"))
+  withAccess(member.command('demote <name>').description("take away a machine's vote and its copy of the state"))
     .option('--force', force)
-    .action((name: string, options: ConfigOption & { force?: boolean }) => change('demote', name, options));
-  withConfig(
+    .action((name: string, options: AccessOptions & { force?: boolean }) => change('demote', name, options));
+  withAccess(
     member.command('auto <name>').description('undo promote or demote: the leader decides whether the machine votes'),
-  ).action((name: string, options: ConfigOption) => change('auto', name, options));
+  ).action((name: string, options: AccessOptions) => change('auto', name, options));
 
   const token = program.command('token').description('join tokens');
-  withOutput(withConfig(token.command('create').description('print a token with which one or more machines can join')))
+  withOutput(withAccess(token.command('create').description('print a token with which one or more machines can join')))
     .option('--ttl <minutes>', 'how long the token is valid', '60')
     .option('--machines <number>', 'how many machines can join with it; default: any number')
     .option('--worker', workerHelp)
-    .action(async ({ config, ttl, machines, worker, ...output }: TokenOptions) => {
-      const isJson = wantsJson(output);
+    .action(async ({ ttl, machines, worker, ...options }: TokenOptions) => {
+      const isJson = wantsJson(options);
       const minutes = Number(ttl);
       if (!(minutes > 0 && minutes <= 525_600)) throw new CliError('Usage', '--ttl must be a number of minutes from 1 to 525600');
       const body = {
@@ -119,18 +118,18 @@ export function addMemberCommands(program: Command): void {
         ...(machines !== undefined && { machines: machinesOf(machines) }),
         ...(worker && { forWorkers: true }),
       };
-      const answer = await callCluster<{ token: string }>({ config }, 'POST', '/tokens', body);
+      const answer = await callCluster<{ token: string }>(options, 'POST', '/tokens', body);
       if (isJson) print(answer);
       else process.stdout.write(`${answer.token}\n`);
     });
-  withOutput(withConfig(token.command('list').description('show the tokens; their secrets are not kept'))).action(
-    async ({ config, ...output }: ConfigOption & { output?: string }) => {
-      const tokens = await callCluster<TokenView[]>({ config }, 'GET', '/tokens');
-      show(output, tokens, ['ID', 'EXPIRES', 'STATE', 'MACHINES LEFT'], tokenRow);
+  withOutput(withAccess(token.command('list').description('show the tokens; their secrets are not kept'))).action(
+    async (options: ShowOptions) => {
+      const tokens = await callCluster<TokenView[]>(options, 'GET', '/tokens');
+      show(options, tokens, ['ID', 'EXPIRES', 'STATE', 'MACHINES LEFT'], tokenRow);
     },
   );
-  withConfig(token.command('revoke <id>').description('revoke a token')).action(async (id: string, { config }: ConfigOption) => {
-    await callCluster({ config }, 'POST', '/tokens/revoke', { id });
+  withAccess(token.command('revoke <id>').description('revoke a token')).action(async (id: string, options: AccessOptions) => {
+    await callCluster(options, 'POST', '/tokens/revoke', { id });
     process.stdout.write(`${id} is revoked\n`);
   });
 }
@@ -160,18 +159,20 @@ export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): s
   return [id, new Date(expiresMs).toISOString(), state, String(machinesLeft ?? 'any')];
 }
 
-async function membersIfRunning(config: string | undefined): Promise<MemberView[]> {
+/** A kubeconfig counts only if the options name one: the version of the command must not depend on a cluster that happens to be configured. */
+async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
+  if (namesPerson(options)) return callCluster<MemberView[]>(options, 'GET', '/members');
   try {
-    return await callDaemon<MemberView[]>(socketOf(config), 'GET', '/members');
+    return await callDaemon<MemberView[]>(socketOf(options.config), 'GET', '/members');
   } catch (error) {
     if (error instanceof CliError && error.code === 'DaemonNotRunning') return [];
     throw error;
   }
 }
 
-async function change(what: string, name: string, { config, force }: ConfigOption & { force?: boolean }): Promise<void> {
+async function change(what: string, name: string, { force, ...options }: AccessOptions & { force?: boolean }): Promise<void> {
   const body = { name, force: force === true };
-  const asked = callCluster<{ message: string }>({ config }, 'POST', `/members/${what}`, body, changeTimeoutMs);
+  const asked = callCluster<{ message: string }>(options, 'POST', `/members/${what}`, body, changeTimeoutMs);
   const answer = await withProgress(`asking the leader to ${what} ${name}`, asked);
   process.stdout.write(`${answer.message}\n`);
 }

@@ -2,6 +2,7 @@
 import { delay, systemClock } from '../../lib/clock.ts';
 import type { RotationStep } from '../../node/control/member-routes.ts';
 import type { TakenBack } from '../../node/rotation/orders.ts';
+import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';
 import { momentOf } from '../terminal/moment.ts';
@@ -17,19 +18,19 @@ const namedMax = 20;
 const copyAgain =
   'copies of cluster.key that you keep elsewhere open only backups of before: copy it again from a machine that votes';
 
-export async function replaceAllKeys(config: string | undefined): Promise<void> {
-  const asked = callCluster<{ isReplaced: boolean }>({ config }, 'POST', '/rotation', undefined, timeoutMs);
+export async function replaceAllKeys(access: AccessOptions): Promise<void> {
+  const asked = callCluster<{ isReplaced: boolean }>(access, 'POST', '/rotation', undefined, timeoutMs);
   const { isReplaced } = await withProgress('replacing the keys', asked);
   process.stdout.write(`${[stateText(isReplaced), copyAgain].join('\n')}\n`);
 }
 
-export async function removeStolen(name: string, { config, since }: { config?: string; since?: string }): Promise<void> {
+export async function removeStolen(name: string, { since, ...access }: AccessOptions & { since?: string }): Promise<void> {
   const moment = since === undefined ? undefined : momentOf(since, Date.now());
   if (moment && !('atMs' in moment)) throw new CliError('Usage', '--since takes a time, not a revision');
   const body = { name, stolen: true, ...(moment ? { sinceMs: moment.atMs } : {}) };
-  const asked = callCluster<TakenBack>({ config }, 'POST', '/members/remove', body, timeoutMs);
+  const asked = callCluster<TakenBack>(access, 'POST', '/members/remove', body, timeoutMs);
   process.stdout.write(takenBackText(await withProgress(`removing ${name} and replacing the keys`, asked)));
-  const ended = await withProgress('giving new service account tokens to pods, which takes a minute or two', tokensEnded(config));
+  const ended = await withProgress('giving new service account tokens to pods, which takes a minute or two', tokensEnded(access));
   process.stdout.write(ended ? 'what the thief could sign is refused now\n' : `${tokensLast}\n`);
 }
 
@@ -37,10 +38,10 @@ const tokensLast =
   'some pods have no new service account token yet, so the thief can still act as a pod: kontiki status says when that is over';
 
 /** Whoever has the old keys can pretend to be a pod until then. The leader waits for machines that do not answer, and no longer. */
-async function tokensEnded(config: string | undefined): Promise<boolean> {
+async function tokensEnded(access: AccessOptions): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + tokensMsMax;
   while (systemClock.monotonicMs() < untilMs) {
-    const { step } = await callCluster<RotationStep>({ config }, 'GET', '/rotation');
+    const { step } = await callCluster<RotationStep>(access, 'GET', '/rotation');
     if (step === null) return true;
     await delay(systemClock, pollMs);
   }

@@ -5,11 +5,10 @@ import { digestOf } from '../../lib/file-digest.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
 import type { OrderedUpgrade } from '../../node/upgrade/orders.ts';
-import type { AccessOptions } from '../client/api-access.ts';
+import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
-import { callDaemon } from '../client/control-client.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print, socketOf, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { orderedText, upgradeState, upgradeText } from './upgrade-text.ts';
 
@@ -17,8 +16,7 @@ const partBytes = 2 ** 20;
 /** The time for the checks on the other side. */
 const orderMs = 60_000;
 
-interface Options {
-  config?: string;
+interface Options extends AccessOptions {
   pause?: boolean;
   resume?: boolean;
   undo?: boolean;
@@ -27,14 +25,14 @@ interface Options {
 type Answer = { upgrade: UpgradeReport | null };
 
 export function addUpgradeCommand(program: Command): void {
-  const upgrade = withConfig(program.command('upgrade [files...]'))
+  const upgrade = withAccess(program.command('upgrade [files...]'))
     .description('bring a new version, as the one file, to all machines, one after the other; it is undone if one has trouble')
     .option('--pause', 'change no further machine for now')
     .option('--resume', 'go on')
     .option('--undo', 'bring the version before back to all machines')
     // Else it would take the options of its own command.
     .enablePositionalOptions()
-    .action(async (files: string[], { config, pause, resume, undo }: Options) => {
+    .action(async (files: string[], { pause, resume, undo, ...access }: Options) => {
       const changes = [pause && { paused: true }, resume && { paused: false }, undo && { undo: true }].filter(Boolean);
       if (changes.length + Math.min(files.length, 1) !== 1)
         throw new CliError(
@@ -42,22 +40,24 @@ export function addUpgradeCommand(program: Command): void {
           'name the one file of the new version (packages/ARCH/kontiki), or give one of --pause, --resume, --undo',
         );
       if (files.length === 0) {
-        const { upgrade } = await callCluster<Answer>({ config }, 'POST', '/upgrade/change', changes[0]);
+        const { upgrade } = await callCluster<Answer>(access, 'POST', '/upgrade/change', changes[0]);
         for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
         return;
       }
       const names: string[] = [];
-      for (const file of files) names.push(await withProgress(`sending ${file}`, send(file, { config })));
-      const ordered = callCluster<OrderedUpgrade>({ config }, 'POST', '/upgrade', { files: names }, orderMs);
+      for (const file of files) names.push(await withProgress(`sending ${file}`, send(file, access)));
+      const ordered = callCluster<OrderedUpgrade>(access, 'POST', '/upgrade', { files: names }, orderMs);
       process.stdout.write(orderedText(await withProgress('checking it', ordered)));
     });
   withOutput(
-    withConfig(upgrade.command('status').description('show the version of each machine, and what to upgrade next')),
-  ).action(async ({ config, ...output }: { config?: string; output?: string }) => {
-    const isJson = wantsJson(output);
-    const state = upgradeState(await callDaemon<MemberView[]>(socketOf(config), 'GET', '/members'));
+    withAccess(upgrade.command('status').description('show the version of each machine, and what to upgrade next')),
+  ).action(async (_own, command: Command) => {
+    // Options before `status` count, too.
+    const access = command.optsWithGlobals<AccessOptions & { output?: string }>();
+    const isJson = wantsJson(access);
+    const state = upgradeState(await callCluster<MemberView[]>(access, 'GET', '/members'));
     // Daemons of earlier releases do not know this call.
-    const report = await callDaemon<Answer>(socketOf(config), 'GET', '/upgrade').catch(() => undefined);
+    const report = await callCluster<Answer>(access, 'GET', '/upgrade').catch(() => undefined);
     const latest = report?.upgrade ?? undefined;
     if (isJson) print({ ...state, ...(latest ? { upgrade: latest } : {}) });
     else process.stdout.write(upgradeText(state, latest));

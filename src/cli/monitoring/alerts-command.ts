@@ -1,14 +1,15 @@
 /** `kontiki alerts`: what is wrong with the cluster and needs somebody, and who was told. */
 import type { Command } from 'commander';
 import type { Alert, AlertBook } from '../../node/alerts/alert.ts';
-import { callDaemon } from '../client/control-client.ts';
-import { print, socketOf, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { type AccessOptions, withAccess } from '../client/api-access.ts';
+import { callCluster } from '../client/cluster-call.ts';
+import { print, wantsJson, withOutput } from '../terminal/output.ts';
 
 export function addAlertsCommand(program: Command): void {
   const command = program.command('alerts').description('list what is wrong with the cluster, how to mend it, and who was told');
-  withOutput(withConfig(command)).action(async ({ config, ...output }: { config?: string; output?: string }) => {
-    const isJson = wantsJson(output);
-    const book = await callDaemon<AlertBook>(socketOf(config), 'GET', '/alerts');
+  withOutput(withAccess(command)).action(async (options: AccessOptions & { output?: string }) => {
+    const isJson = wantsJson(options);
+    const book = await callCluster<AlertBook>(options, 'GET', '/alerts');
     if (isJson) print(book);
     else process.stdout.write(alertsText(book));
   });

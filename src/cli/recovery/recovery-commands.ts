@@ -14,6 +14,7 @@ import type { EncryptedSnapshot, VerifiedSnapshot } from '../../node/recovery/ba
 import { RecoveryError } from '../../node/recovery/errors.ts';
 import type { LonePeer } from '../../node/recovery/lone-peer.ts';
 import { knownBackup } from '../../node/settings/place-note.ts';
+import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -34,6 +35,10 @@ interface SnapshotOptions extends ClusterKeyOptions, RecoveryKeyOptions {
   config?: string;
   output?: string;
   yes?: boolean;
+}
+
+interface SaveOptions extends AccessOptions {
+  output?: string;
 }
 
 interface RecoverCommandOptions extends ClusterKeyOptions {
@@ -58,7 +63,7 @@ export function addRecoveryCommands(program: Command): void {
   const command = (usage: string, description: string) => snapshot.command(usage).description(description);
   const saving =
     'save a snapshot of the running cluster (-: to standard output; without a file: to backup.to of the settings); if the cluster has no recovery key others can read it: keep it safe';
-  withOutput(withConfig(command('save [file]', saving))).action((file: string | undefined, options: SnapshotOptions) =>
+  withOutput(withAccess(command('save [file]', saving))).action((file: string | undefined, options: SaveOptions) =>
     file === undefined ? saveBackup(options) : save(file, options),
   );
   const listing = 'show the backups in a folder or in s3://BUCKET/PREFIX; default: backup.to of the settings';
@@ -85,15 +90,16 @@ export function addRecoveryCommands(program: Command): void {
     .action(recoverHere);
 }
 
-async function save(file: string, { config, ...output }: SnapshotOptions): Promise<void> {
-  const isJson = wantsJson(output);
-  const { clusterKey } = pathsOf(loadConfig(config).dataDir);
+async function save(file: string, options: SaveOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  const { clusterKey } = pathsOf(loadConfig(options.config).dataDir);
   const { saveSnapshotFile } = await import('../../node/recovery/backup.ts');
   const to = isStandardOutput(file) ? stderr : stdout;
-  const saving = saveSnapshotFile(file, () => streamFromCluster({ config }, 'POST', '/snapshot'));
+  const saving = saveSnapshotFile(file, () => streamFromCluster(options, 'POST', '/snapshot'));
   const saved = await withProgress('saving a snapshot', saving);
   show(saved, 'saved', isJson, to);
-  if (!isJson && !('encrypted' in saved)) say(keyToKeep(existsSync(clusterKey) ? clusterKey : onHolders), to);
+  if (!isJson && !('encrypted' in saved))
+    say(keyToKeep(!namesPerson(options) && existsSync(clusterKey) ? clusterKey : onHolders), to);
 }
 
 const keyToKeep = (where: string) =>
@@ -101,9 +107,11 @@ const keyToKeep = (where: string) =>
   '  the rest  not encrypted; to change that: kontiki backup key create';
 
 /** Made by the daemon, as all others there are. */
-async function saveBackup({ config, ...output }: SnapshotOptions): Promise<void> {
-  const isJson = wantsJson(output);
-  const { controlSocket } = pathsOf(loadConfig(config).dataDir);
+async function saveBackup(options: SaveOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  if (namesPerson(options))
+    throw new CliError('Usage', 'only a machine of the cluster saves to backup.to: name a file, or run this on such a machine');
+  const { controlSocket } = pathsOf(loadConfig(options.config).dataDir);
   const asked = callDaemon<LastBackup>(controlSocket, 'POST', '/backup', undefined, 0);
   const { name, to, bytes, nodeName, savedMs, encrypted = false } = await withProgress('saving a backup', asked);
   if (isJson) return print({ name, to, bytes, nodeName, savedAt: new Date(savedMs).toISOString(), encrypted });

@@ -19,7 +19,7 @@ import { keptTag } from '../records/tag-record.ts';
 import type { SnapshotSource } from '../recovery/backup.ts';
 import { upgradeReport } from '../upgrade/orders.ts';
 import { accessRoutes } from './access-routes.ts';
-import { administratorCalls } from './administrator-calls.ts';
+import { administratorCalls, readingCalls } from './administrator-calls.ts';
 import { joinOffer } from './member-routes.ts';
 
 const retryAfterSeconds = 10;
@@ -74,7 +74,7 @@ async function administered(
   signal: AbortSignal,
 ): Promise<object | AsyncIterable<Uint8Array>> {
   const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
-  const route = administratorCalls.includes(String(call)) ? routes[String(call)] : undefined;
+  const route = [...administratorCalls, ...readingCalls].includes(String(call)) ? routes[String(call)] : undefined;
   if (!route) throw badRequest(`there is no call ${String(call)}`);
   try {
     return ((await route(body, signal)) ?? {}) as object;

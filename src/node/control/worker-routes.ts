@@ -22,11 +22,10 @@ import type { PeerThread } from '../peer/peer-thread-handle.ts';
 import { holdsState, type SettingsRecord } from '../records/cluster-records.ts';
 import { workerReport } from '../settings/in-force.ts';
 import { rangeProblems } from '../start-checks.ts';
-import { administratorCalls } from './administrator-calls.ts';
+import { administratorCalls, readingCalls } from './administrator-calls.ts';
 
 /** The status comes without what another machine does not tell within this time. */
 const newsMsMax = 2_000;
-const passedOn = ['GET /members', 'GET /alerts', 'GET /upgrade'];
 const refused = [...administratorCalls, 'POST /why', 'POST /what-if', 'POST /usage'];
 
 export interface WorkerRoutesOptions {
@@ -66,7 +65,7 @@ export function workerRoutes({
     });
   };
   return {
-    ...Object.fromEntries(passedOn.map((name) => [name, passOn(name)])),
+    ...Object.fromEntries(readingCalls.map((name) => [name, passOn(name)])),
     ...Object.fromEntries(refused.map((name) => [name, refuse])),
     'GET /status': async () => {
       const { by, term, leader } = await peer.call('served', null);

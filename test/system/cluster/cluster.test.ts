@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { busyboxImage, nginxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import type { Finding } from '../../../src/node/doctor/finding.ts';
-import { Lab } from '../../support/lab.ts';
+import { execute, Lab } from '../../support/lab.ts';
 import { addAccessTests } from './access.ts';
 import { addBackupPlaceTests } from './backup-places.ts';
 import { addConfigurationTests } from './configuration.ts';
@@ -68,6 +68,17 @@ test('every peer serves the API, and a write through one is read through another
   ] as const) {
     await lab.ok(['create', 'configmap', `through-${writer}`, '--from-literal=a=b'], { peer: writer });
     assert.match(await lab.ok(['get', 'configmap', `through-${writer}`, '-o', 'jsonpath={.data.a}'], { peer: reader }), 'b');
+  }
+});
+
+test('an administrator on another computer sees members, alerts and versions', async () => {
+  for (const [command, wanted] of [
+    [['members'], /peer-3 +(voter|leader)/],
+    [['alerts'], /nobody is told|has looked yet/],
+    [['upgrade', 'status'], /peer-3/],
+  ] as const) {
+    const { stdout, stderr } = await execute('./kontiki', [...command], { env: lab.asAdministrator });
+    assert.match(stdout, wanted, stderr);
   }
 });
 

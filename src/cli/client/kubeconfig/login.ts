@@ -29,6 +29,10 @@ export function partsOf(
   const cluster = { ...(of ? named('cluster', clusters, of).cluster : {}) };
   // The name in the certificate was that of the other server.
   if (wanted.server) Object.assign(cluster, { server: wanted.server, 'tls-server-name': undefined });
+  if (!cluster.server && !name && contexts.length > 0) {
+    const names = contexts.map((one) => one.name).join(', ');
+    throw new CliError('Usage', `the kubeconfig has no current context: choose one with --context; it has ${names}`);
+  }
   if (!cluster.server) {
     const cure = 'run this as root on a machine of the control plane, or name a file with --kubeconfig';
     throw new CliError('NoKubeconfig', `no kubeconfig names a cluster: ${cure}`);

@@ -2,26 +2,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Kubeconfig } from '../../../../../src/cli/client/kubeconfig/file.ts';
-import { kontikiProgram } from '../../../../../src/cli/program.ts';
 import { readYaml } from '../../../../../src/machinery/bodies/yaml-text.ts';
+import { printed } from '../../printed.ts';
 import { kubeconfigOf, withMockApi } from './mock-api.ts';
-
-/** What the command writes to standard output. */
-async function printed(...words: string[]): Promise<string> {
-  const { stdout } = process;
-  const write = stdout.write;
-  let text = '';
-  stdout.write = ((piece: string) => {
-    text += piece;
-    return true;
-  }) as typeof write;
-  try {
-    await kontikiProgram().parseAsync(words, { from: 'user' });
-  } finally {
-    stdout.write = write;
-  }
-  return text;
-}
 
 test('in YAML with and without quotes, and in JSON', () =>
   withMockApi({ revision: 5, at: '2026-12-22T14:00:00Z' }, async ({ cluster, write, asked }) => {

@@ -1,0 +1,50 @@
+/** Commands of administrators on another computer, whose kubeconfig has several clusters. */
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { printed } from '../printed.ts';
+import { kubeconfigOf, type World, withMockApi } from './kubeconfig/mock-api.ts';
+
+const refusal = { kind: 'Status', apiVersion: 'v1', status: 'Failure', code: 403, reason: 'Forbidden', message: 'not for you' };
+
+/** The current context is `test`. */
+function twoContexts({ cluster, write }: World): string {
+  const [one, other] = [kubeconfigOf('test', cluster, { token: 'of-test' }), kubeconfigOf('live', cluster, { token: 'of-live' })];
+  const both = (part: 'contexts' | 'clusters' | 'users') => [...one[part], ...other[part]];
+  return write('config', { ...one, contexts: both('contexts'), clusters: both('clusters'), users: both('users') });
+}
+
+const failureOf = (...words: string[]) => printed(...words).then(String, (error: Error) => error.message);
+
+test('each asks the cluster of the context that is named, as its user', () =>
+  withMockApi(refusal, async (world) => {
+    const access = ['--kubeconfig', twoContexts(world), '--context', 'live'];
+    const commands = [
+      ...['members', 'version', 'alerts', 'member add', 'member remove a', 'member remove a --stolen', 'member promote a'],
+      ...['member demote a', 'member auto a', 'token create', 'token list', 'token revoke a', 'keys rotate'],
+      ...['keys rotate --authority', 'upgrade status', 'upgrade --undo', `upgrade ${world.write('program', 'x')}`],
+      `snapshot save ${join(world.folder, 'saved')}`,
+    ].map((command) => [...command.split(' '), ...access]);
+    for (const words of [...commands, ['upgrade', ...access, 'status']]) {
+      assert.match(await failureOf(...words), /not for you/, words.join(' '));
+      const asked = world.asked.splice(0).map(({ path, headers }) => [path, headers.authorization]);
+      assert.equal(asked, [['/kontiki/control', 'Bearer of-live']], words.join(' '));
+    }
+  }));
+
+test('a backup to the place of the cluster is not made by the daemon of another one', () =>
+  withMockApi(refusal, async (world) => {
+    assert.match(await failureOf('snapshot', 'save', '--kubeconfig', twoContexts(world)), /name a file/);
+    assert.equal(world.asked, []);
+  }));
+
+test('a kubeconfig without a current context, and one of another Kubernetes, are named as that', () =>
+  withMockApi({ ...refusal, code: 404, reason: 'NotFound', details: {} }, async ({ cluster, write, folder }) => {
+    const config = kubeconfigOf('other', cluster, { token: 'a' });
+    const undecided = write('undecided', { ...config, 'current-context': '' });
+    assert.match(await failureOf('members', '--kubeconfig', undecided), /no current context: .* --context; it has other$/);
+    for (const words of [['members'], ['snapshot', 'save', join(folder, 'saved')]])
+      assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not that of Kontiki/);
+  }));
+
+test.run();
