@@ -273,7 +273,7 @@ loadBalancer:
 
 # Encryption of stored objects. A setting of the cluster.
 encryption:
-  # Resources to encrypt, as kubectl names them: secrets, configmaps, widgets.example.com.
+  # Resources to encrypt, as kubectl api-resources -o name lists them: secrets, configmaps, widgets.example.com.
   #resources: [secrets]
 
 # Scheduled backups of the cluster's state, which one machine at a time makes, and of volumes. They are encrypted for the owner

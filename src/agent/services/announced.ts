@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { canonical } from '../../lib/addresses.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
-import { takesBalancedConnections } from '../../machinery/network/balanced-nodes.ts';
+import { addressesOfNode, takesBalancedConnections } from '../../machinery/network/balanced-nodes.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 
 export interface AnnouncedOptions {
@@ -18,13 +18,15 @@ export interface AnnouncedOptions {
 
 export function announcedHere({ nodeName, pool, services, slicesOf, nodes }: AnnouncedOptions): string[] {
   const able = nodes.filter(takesBalancedConnections).map(({ metadata }) => metadata.name);
+  // A second machine that answered for one of these would cut the first one off.
+  const ofMachines = new Set(nodes.flatMap(addressesOfNode));
   const own = services.flatMap((service) => {
     const { spec, status } = service;
     const ips = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip && pool.has(ip) ? [canonical(ip)] : []));
     if (spec?.type !== 'LoadBalancer' || ips.length === 0) return [];
     // Pods that shall see their clients' addresses are reached only on their own machines.
     const chosen = spec.externalTrafficPolicy === 'Local' ? withPods(able, slicesOf(service)) : able;
-    return ips.filter((ip) => announcerOf(ip, chosen) === nodeName);
+    return ips.filter((ip) => !ofMachines.has(ip) && announcerOf(ip, chosen) === nodeName);
   });
   return [...new Set(own)].sort();
 }

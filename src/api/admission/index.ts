@@ -1,4 +1,5 @@
 /** The admission plugins of every cluster, in Kubernetes' order. */
+
 import {
   certificateApproval,
   certificateSigning,
@@ -22,6 +23,7 @@ import { priority } from './priority.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
 import { serviceAccount } from './service-account.ts';
+import { settingsWarnings } from './settings-warnings.ts';
 import { storageObjectInUseProtection } from './storage-object-in-use-protection.ts';
 import type { AdmissionPlugin } from './types.ts';
 
@@ -51,6 +53,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   defaultIngressClass,
   podTopologyLabels,
   podResize,
+  settingsWarnings,
 ];
 
 /** Quotas must see the object as it will be stored, so they come after everything that may change it. */

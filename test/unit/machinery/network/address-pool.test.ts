@@ -94,4 +94,18 @@ test('a machine gives addresses up that leave the pool, and all when it loses it
   assert.equal(written, ['10.0.0.1', '', '10.0.0.1', '']);
 });
 
+test('nobody announces the address of a machine, also not while that machine is away', () => {
+  const ips = Array.from({ length: 8 }, (_, index) => `10.0.0.${index}`);
+  const nodes = ips.map((address, index) => ({
+    metadata: { name: `m${index}` },
+    spec: { podCIDR: '10.42.0.0/24' },
+    status: { addresses: [{ type: 'InternalIP', address }], conditions: [{ type: 'Ready', status: index ? 'True' : 'Unknown' }] },
+  }));
+  const ingress = [...ips, '10.0.0.200'].map((ip) => ({ ip }));
+  const services = [{ metadata: { name: 'web' }, spec: { type: 'LoadBalancer' }, status: { loadBalancer: { ingress } } }];
+  const pool = new AddressPool(['10.0.0.0/24']);
+  const announced = nodes.flatMap(({ metadata }) => announcedHere({ nodeName: metadata.name, pool, services, nodes } as never));
+  assert.equal(announced, ['10.0.0.200']);
+});
+
 test.run();

@@ -1,0 +1,49 @@
+/** Admission: warns of settings that are well formed, and in this cluster do not do what their writer hopes. */
+import { nearest } from '../../lib/nearest.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
+import { AddressPool } from '../../machinery/network/address-pool.ts';
+import { addressesOfNode } from '../../machinery/network/balanced-nodes.ts';
+import { sameJson } from '../../machinery/same-json.ts';
+import type { ClusterSettings, Node } from '../../machinery/types.ts';
+import { objectOf } from '../objects/stored-objects.ts';
+import { isAbout, warn } from './lookups.ts';
+import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
+
+interface Judged {
+  encryption?: { resources?: string[] };
+  loadBalancer?: { addresses?: string[] };
+}
+
+const specOf = (object: AdmissionRequest['object']) => ((object as ClusterSettings | undefined)?.spec ?? {}) as Judged;
+
+/** It refuses nothing: a definition may come later, and a single machine may well lend its own address to a service. */
+export const settingsWarnings: AdmissionPlugin = {
+  name: 'SettingsWarnings',
+  handles: (request) => isAbout(request, 'kontiki.io', 'clustersettings', ['CREATE', 'UPDATE']),
+  validate(request, { store, table }) {
+    const [next, before] = [specOf(request.object), specOf(request.oldObject)];
+    const added = (next.encryption?.resources ?? []).filter((name) => !before.encryption?.resources?.includes(name));
+    for (const name of added) {
+      if (!table.kinds.some((kind) => fullName(kind) === name)) warn(request, unknownResource(name, table.kinds));
+    }
+    if (sameJson(next.loadBalancer, before.loadBalancer)) return;
+    const pool = new AddressPool(next.loadBalancer?.addresses);
+    const nodes = store.list('/registry/core/nodes/').records.map((record) => objectOf(record) as Node);
+    const [lent, ...more] = nodes.flatMap((node) =>
+      addressesOfNode(node).flatMap((ip) => (pool.has(ip) ? [`${ip} is the address of ${node.metadata.name}`] : [])),
+    );
+    if (lent === undefined) return;
+    const others = more.length > 0 ? `, and ${more.length} more are those of machines` : '';
+    const cure = 'a service with such an address fails with that machine; name addresses that nobody has';
+    warn(request, `spec.loadBalancer.addresses: ${lent}${others}: ${cure}`);
+  },
+};
+
+const fullName = ({ plural, group }: KindDefinition) => (group ? `${plural}.${group}` : plural);
+
+function unknownResource(name: string, kinds: readonly KindDefinition[]): string {
+  const named = kinds.find(({ plural, kind, shortNames = [] }) => [plural, kind.toLowerCase(), ...shortNames].includes(name));
+  const meant = named ? fullName(named) : nearest(name, kinds.map(fullName));
+  const cure = meant ? `write ${meant}` : 'kubectl api-resources -o name lists them';
+  return `spec.encryption.resources: this cluster has no resource ${name}, so nothing is encrypted by that name; ${cure}`;
+}
