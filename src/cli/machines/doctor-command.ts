@@ -9,7 +9,7 @@ import { examineLeftVolumes, type StoredVolume } from '../../node/doctor/left-vo
 import { type DnsState, examineNames, examineSearches } from '../../node/doctor/names.ts';
 import { examinePeer } from '../../node/doctor/peers.ts';
 import { examineAccess, examineKubeconfigs, readAccess } from '../../node/doctor/protection.ts';
-import { examineRepositories, examineSettings } from '../../node/doctor/settings.ts';
+import { examineNamedFiles, examineRepositories, examineSettings } from '../../node/doctor/settings.ts';
 import { runningDaemon } from '../../node/machine-lock.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
 import type { SettingsReport } from '../../node/settings/in-force.ts';
@@ -92,6 +92,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   return [
     ...addresses,
     ...examineSettings(report?.unheeded ?? []),
+    ...(await examineNamedFiles(report?.now ?? {})),
     ...examineRepositories(report?.now.manifests?.repositories ?? []),
     names,
     ...searches,

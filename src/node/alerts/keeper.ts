@@ -73,14 +73,16 @@ export class AlertKeeper {
     for (const receiver of this.#options.receivers()) await this.#tell(receiver, signal);
   }
 
-  async #tell({ name, oneByOne, send }: NamedReceiver, signal: AbortSignal): Promise<void> {
+  async #tell({ name, oneByOne, check, send }: NamedReceiver, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     const { alerts, waiting } = alertBook(store);
     const due = news(alerts, name);
-    if (due.length === 0) return;
+    const parts = oneByOne ? due.slice(0, messagesMax).map((alert) => [alert]) : [due];
     const sent: Alert[] = [];
     try {
-      for (const part of oneByOne ? due.slice(0, messagesMax).map((alert) => [alert]) : [due]) {
+      // A missing file must not wait for the first alert to be noticed.
+      if (due.length === 0) await check?.();
+      for (const part of due.length === 0 ? [] : parts) {
         await send(part, signal);
         sent.push(...part);
       }
@@ -88,7 +90,7 @@ export class AlertKeeper {
     } catch (error) {
       if (signal.aborted) return;
       const problem = errorMessage(error);
-      if (this.#problems.get(name) !== problem) logger.warn({ problem }, 'an alert could not be sent; it will be tried again');
+      if (this.#problems.get(name) !== problem) logger.warn({ problem }, 'alerts cannot be sent; it will be tried again');
       this.#problems.set(name, problem);
     }
     await this.#write(withTold(alerts, name, sent), waiting, signal);

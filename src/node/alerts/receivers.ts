@@ -16,6 +16,8 @@ export interface NamedReceiver {
   name: string;
   /** Each alert needs a message of its own. */
   oneByOne?: boolean;
+  /** Rejects as `send` would when a file of the receiver is not right on this machine. Sends nothing. */
+  check?(): Promise<unknown>;
   /** Rejects with NodeError 'AlertNotSent', whose message has no secret. */
   send(news: readonly Alert[], signal: AbortSignal): Promise<void>;
 }
@@ -27,6 +29,7 @@ export function receiversOf(configured: readonly ReceiverConfig[], post: typeof 
     return {
       name,
       oneByOne: isToldOneByOne(config.type),
+      check: () => withSecrets(config),
       async send(news, signal) {
         const receiver = await withSecrets(config);
         await post(messageOf(receiver, news), signal).catch((error: unknown) => {
@@ -37,7 +40,7 @@ export function receiversOf(configured: readonly ReceiverConfig[], post: typeof 
   });
 }
 
-async function withSecrets({ type, url, urlFile, token, tokenFile, chat }: ReceiverConfig): Promise<Receiver> {
+export async function withSecrets({ type, url, urlFile, token, tokenFile, chat }: ReceiverConfig): Promise<Receiver> {
   const place = urlFile ? await secretIn(urlFile) : (url ?? telegram);
   if (!URL.canParse(place)) throw new NodeError('AlertNotSent', `${urlFile} must hold nothing but a URL`);
   return { type, url: place, token: tokenFile ? await secretIn(tokenFile) : token, chat };

@@ -31,10 +31,13 @@ const trouble: Trouble = {
 async function cluster() {
   const store = await MemoryCluster.open();
   const clock = new ManualClock();
-  const now = { look: { machines: [] } as Look, leader: 'a', fails: false };
+  const now = { look: { machines: [] } as Look, leader: 'a', fails: false, lacksFile: '' };
   const got: string[] = [];
   const receiver: NamedReceiver = {
     name: 'ntfy home',
+    async check() {
+      if (now.lacksFile === now.leader) throw new Error('no such file');
+    },
     async send(news) {
       if (now.fails) throw new Error('no way there');
       got.push(...news.map(({ id, endedMs }) => `${id} ${endedMs === undefined ? 'begins' : 'is over'}`));
@@ -92,6 +95,23 @@ test('what could not be sent is tried again, and shown meanwhile; a short troubl
   now.fails = false;
   await clock.advance(minute);
   assert.equal(got, ['machines/b begins']);
+  assert.not.match(alertsText(alertBook(store)), /NOT SENT/);
+  await stop();
+});
+
+test("a leader that lacks a receiver's file says so before the first alert", async () => {
+  const { store, clock, now, got, stop } = await cluster();
+  now.lacksFile = 'b';
+  await clock.advance(minute);
+  assert.not.match(alertsText(alertBook(store)), /NOT SENT/);
+  now.leader = 'b';
+  await clock.advance(minute);
+  assert.match(alertsText(alertBook(store)), /^nothing is wrong\n.*\nNOT SENT: no such file\n$/);
+  const { writes } = store;
+  await clock.advance(10 * minute);
+  assert.equal([store.writes, got], [writes, []]);
+  now.lacksFile = '';
+  await clock.advance(minute);
   assert.not.match(alertsText(alertBook(store)), /NOT SENT/);
   await stop();
 });
