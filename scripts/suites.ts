@@ -77,8 +77,8 @@ export const computing: Suite[] = [
 
 /** These run programs or whole machines. Those that mostly wait come first, then the longest. */
 const ofMachines = [
-  ...['network', 'system/agent', 'volumes', 'lab', 'protection', 'membership', 'released', 'cluster'],
-  ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'host', 'recovery'],
+  ...['network', 'system/agent', 'volumes', 'host', 'lab', 'protection', 'membership', 'released', 'cluster'],
+  ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery'],
 ];
 
 /** These serve no kubectl: the main thread can collect garbage alone, and seldom, which spares a tenth of their processor time. */
