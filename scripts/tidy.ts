@@ -149,10 +149,6 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   if (bannedNames.has(name)) problems.push(`${file}: a name that says what it holds, not "${name}"`);
   if (text.includes('...{'))
     problems.push(`${file}: a literal spread into another one, where no misspelt name is noticed; write its fields there`);
-  for (const { index, 1: word } of text.matchAll(withoutSubject)) {
-    const line = text.slice(0, index).split('\n').length;
-    problems.push(`${file}:${line}: a comment begins with "${word}"; begin with what it is about`);
-  }
   checkImports(file, text);
   const reads = linesReadingSentences(text);
   if (reads.length === 0 && edges[file])
@@ -170,12 +166,15 @@ for (const circle of circles()) {
 
 for (const file of ['src', 'test', 'bench', 'scripts']
   .flatMap(filesBelow)
-  .filter((path) => path.endsWith('.ts') && path !== 'scripts/tidy.ts')) {
-  readFileSync(file, 'utf8')
-    .split('\n')
-    .forEach((line, index) => {
-      if (leftovers.test(line)) problems.push(`${file}:${index + 1}: something unfinished or switched off: ${line.trim()}`);
-    });
+  .filter((path) => /\.tsx?$/.test(path) && path !== 'scripts/tidy.ts')) {
+  const text = readFileSync(file, 'utf8');
+  for (const { index, 1: word } of text.matchAll(withoutSubject)) {
+    const line = text.slice(0, index).split('\n').length;
+    problems.push(`${file}:${line}: a comment begins with "${word}"; begin with what it is about`);
+  }
+  text.split('\n').forEach((line, index) => {
+    if (leftovers.test(line)) problems.push(`${file}:${index + 1}: something unfinished or switched off: ${line.trim()}`);
+  });
 }
 
 /** Rooms of test/unit whose tests are about several rooms of src, or about scripts. */

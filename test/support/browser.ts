@@ -13,7 +13,10 @@ export const alone = [
   '--no-first-run',
 ];
 
-/** Beside the machines: on one of them, each pod that starts or ends changes the network, and Chromium gives up all its requests then. */
+/**
+ * The browser runs beside the machines: on one of them, each pod that starts or ends changes the network, and Chromium gives up all its requests
+ * then.
+ */
 export function openBrowser(lab: Lab): Promise<Browser> {
   const program = `${lab.dir}/chromium`;
   const network = new LabNetwork(lab.state.id).bridgeFile;

@@ -21,7 +21,7 @@ export interface ClaimDriverOptions {
   name: string;
   /** `/var/lib/kubelet`, as it is on this machine. */
   kubelet: string;
-  /** As a driver asks the API. */
+  /** Gets a claim, as a driver asks the API. */
   claim: (place: ClaimPlace) => Promise<ResourceClaim>;
   /** Where it describes its devices for containers. */
   cdi?: string;

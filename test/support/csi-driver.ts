@@ -33,14 +33,14 @@ export interface CsiDriverOptions {
 
 interface Volume {
   id: string;
-  /** Below the store. */
+  /** The folder below the store. */
   folder: string;
   bytes: number;
   parameters: string;
   /** Those that may change. */
   mutable: Record<string, string>;
   context: Record<string, string>;
-  /** By node id. */
+  /** The nodes that have it, by node id. */
   attached: Set<string>;
   /** Paths on the machines. */
   staged: Set<string>;
@@ -107,7 +107,7 @@ export class CsiDriver {
     return { type: 'CSIPlugin', name, endpoint: `/var/lib/kubelet/plugins/${name}/csi.sock`, supportedVersions: ['1.0.0'] };
   }
 
-  /** Also for tests, which play the part of the controllers. */
+  /** Tests call this, too, when they play the part of the controllers. */
   async answer(name: CallName, request: Record<string, unknown>): Promise<object> {
     const call = { name, request };
     this.calls.push(call);

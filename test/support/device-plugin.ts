@@ -80,7 +80,7 @@ export class TestDevicePlugin {
     });
   }
 
-  /** Like a crash: nobody is told. */
+  /** Ends it like a crash: nobody is told. */
   async stop(): Promise<void> {
     await this.#server?.close();
     this.#server = undefined;

@@ -13,7 +13,7 @@ const namespace = 'default';
 
 export interface Failover {
   ms: number;
-  /** For people: the steps with their times. */
+  /** The steps with their times, for people. */
   text: string;
 }
 

@@ -20,7 +20,7 @@ type Listener = (event: Happening) => void;
 
 export interface GuardedWrite {
   verb: 'create' | 'update' | 'patch' | 'delete';
-  /** With its subresource, for example `nodes/status`. */
+  /** The resource with its subresource, for example `nodes/status`. */
   resource: string;
   name: string;
 }

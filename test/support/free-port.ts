@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-/** Below 32768, where Linux gives ports to whoever asks for any: else another test could get it before it is used. */
+/** The ports are below 32768, where Linux gives ports to whoever asks for any: else another test could get one before it is used. */
 const [least, end] = [20_000, 30_000];
 
 export async function freePort(): Promise<number> {

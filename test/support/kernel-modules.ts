@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 
-/** Without `.ko` or `.ko.xz`. */
+/** The name without `.ko` or `.ko.xz`. */
 export const moduleName = (file: string): string => basename(file).replace(/\.ko(\.xz)?$/, '');
 
 /** Copies a module into a folder as NAME.ko, which every `insmod` can load. */

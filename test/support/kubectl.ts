@@ -9,14 +9,14 @@ import type { ListeningApi } from '../unit/api/listening.ts';
 const runTimeoutMs = 180_000;
 
 /**
- * At each start kubectl packs and unpacks the messages of its language: a quarter of the processor time of a short command. In this one it has
+ * kubectl packs and unpacks the messages of its language at each start: a quarter of the processor time of a short command. In this one it has
  * only seven, all in the help of commands that no test asks; the rest is English.
  */
 export const fewMessages = { LC_MESSAGES: 'ko_KR.UTF-8' };
 
 /**
- * For a kubectl that starts no other program, as `diff` and `edit` do: the newest would at each start read all folders of the path, in search of
- * plugins, a tenth of the processor time of a short command.
+ * The environment for a kubectl that starts no other program, as `diff` and `edit` do: the newest would at each start read all folders of the
+ * path, in search of plugins, a tenth of the processor time of a short command.
  */
 export const withoutPrograms = { ...fewMessages, PATH: '' };
 
@@ -76,7 +76,7 @@ export async function kubectlHome(it: ListeningApi) {
   const authorityFile = join(home, 'ca.crt');
   await writeFile(authorityFile, it.authority.ca);
   const server = ['--kubeconfig=/dev/null', `--server=https://127.0.0.1:${it.port}`, `--certificate-authority=${authorityFile}`];
-  /** With a token and nothing else. */
+  /** Runs it with a token and nothing else. */
   const runAs = (kubectl: string, token: string, args: string[], stdin?: string) =>
     run(kubectl, [...server, `--token=${token}`, ...args], stdin);
   return { env, run, runAs, close: () => rm(home, { recursive: true, force: true }) };

@@ -70,7 +70,7 @@ export const kubectlVersions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', 
 export class Lab {
   readonly dir = mkdtempSync(join(tmpdir(), 'ktk-'));
   readonly #kubectls = kubectlFolder();
-  /** With it, `kontiki` changes the cluster on a worker, too. */
+  /** `kontiki` changes the cluster on a worker, too, with this environment. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };
 
   /**
@@ -147,7 +147,7 @@ export class Lab {
     }
   }
 
-  /** As `kontiki dev start`, likewise. */
+  /** Works like `kontiki dev start`, also without the start of a process. */
   async startPeer(name: string, join: Partial<Joining> = {}, program = [resolve('kontiki')]): Promise<void> {
     const { state } = this;
     const peer = peerOf(state, name);

@@ -10,7 +10,7 @@ import { when } from './by-request.ts';
 import { execute, type Lab } from './lab.ts';
 
 export interface LabRegistry {
-  /** As `name:tag` of the registry, from an archive that holds one image; with the name and password of an account. */
+  /** Pushes an image as `name:tag` of the registry, from an archive that holds one image; with the name and password of an account. */
   push(archive: string, name: string, credentials?: string): Promise<void>;
   stop(): Promise<void>;
 }
@@ -25,7 +25,7 @@ export interface RegistryPlace {
   accounts?: string;
 }
 
-/** For `accounts`: bcrypt of the password. */
+/** An account for `accounts`, with bcrypt of the password. */
 export const exampleAccount = {
   name: 'bdp',
   password: 'bdp',

@@ -8,11 +8,11 @@ import type { AddressInfo } from 'node:net';
 
 export const accessKey = { id: 'AKIDEXAMPLE', secret: 'a secret/with+signs' };
 
-/** In what servers and accounts differ. */
+/** The ways in which servers and accounts differ. */
 export interface S3Manners {
-  /** As buckets with an object lock: no upload without a checksum. */
+  /** No upload goes without a checksum, as in buckets with an object lock. */
   demandsChecksum?: true;
-  /** As Cloudflare's R2: all parts of an upload but the last have one size, and the last is not larger. */
+  /** All parts of an upload but the last have one size, and the last is not larger, as with Cloudflare's R2. */
   demandsEqualParts?: true;
   /** Uploads that have not ended: the server does not know the question and lists objects, or the account may not ask. */
   uploadList?: 'ignored' | 'denied';
@@ -25,7 +25,7 @@ export interface S3Manners {
 export interface S3Server {
   url: string;
   manners: S3Manners;
-  /** By `BUCKET/KEY`. */
+  /** The objects, by `BUCKET/KEY`. */
   objects: Map<string, Buffer>;
   /** Keys of uploads that have not ended, by id. */
   uploads: Map<string, { key: string; parts: Map<number, Buffer> }>;

@@ -56,7 +56,7 @@ export class SoloMachine {
     return this.#run(this.#command, ...words, '--config', this.#config);
   }
 
-  /** As administrator. Throws what it complains of. */
+  /** Runs kubectl as administrator. Throws what it complains of. */
   async kubectl(...words: string[]): Promise<string> {
     const { code, stdout, stderr } = await this.#run('kubectl', '--kubeconfig', this.#kubeconfig, ...words);
     if (code !== 0) throw new Error(stderr);
@@ -83,7 +83,10 @@ export class SoloMachine {
     }
   }
 
-  /** As the command prints it, whose start would take much of the processor that the daemon starts on. Undefined before the daemon is up. */
+  /**
+   * A kubeconfig as the command prints it, whose start would take much of the processor that the daemon starts on. Undefined before the daemon is
+   * up.
+   */
   #newKubeconfig(): Promise<string | undefined> {
     return callDaemon<{ kubeconfig: string }>(pathsOf(this.dataDir).controlSocket, 'POST', '/kubeconfig', {}).then(
       (answer) => answer.kubeconfig,

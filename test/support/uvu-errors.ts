@@ -28,7 +28,9 @@ function processorSeconds() {
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
 
-/** With a file named by TEST_TIMES, adds a line for each test, and for each file with its hooks: its seconds, those of processors, and its name. */
+/**
+ * Adds a line to the file that TEST_TIMES names for each test, and for each file with its hooks: its seconds, those of processors, and its name.
+ */
 Object.assign(globalThis, {
   async timed(name: string, runs: () => unknown) {
     keepCompiled();

@@ -18,7 +18,7 @@ const stick = join(machine, 'serial', 'by-id', 'usb-stick');
 let lab: Lab;
 let plugin: TestDevicePlugin;
 
-/** As udev does it: the kernel's name changes, the link stays. */
+/** The kernel's name changes and the link stays, as with udev. */
 function plugIn(minor: number): void {
   mkdirSync(join(machine, 'serial', 'by-id'), { recursive: true });
   execFileSync('mknod', [join(machine, `tty${minor}`), 'c', '1', String(minor)]);

@@ -65,7 +65,7 @@ async function refused(...words: string[]): Promise<string> {
   return (error as CliError).message;
 }
 
-/** As a user has it: a process. */
+/** Runs the command as a user has it: a process. */
 function asProcess(...words: string[]): Promise<{ code: number | null; complaint: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(kontiki, withConfig(words), { stdio: ['ignore', 'inherit', 'pipe'] });

@@ -1,4 +1,4 @@
-/** On a machine whose inotify instances are used up, exits and logs are followed all the same. */
+/** Exits and logs are followed on a machine whose inotify instances are used up, too. */
 import { execFileSync } from 'node:child_process';
 import fs, { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

@@ -97,7 +97,7 @@ export class FileCluster {
     return this.all.filter((name) => !this.#witnesses.includes(name));
   }
 
-  /** In order. */
+  /** The machines in order. */
   get all(): string[] {
     return this.#room.machines.map(({ name }) => name).sort();
   }
@@ -128,7 +128,7 @@ export class FileCluster {
     await machine?.run('kontiki image import archive.tar; rm archive.tar');
   }
 
-  /** On the first machine. `files` are put into root's home. */
+  /** Runs a script on the first machine. `files` are put into root's home. */
   run(script: string, ...files: string[]): Promise<string> {
     if (!this.#first) throw new Error('there is no machine yet');
     for (const file of files) this.#first.give(file);

@@ -11,7 +11,7 @@ const commandMs = 120_000;
 const pollMs = 100;
 
 export class ContainerRoom {
-  /** Not below /tmp, which may be in memory: overlays need a real disk. */
+  /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #folder = mkdtempSync('/var/tmp/ktk-podman-');
   readonly #switch = new Switch(basename(this.#folder));
   readonly #namespaces = new Map<string, string>();
@@ -50,7 +50,7 @@ export class ContainerRoom {
     return this.podman('exec', name, ...words);
   }
 
-  /** From the network of a container. */
+  /** Runs kubectl from the network of a container. */
   async kubectl(name: string, kubeconfig: string, ...words: string[]): Promise<string> {
     const inside = [`--net=/run/netns/${this.#namespaces.get(name)}`, 'kubectl', '--kubeconfig', kubeconfig, ...words];
     const { code, stdout, stderr } = await execute('nsenter', inside, { timeoutMs: commandMs });

@@ -7,7 +7,7 @@ import { FileCluster, openRcPackages, startOpenRc } from './cluster.ts';
 import { upgrades } from './upgrades.ts';
 
 const [cache = ''] = process.argv.slice(2);
-/** Not below /tmp, which may be in memory: overlays need a real disk. */
+/** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
 const folder = mkdtempSync('/var/tmp/kontiki-anywhere-');
 const program = 'packages/amd64/kontiki';
 const cluster = new FileCluster(program, openRcPackages);

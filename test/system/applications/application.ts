@@ -11,7 +11,7 @@ export interface Application {
   /** Its namespace is called the same. */
   name: string;
   images: DebianImage[];
-  /** In the form in which people find it. */
+  /** The manifest in the form in which people find it. */
   manifest: string;
   /** Whether clients are served while any one machine is away. Others wait for the machine with their volume. */
   outlivesMachine: boolean;
@@ -26,7 +26,7 @@ export interface Application {
   use(site: Site): Promise<void>;
   /** Compares the application's data with what it has acknowledged, and says in a few words what was there. Throws when something is missing. */
   check(site: Site): Promise<string>;
-  /** For tests that look again and again, and put backups in the place of lost volumes. */
+  /** The book for tests that look again and again, and put backups in the place of lost volumes. */
   book?: Book;
 }
 

@@ -64,7 +64,7 @@ const manifest = (node: string, target: string) => {
   return JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
 };
 
-/** For any cluster: the pod and what it reads are on its first machine. */
+/** The test runs on any cluster: the pod and what it reads are on its first machine. */
 export function addPrometheusTest(test: Test, lab: Lab): void {
   const place = mkdtempSync(join(tmpdir(), 'kontiki-prometheus-'));
   test.after(() => rmSync(place, { recursive: true }));

@@ -18,7 +18,7 @@ const applications = chosen.map((application) => ({
   images: application.images.map((image) => ({ ...image, ...layer })),
 }));
 
-/** For a cluster of three. */
+/** Tests for a cluster of three. */
 export function addQuickApplications(test: Test, lab: Lab): void {
   let outcomes: Promise<Outcomes> | undefined;
 

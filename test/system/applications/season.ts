@@ -15,7 +15,7 @@ export interface Season {
   say(text: string): void;
 }
 
-/** By the name of each application, what was found of its data or what went wrong. */
+/** What was found of each application's data, or what went wrong, by its name. */
 export type Outcomes = Map<string, { found: string } | { error: unknown }>;
 
 export async function live(lab: Lab, season: Season): Promise<Outcomes> {

@@ -7,7 +7,7 @@ export const patienceMs = 600_000;
 
 export interface Habits {
   say(text: string): void;
-  /** Between two uses. */
+  /** The pause between two uses. */
   pauseMs: number;
 }
 
@@ -33,7 +33,7 @@ export class User {
   readonly site: Site;
   readonly #habits: Habits;
   #successes = 0;
-  /** Since the last success. */
+  /** The failures since the last success. */
   #failures = 0;
   #lastError: unknown;
   #ended = false;

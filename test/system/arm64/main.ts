@@ -44,7 +44,7 @@ function emulate(): () => void {
   return () => writeFileSync(file, '-1');
 }
 
-/** Not below /tmp, which may be in memory: overlays need a real disk. */
+/** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
 const folder = mkdtempSync('/var/tmp/kontiki-arm64-');
 const stop = emulate();
 let failed = 0;

@@ -13,7 +13,7 @@ const server = `trap 'kill $! && exit 7' TERM; echo page > /tmp/index.html; http
 
 const idle = "trap 'exit 0' TERM; sleep 1000 & wait";
 
-/** With an added capability, and a folder that can be written to where the machine's settings are. */
+/** A container with an added capability, and a folder that can be written to where the machine's settings are. */
 const container = (name: string, script: string, securityContext: Container['securityContext'] = {}): Container => ({
   name,
   image,

@@ -47,7 +47,7 @@ async function exec(pod: string, script: string): Promise<string> {
 
 const checkpoint = () => getText(lab.options.agentSocket, '/checkpoint/default/written/main', 'POST');
 
-/** By the container of the pod `written`. */
+/** The count by the container of the pod `written`. */
 const counted = (pod: Pod) => Number(text(lab.images.writableLayer(idOf(pod)), 'count'));
 
 /** The same container counts on, reaches others, and nothing of a checkpoint is beside it. */
@@ -63,7 +63,7 @@ async function goesOn(pod: Pod): Promise<void> {
 /** One process that takes all memory, and another that would go on without it. */
 const hungry = "sh -c 'x=aaaaaaaaaaaaaaaa; while true; do x=$x$x; done'; exec sleep 1000";
 
-/** Until the pod's container was killed for memory at least once. */
+/** Waits until the pod's container was killed for memory at least once. */
 async function killedForMemory(name: string): Promise<void> {
   const pod = await lab.podUntil(name, 'was killed', ({ containerStatuses }) => {
     const [status] = containerStatuses ?? [];

@@ -25,7 +25,7 @@ export interface BadRunOptions {
   /** How long each lasts. */
   minutes: number;
   seed: number;
-  /** Between two calls of a client, on average. */
+  /** The pause between two calls of a client, on average. */
   pauseMs: number | undefined;
   say: (line: string) => void;
 }
@@ -34,7 +34,7 @@ const peersCount = 3;
 const groups = 2;
 const replicas = 6;
 const patienceMs = 180_000;
-/** Between two conditions, so that one does not answer for the other. */
+/** The pause between two conditions, so that one does not answer for the other. */
 const restMs = 15_000;
 const sliceMs = 5 * 60_000;
 const stallLookMs = 100;
@@ -228,7 +228,7 @@ interface LogLine {
 /** What the daemons say of leaders, dead machines and leases, from one time to another. */
 function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; dead: string[]; fenced: string[] } {
   const [leaders, fenced]: [string[], string[]] = [[], []];
-  /** By who said it. */
+  /** The deaths, by who said it. */
   const deaths = new Map<string, number>();
   for (const { name, logFile } of lab.state.peers) {
     for (const text of readFileSync(logFile, 'utf8').split('\n')) {

@@ -91,7 +91,9 @@ export function changesWereAsked(calls: readonly Call[], revisions: Revisions): 
   return problems;
 }
 
-/** From where a watch began to the last thing that it told: every change once, in order, as what it was; bookmarks not ahead. */
+/**
+ * A watch must tell every change once, in order, as what it was, from where it began to the last thing that it told; bookmarks must not be ahead.
+ */
 export function watchIsComplete(session: WatchSession, revisions: Revisions): string[] {
   const problems: string[] = [];
   const say = (text: string) =>

@@ -9,7 +9,7 @@ export const keysPerGroup = 2;
 /** What a peer that is cut off or paused does not answer in this time counts as not answered. */
 const answerPatienceMs = 4_000;
 const usualThinkMs = 60;
-/** After a call that failed. */
+/** The pause after a call that failed. */
 const failurePauseMs = 250;
 
 export const namespaceOf = (group: number) => `chaos-${group}`;
@@ -126,7 +126,7 @@ export interface ClientOptions {
   caller: Caller;
   random: Random;
   stop: AbortSignal;
-  /** Between calls, on average. */
+  /** The pause between calls, on average. */
   thinkMs?: number;
 }
 

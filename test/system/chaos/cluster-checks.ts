@@ -27,7 +27,7 @@ function linesOf(file: string): LogLine[] {
     .map((line) => JSON.parse(line) as LogLine);
 }
 
-/** By term, who said that it leads; and what nobody may say. `full`: peers whose disk was filled, who may stop for that. */
+/** Tells who said in each term that it leads, and what nobody may say. `full`: peers whose disk was filled, who may stop for that. */
 export function checkLogs(lab: Lab, full: ReadonlySet<number>): { problems: string[]; terms: number } {
   const problems: string[] = [];
   const leaders = new Map<number, string>();

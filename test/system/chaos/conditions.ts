@@ -115,7 +115,7 @@ export async function delays(network: LabNetwork, peers: readonly number[]): Pro
   };
 }
 
-/** From now on once in so long. Resolves with what ends it after the time that is under way. */
+/** Does it once in so long from now on. Resolves with what ends it after the time that is under way. */
 async function repeated(everyMs: number, once: () => Promise<void>): Promise<() => Promise<void>> {
   const stop = new AbortController();
   const run = async () => {

@@ -8,9 +8,9 @@ import { execute, type Lab } from '../../support/lab.ts';
 import { type PlannedFault, partitionOf } from './plan.ts';
 
 const flapMs = 700;
-/** Below and above what makes a leader hand over. */
+/** Times below and above what makes a leader hand over. */
 const slowSyncMs = { little: 100, much: 700 };
-/** For steps of mending that may have to be repeated; much longer than they take. */
+/** The time for steps of mending that may have to be repeated; much longer than they take. */
 const mendPatienceMs = 180_000;
 
 /**

@@ -13,7 +13,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '1' },
     seed: { type: 'string', default: String(Date.now() % 100_000) },
     peers: { type: 'string', default: '3' },
-    /** With the seeds that follow. */
+    /** Further runs, with the seeds that follow. */
     runs: { type: 'string', default: '1' },
     bad: { type: 'string' },
     /** Milliseconds between two calls of a client, with `--bad`. */

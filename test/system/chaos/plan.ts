@@ -18,7 +18,7 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface PlannedFault {
-  /** Since the begin of the run; no sooner than this, and not before the one before is over. */
+  /** The time since the begin of the run; no sooner than this, and not before the one before is over. */
   atMs: number;
   kind: FaultKind;
   /** Who is hurt; in the leader's stead when `aimed` and there is a leader. */
@@ -26,7 +26,7 @@ export interface PlannedFault {
   aimed: boolean;
   /** How long it stays broken. */
   holdMs: number;
-  /** For what a kind has two ways of: one-way deafness or muteness, the order of the halves. */
+  /** The choice where a kind has two ways: one-way deafness or muteness, the order of the halves. */
   mirrored: boolean;
 }
 

@@ -36,7 +36,7 @@ export interface Summary {
 }
 
 const diskMiB = 256;
-/** Until everything works again. Much longer than it takes: a machine under load must not decide about a cluster. */
+/** The time until everything works again. Much longer than it takes: a machine under load must not decide about a cluster. */
 const restPatienceMs = 180_000;
 /** What a run has to do at least, for each of its minutes. A machine under heavy load does several times as much. */
 export const floorPerMinute = { writes: 100, reads: 100, events: 300, faults: 1, 'lives of ordinals': 1 };

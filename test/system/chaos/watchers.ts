@@ -15,7 +15,7 @@ export interface WatcherOptions {
   group: number;
   recorder: Recorder;
   random: Random;
-  /** By peer, beginning with 0; and who lists through it. */
+  /** The peers, beginning with 0, and who lists through each. */
   peers: { api: ApiClient; caller: Caller }[];
   stop: AbortSignal;
 }

@@ -16,7 +16,7 @@ test.after.each(async ({ cluster }) => cluster.close());
 
 /** What an informer has told, checked as it comes: no event twice, none out of order. */
 class Ledger {
-  /** By name: the version of what is there. */
+  /** The version of what is there, by name. */
   readonly known = new Map<string, string>();
   readonly wrong: string[] = [];
   readonly told: string[] = [];

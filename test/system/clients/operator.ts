@@ -209,7 +209,7 @@ export class Operator {
     await ignore(409, this.#core.createNamespacedConfigMap({ namespace, body: { metadata: { name: `gone-${name}` } } }));
   }
 
-  /** On the version that was seen: somebody else may have finalizers of their own. */
+  /** Writes on the version that was seen: somebody else may have finalizers of their own. */
   async #setFinalizers({ metadata: { name, resourceVersion } }: Shelf, finalizers: string[]): Promise<void> {
     const body = { metadata: { resourceVersion, finalizers } };
     await ignore(404, this.#custom.patchNamespacedCustomObject({ group, version, namespace, plural, name, body }, merge));

@@ -11,7 +11,7 @@ import type { AddTest } from './lanes.ts';
 import { getPod, runPod } from './pods.ts';
 import { sharedHosts } from './shared-images.ts';
 
-/** On loopback in the peer's own network namespace. */
+/** The registry is on loopback in the peer's own network namespace. */
 const host = '127.0.0.1:5000';
 /** Likewise. */
 const followedHost = '127.0.0.1:5001';
@@ -35,7 +35,7 @@ export function addRestartTests(test: AddTest, lab: Lab): void {
   });
 }
 
-/** For after the restart. */
+/** Tests for after the restart. */
 export function addRegistryTests(test: AddTest, lab: Lab): void {
   test('an image is pulled from a registry, with events, and a missing one says so', async () => {
     const peer = lab.state.peers[2]!;

@@ -80,7 +80,7 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
   });
 }
 
-/** For after the death of the machine that led. */
+/** Tests for after the death of the machine that led. */
 export function addLaterWhyTests(test: AddTest, lab: Lab): void {
   test('the other peers still know why after the leader has died', async () => {
     const alive = lab.state.peers.filter(isAlive);

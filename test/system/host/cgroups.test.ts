@@ -29,7 +29,7 @@ function hierarchyOf(controller: string): Hierarchy {
 
 const read = async (controller: string, path: string) => (await readFile(`${folder(controller)}/${path}`, 'utf8')).trim();
 
-/** By version, as the files differ. */
+/** Chooses by version, as the files differ. */
 const file = (v1: string, v2: string) => (hierarchies.version === 1 ? v1 : v2);
 
 let cgroups: Cgroups;

@@ -108,7 +108,7 @@ const odd = Buffer.concat([
   Buffer.from(noise(300_000)),
 ]);
 
-/** As GNU tar writes it, with long names of its own and no end mark. */
+/** A layer as GNU tar writes it, with long names of its own and no end mark. */
 function gnuLayer(): Buffer {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-gnu-'));
   try {
@@ -122,7 +122,7 @@ function gnuLayer(): Buffer {
 }
 
 const run = { Cmd: ['/bin/sh'], Env: ['A=b'], Labels: { 'kept-though-unused': 'é' } };
-/** With a single layer, where that is enough: each is unpacked by a process of its own. */
+/** An image with a single layer, where that is enough: each is unpacked by a process of its own. */
 const single = image([odd], run);
 const built = image([layer(entry('base', 'b')), odd, gnuLayer(), layer(entry('base', 'b'))], run);
 

@@ -88,7 +88,7 @@ export function pack(file: string, files: Record<string, Uint8Array | string>, o
   }
 }
 
-/** As `docker save` writes it; several images in one archive. */
+/** An archive as `docker save` writes it; several images in one archive. */
 export function dockerArchive(file: string, images: { image: BuiltImage; tags: string[] }[], options: string[] = []): string {
   const files: Record<string, Uint8Array | string> = {};
   const manifest = images.map(({ image: { config, layers, id }, tags }) => {

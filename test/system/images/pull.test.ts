@@ -23,7 +23,7 @@ import { hurriedClock, TestRegistry } from './test-registry.ts';
 const never = new AbortController().signal;
 const shared = layer(entry('base', 'b'.repeat(10_000)));
 const built = image([layer(entry('app', 'a'))]);
-/** For tests to which it matters: each layer is unpacked by a process of its own. */
+/** An image for tests to which it matters that each layer is unpacked by a process of its own. */
 const layered = image([shared, layer(entry('app', 'a'))]);
 /** Pauses between tries, in milliseconds. */
 const pauses: number[] = [];

@@ -38,7 +38,7 @@ const fails = (promise: Promise<unknown>) =>
     () => 'it has not failed',
     (error: Error) => error.message,
   );
-/** From now on the registry only says this. */
+/** The registry only says this from now on. */
 const answersOnly = (status: number) => {
   registry.before = (_request, response) => {
     response.writeHead(status, { 'retry-after': '60' }).end();

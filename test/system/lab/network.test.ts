@@ -39,7 +39,7 @@ function reaches(from: LabPeerNetwork | undefined, to: LabPeerNetwork | undefine
   }
 }
 
-/** As reaches, with time for addresses to be found anew after a cut. */
+/** Works like `reaches`, with time for addresses to be found anew after a cut. */
 async function willReach(from: LabPeerNetwork | undefined, to: LabPeerNetwork | undefined): Promise<boolean> {
   for (let tries = 0; tries < 30; tries++) if (reaches(from, to)) return true;
   return false;

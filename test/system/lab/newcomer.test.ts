@@ -55,7 +55,7 @@ test.after(() => lab.vanish());
 
 const openPorts = () => readPorts(lab.state)?.ports ?? [];
 
-/** By what it is in the cluster. */
+/** Finds a port by what it is in the cluster. */
 const localPort = (wanted: (port: OpenPort) => boolean) =>
   lab.eventually('an open port', async () => openPorts().find(wanted)?.localPort);
 

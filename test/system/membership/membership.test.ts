@@ -58,7 +58,7 @@ const votersOf = (found: MemberView[]) =>
     .map(({ name }) => name)
     .sort();
 const numberOf = (name: string) => Number(name.replace('peer-', ''));
-/** As one of them sees it. */
+/** Waits until all are alive, as one of them sees it. */
 const allAlive = (peer = 1) =>
   membersWhen('everybody alive', (by) => Object.values(by).every(({ verdict }) => verdict === 'alive'), peer);
 const nodeNames = async () => (await lab.ok(['get', 'nodes', '-o', 'name'], { peer: 1 })).trim().split('\n').sort();

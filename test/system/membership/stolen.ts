@@ -33,7 +33,7 @@ done`;
 /** What a thief can do with the files of a machine. */
 interface Loot {
   clusterKeys: Buffer[];
-  /** For the certificate of an administrator that the thief has signed. */
+  /** The certificate of an administrator that the thief has signed, with its key. */
   forged: { cert: string; key: string };
   /** The token of a service account of the cluster, signed by the thief. */
   token: string;
@@ -77,7 +77,7 @@ async function loot(data: string, account: { uid: string }): Promise<Loot> {
   return found;
 }
 
-/** For a cluster of four, three of which vote. Leaves it so. */
+/** Tests for a cluster of four, three of which vote. Leaves it so. */
 export function addStolenTests(test: Test, lab: Lab): void {
   const ok = async (peer: number, ...args: string[]) => {
     const outcome = await execute('./kontiki', [...args, '--config', `${lab.dir}/peer-${peer}/config.yaml`], {

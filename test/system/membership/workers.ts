@@ -33,7 +33,7 @@ function httpOver(socket: Socket, path: string, headers: Record<string, string>)
   });
 }
 
-/** For a cluster of four, three of which vote. Leaves it so. */
+/** Tests for a cluster of four, three of which vote. Leaves it so. */
 export function addWorkerTests(test: Test, lab: Lab): void {
   let worker = 0;
 

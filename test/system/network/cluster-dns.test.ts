@@ -30,7 +30,7 @@ function world() {
       return { pid: process.pid, line };
     },
   } as unknown as Executor;
-  /** As after a restart of the agent. */
+  /** Starts it, as after a restart of the agent. */
   const start = async (says: string, { configured = [] as string[], domain = 'cluster.local' } = {}) => {
     line = says;
     const dns = new ClusterDns({

@@ -25,7 +25,7 @@ test.after(async () => {
   await machines.remove();
 });
 
-/** As a new agent does. */
+/** Opens the network, as a new agent does. */
 function open(kind: 'cni' | 'builtin'): PodNetwork {
   const podNetwork = { ranges: ['10.98.0.0/16'], enforcesPolicies: true };
   const cni = { confDir: join(machines.folder, 'net.d'), binDirs: ['/usr/lib/cni'], ...(kind === 'cni' && { podNetwork }) };

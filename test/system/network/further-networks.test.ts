@@ -36,7 +36,7 @@ test.after(async () => {
   await machines.remove();
 });
 
-/** As a new agent does. */
+/** Opens the network, as a new agent does. */
 function open(): PodNetwork {
   const { executor, network: own } = one!;
   return withFurtherNetworks({

@@ -40,7 +40,7 @@ async function on({ netnsFile }: TestMachine, ...command: string[]): Promise<str
   if (code !== 0) throw new Error(`${command.join(' ')}: ${stderr}${stdout}`);
   return stdout;
 }
-/** As `kontiki` does, without the start of a process. */
+/** Asks the daemon as `kontiki` does, without the start of a process. */
 const daemonOf = <T>(machine: TestMachine, method: string, path: string, body?: object) =>
   callDaemon<T>(pathsOf(dataDirOf(machine)).controlSocket, method, path, body);
 const kubectl = (...words: string[]) => on(members[0]!, 'kubectl', '--kubeconfig', inMachines('kubeconfig'), ...words);

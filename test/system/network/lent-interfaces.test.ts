@@ -16,7 +16,7 @@ let machines: TestMachines;
 let [one, router]: TestMachine[] = [];
 let network: MachineNetwork;
 
-/** As a new agent does. */
+/** Opens it, as a new agent does. */
 function open(executor: Executor = one!.executor, own: PodNetwork = one!.network): MachineNetwork {
   return withLentInterfaces({ network: own, executor, dataDir: join(machines.folder, 'data-1'), logger: silentLogger });
 }

@@ -31,7 +31,7 @@ test.after(async () => {
   await machines.remove();
 });
 
-/** On the machine without avahi. `next` gives what it says, `end` takes the names back. */
+/** Announces them on the machine without avahi. `next` gives what it says, `end` takes the names back. */
 function announce(names: Record<string, string[]>) {
   const child = spawn('nsenter', [`--net=${ours.netnsFile}`, ...program, JSON.stringify(names)], {
     stdio: ['pipe', 'pipe', 'inherit'],

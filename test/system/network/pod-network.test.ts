@@ -12,7 +12,7 @@ import { run, type TestMachine, TestMachines } from './test-machines.ts';
 let machines: TestMachines;
 let [one, two, three]: TestMachine[] = [];
 
-/** As many machines as the test needs. */
+/** Starts as many machines as the test needs. */
 async function begin(count: number): Promise<void> {
   const all = await machines.make(count);
   [one, two, three] = all;

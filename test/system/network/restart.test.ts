@@ -77,8 +77,8 @@ udp.on('message', (data, { port, address }) => udp.send(data, port, address));
 udp.bind(80, () => console.log('up'));`;
 
 /**
- * Until its input ends: one connection that goes on, new ones, and datagrams from new ports, each after the answer to the one before. Prints
- * how many there were, how many connections had to ask again, and whether the first one lived to the end.
+ * A client that goes on until its input ends: one connection that lasts, new ones, and datagrams from new ports, each after the answer to the one
+ * before. Prints how many there were, how many connections had to ask again, and whether the first one lived to the end.
  */
 const client = `
 const [host] = process.argv.slice(1);

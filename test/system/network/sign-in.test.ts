@@ -15,7 +15,7 @@ import { type Answer, askBy, type Request, servicePorts } from './gateway-world.
 const services = ['web', 'sign-in'];
 const server = 'http://sign-in.default.svc.cluster.local';
 
-/** Not by the cluster's services: the name and the address of another machine. */
+/** The name and the address of another machine, which no service of the cluster leads to. */
 const elsewhere = (scheme: string, name: string) =>
   `${scheme}://${name}:${servicePorts('sign-in') + (scheme === 'https' ? 2 : 0)}/verify`;
 

@@ -19,7 +19,7 @@ export interface TestMachine {
   podCidr: string;
   network: PodNetwork;
   executor: Executor;
-  /** As after a restart of the agent: only the disk and the kernel remember. */
+  /** Only the disk and the kernel remember, as after a restart of the agent. */
   restart(underlayMtu?: number, podRoutes?: PodRoutes): void;
   run(...command: string[]): string;
 }
@@ -45,7 +45,7 @@ export class TestMachines {
     return file;
   }
 
-  /** For what a part of an agent has mounted below the folder. */
+  /** Unmounts what a part of an agent has mounted below the folder. */
   unmount(path: string): void {
     run('umount', join(this.folder, path));
   }
@@ -70,7 +70,7 @@ export class TestMachines {
     execFileSync('nsenter', [`--net=${netnsFile}`, 'ip', '-batch', '-'], { input, stdio: ['pipe', 'ignore', 'pipe'] });
   }
 
-  /** As when the agent itself was started inside the machine. */
+  /** An executor, as when the agent itself was started inside the machine. */
   async #executorIn(netnsFile: string): Promise<Executor> {
     const folder = mkdtempSync(join(this.folder, 'bin-'));
     const { PATH } = process.env;

@@ -15,7 +15,7 @@ const capabilities =
 const mount = (destination: string, type: string, ...options: string[]) => ({ destination, type, source: type, options });
 const bind = (source: string, destination: string) => ({ ...mount(destination, 'bind', 'rbind', 'rw'), source });
 
-/** As with --privileged. The network is the machine's, which has an address. */
+/** A container as with --privileged. The network is the machine's, which has an address. */
 const container = {
   ociVersion: '1.0.2',
   hostname: 'container',

@@ -20,7 +20,7 @@ const environment = [
 
 /** Machines at a switch. */
 export class MachineRoom {
-  /** Not below /tmp, which may be in memory: overlays need a real disk. */
+  /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #folder = mkdtempSync('/var/tmp/ktk-room-');
   readonly #switch = new Switch(basename(this.#folder));
   readonly machines: NamespaceMachine[] = [];

@@ -70,7 +70,7 @@ const ready = () => lab.ok(['rollout', 'status', 'statefulset/db', '--timeout=60
 const nodeOf = (name: string) => lab.ok(['get', 'pod', name, '-o', 'jsonpath={.spec.nodeName}']);
 
 const version = buildVersion();
-/** By version. */
+/** The launchers, by version. */
 const launchers = new Map([[version, './kontiki']]);
 let running = version;
 async function program(command: string, ...words: string[]): Promise<void> {

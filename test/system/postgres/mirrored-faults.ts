@@ -7,7 +7,7 @@ import { failover, volumeOf } from '../../support/failover.ts';
 import type { Lab } from '../../support/lab.ts';
 import { Machine } from '../../support/lab-machine.ts';
 
-/** So that a machine's disk can be full. */
+/** The disks are small, so that one can be full. */
 export const diskMiB = 1_536;
 const growthMiB = 32;
 const healPatienceMs = 300_000;
@@ -16,7 +16,7 @@ export interface MirroredFaults {
   lab: Lab;
   databases: readonly string[];
   random: Random;
-  /** After a machine was away, whoever was connected through it may wait for ever. */
+  /** Whoever was connected through a machine that was away may wait for ever. */
   renew(): void;
   /** `kontiki dev …`, for what starts daemons. */
   dev(...words: string[]): Promise<void>;

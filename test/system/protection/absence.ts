@@ -11,7 +11,7 @@ interface Verdict {
   time: string;
 }
 
-/** For the last lines of the tests: how fast the machine is decides them too, so nothing is asserted. */
+/** The figures for the last lines of the tests: how fast the machine is decides them too, so nothing is asserted. */
 export const figures: string[] = [];
 
 export class Absence {
@@ -62,7 +62,7 @@ export class Absence {
     });
   }
 
-  /** To be called when it was started or resumed. Resolves when it has been found alive, and is ready. */
+  /** Tests call this when it was started or resumed. Resolves when it has been found alive, and is ready. */
   async isOver(): Promise<void> {
     await this.#lab.eventually('life', async () => this.#verdicts().some(({ to }) => to === 'alive') || undefined);
     await this.#lab.ok(['wait', '--for=condition=Ready', `node/peer-${this.peer}`, '--timeout=180s']);

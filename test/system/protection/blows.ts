@@ -57,7 +57,7 @@ class WriteLoad {
     }
   }
 
-  /** For the time after a blow: others need the processor more than writers that have shown that they can go on. */
+  /** Slows the writers after a blow: others need the processor more than those that have shown that they can go on. */
   ease(): void {
     this.#pauseMs = 50;
   }
@@ -91,7 +91,7 @@ class WriteLoad {
   }
 }
 
-/** For a cluster of three that has the image busybox:1, and has had the ConfigMap `settings` for a while. Leaves it whole. */
+/** Tests for a cluster of three that has the image busybox:1, and has had the ConfigMap `settings` for a while. Leaves it whole. */
 export function addBlows(test: Test, lab: Lab): void {
   const running = async (): Promise<Pod[]> => {
     const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));

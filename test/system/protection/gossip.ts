@@ -7,7 +7,7 @@ import { Absence } from './absence.ts';
 import { colourAt, damageSettings, goodColour } from './settings.ts';
 import { placeSolePod, solePodMoves } from './sole-pod.ts';
 
-/** For a cluster of three that has had the ConfigMap `settings` for a while. */
+/** Tests for a cluster of three that has had the ConfigMap `settings` for a while. */
 export function addGossipTests(test: Test, lab: Lab): void {
   /** Takes a follower away that has the pod. Resolves when it was found dead, and the pod lives elsewhere. */
   async function lose(how: 'kill' | 'pause'): Promise<Absence> {

@@ -12,11 +12,11 @@ const rounds = 3;
 const readsWaiting = 4;
 const readsAfter = 4;
 
-/** For a new cluster of three whose disks are in memory: how slow the disk of this machine is must not decide. */
+/** Tests for a new cluster of three whose disks are in memory: how slow the disk of this machine is must not decide. */
 export function addHurtLeaderTests(test: Test, lab: Lab): void {
   const namespace = 'default';
 
-  /** Through a connection of its own. Undefined for an answer that is an error, and for none. */
+  /** Reads through a connection of its own. Undefined for an answer that is an error, and for none. */
   async function read(peer: number): Promise<string | undefined> {
     const options = { namespace, signal: AbortSignal.timeout(40_000) };
     const answer = await lab.ask((client) => client.get(configMaps, 'register', options), peer).catch(() => undefined);

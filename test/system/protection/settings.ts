@@ -5,10 +5,10 @@ import type { Lab } from '../../support/lab.ts';
 import { damageRecord } from '../../unit/store/damage.ts';
 
 export const goodColour = 'chartreuse';
-/** As long as the good one: only the content of the record changes. */
+/** The wrong colour is as long as the good one: only the content of the record changes. */
 export const wrongColour = 'vermillion';
 
-/** To be called long before a machine is killed: a store writes to its disk a moment behind. */
+/** Tests call this long before a machine is killed: a store writes to its disk a moment behind. */
 export const makeSettings = (lab: Lab) => lab.ok(['create', 'configmap', 'settings', `--from-literal=colour=${goodColour}`]);
 
 /** What the peer itself has, whatever the others say. */

@@ -15,7 +15,7 @@ import type { ConfigMap } from '../../../src/machinery/types.ts';
 import { pathsOf } from '../../../src/node/config/config.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 
-/** For a cluster of three that has the image busybox:1 and the Deployment `steady`. Leaves two machines with other names. */
+/** Tests for a cluster of three that has the image busybox:1 and the Deployment `steady`. Leaves two machines with other names. */
 export function addRecoveryTests(test: Test, lab: Lab): void {
   const backups = mkdtempSync(join(tmpdir(), 'ktk-backups-'));
 
@@ -57,7 +57,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
   }
   let lastRefusal: unknown;
 
-  /** As this peer has them, or any. */
+  /** The ConfigMaps as this peer has them, or any. */
   async function configMapsAt(peer?: number): Promise<ConfigMap[]> {
     const stored = { namespace: 'default', resourceVersion: '0' };
     return (await lab.ask((client) => client.list(configMaps, stored), peer)).items;

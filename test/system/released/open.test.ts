@@ -37,7 +37,7 @@ function* differences(wanted: unknown, found: unknown, path: string): Generator<
   }
 }
 
-/** As kubectl names it, with group and version. */
+/** The type as kubectl names it, with group and version. */
 function typeOf({ apiVersion = '', kind = '' }: KubeObject): string {
   const [version, group] = apiVersion.split('/').reverse();
   return group ? `${kind}.${version}.${group}` : kind;

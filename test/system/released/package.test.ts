@@ -22,13 +22,13 @@ interface Packed {
   files: { path: string }[];
 }
 
-/** By itself npm makes the archive as small as it can, which takes ten seconds for Node.js alone. */
+/** npm makes the archive as small as it can by itself, which takes ten seconds for Node.js alone. */
 const compressLightly = `import zlib from 'node:zlib';
   const { Gzip } = zlib;
   zlib.Gzip = class extends Gzip { constructor(options) { super({ ...options, level: 1 }); } };`;
 
 const folder = mkdtempSync(join(tmpdir(), 'kontiki-package-'));
-/** As every package has it. */
+/** The tree as every package has it. */
 const tree = join(folder, 'prefix/lib/node_modules/kontiki');
 const version = (command: string) => execFileSync(command, ['--version'], { cwd: '/', encoding: 'utf8' }).trim();
 test.after(() => rmSync(folder, { recursive: true }));

@@ -13,7 +13,10 @@ import { type Postponed, Writers } from './writers.ts';
 const writersCount = 6;
 /** A busy machine may take so long to start a daemon or a pod. */
 const patienceMs = 300_000;
-/** As Kubernetes gives them to all pods. A leader of release 0.1.0 waits only 10 s for an agent, and a busy machine may restart more slowly. */
+/**
+ * The tolerations as Kubernetes gives them to all pods. A leader of release 0.1.0 waits only 10 s for an agent, and a busy machine may restart
+ * more slowly.
+ */
 const tolerations = ['not-ready', 'unreachable'].map((what) => ({
   key: `node.kubernetes.io/${what}`,
   operator: 'Exists' as const,

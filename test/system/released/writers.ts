@@ -71,7 +71,7 @@ export class Writers {
     session?.close();
   }
 
-  /** With the first peer that takes the connection, from the `first` on. */
+  /** A session with the first peer that takes the connection, from the `first` on. */
   async #open(first: number, signal: AbortSignal): Promise<ClientHttp2Session> {
     for (let turn = first; ; turn++) {
       signal.throwIfAborted();

@@ -27,7 +27,7 @@ if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(machineCount)
 }
 
 const image = 'nginx:1';
-/** Until the others know that a machine is gone, and have changed their rules; machines under load take longer for it. */
+/** The time until the others know that a machine is gone, and have changed their rules; machines under load take longer for it. */
 const noticeMs = 6_000;
 /** Servers of a busy machine may take seconds to answer. What was sent to a pod that is gone is never answered. */
 const patienceMs = 10_000;
@@ -44,7 +44,7 @@ interface Failure {
   toMs: number;
 }
 
-/** Without a request pods of a busy machine may wait for seconds. */
+/** Pods of a busy machine may wait for seconds without a request. */
 const resources = { requests: { cpu: '100m' } };
 const podOf = (app: string, command: string, more: object = {}) => ({
   metadata: { labels: { app } },

@@ -105,7 +105,7 @@ export class Bench {
     return this.client.get(resource, name, { namespace: this.namespace });
   }
 
-  /** As kubectl takes them: `pods/NAME`. */
+  /** The names as kubectl takes them: `pods/NAME`. */
   async names(resource: Resource, options: ListOptions = {}): Promise<string[]> {
     const { items } = await this.client.list(resource, { ...options, namespace: this.namespace });
     return items.map(({ metadata }) => `${resource.resource}/${metadata.name}`);
@@ -172,7 +172,7 @@ export class Bench {
   }
 }
 
-/** As assert.match, but says what it saw. */
+/** Works like assert.match, but says what it saw. */
 export function shows(text: string, pattern: RegExp | string): void {
   const found = typeof pattern === 'string' ? text.includes(pattern) : pattern.test(text);
   if (!found) throw new Error(`expected ${pattern} in:\n${text}`);

@@ -40,12 +40,12 @@ const entry = busyboxImage('seeds/entry:1', { entrypoint: ['echo', 'entrypoint']
 const host = `${bridgeAddress}:5000`;
 const mirrors = [`http://${host}`];
 
-/** With it a machine finds `busybox` where it always is: at Docker Hub, for which a mirror stands. */
+/** A machine with this finds `busybox` where it always is: at Docker Hub, for which a mirror stands. */
 export const registryConfig = {
   agent: { registryMirrors: { 'docker.io': mirrors, 'k8s.gcr.io': mirrors }, insecureRegistries: [privateHost] },
 };
 
-/** For a cluster with that configuration. */
+/** Offers the images for a cluster with that configuration. */
 export async function offerImages(lab: Lab): Promise<LabRegistry> {
   const { bridgeFile } = new LabNetwork(lab.state.id);
   const registry = await startRegistry(lab, { netnsFile: bridgeFile, host, folder: `${lab.dir}/registry` });

@@ -258,7 +258,7 @@ test('whoever is killed in the middle of a call leaves nothing that the next one
   await other.start();
   const volumes = await openDriverVolumes(dataDir, options.name);
   const program = join(import.meta.dirname, '..', 'agent', 'support', 'volume-child.ts');
-  /** For each of its volumes a call that is under way when the process is killed, before or after the driver has done its work. */
+  /** Each volume has a call that is under way when the process is killed, before or after the driver has done its work. */
   const calls = [
     { step: 'mount', method: 'NodeStageVolume', when: 'before' },
     { step: 'mount', method: 'NodeStageVolume', when: 'after' },

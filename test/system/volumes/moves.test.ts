@@ -148,7 +148,7 @@ test('what is written while a volume is copied arrives, and nobody mounts it hal
 });
 
 test('a volume that is called back as soon as it has left comes back', async () => {
-  /** As the leader does it. */
+  /** Gives it away, as the leader does it. */
   const giveTo = async (node: string, more: Record<string, string>) => {
     const now = volumeNamed('back') as PersistentVolume;
     const metadata = { ...now.metadata, annotations: { [localSize]: annotations('back')[localSize] as string, ...more } };

@@ -53,7 +53,7 @@ async function bound(name: string, source: object, storage = '32Mi', more: objec
   });
 }
 
-/** On the disk of this machine. */
+/** Makes a volume on the disk of this machine. */
 async function made(name: string, storage?: string, more?: object): Promise<void> {
   await bound(name, { csi: localSource(name, lab.options.nodeName) }, storage, more);
   await until('it is made', async () => (await volumeNamed(name)).metadata.annotations?.[localSize]);

@@ -100,7 +100,7 @@ function demandHealthy(name: string): void {
   });
 }
 
-/** In blocks: [start, end) of a file's extents, as the file has them, or as its file system does. */
+/** The extents of a file in blocks, [start, end), as the file has them, or as its file system does. */
 function extentsOf(file: string, place: 'logical' | 'physical'): [number, number][] {
   const lines = execFileSync('filefrag', ['-v', '-b4096', file], { encoding: 'utf8' }).split('\n');
   return lines.flatMap((line): [number, number][] => {

@@ -24,7 +24,7 @@ type Container = Partial<PodSpec['containers'][number]>;
 
 const namespace = 'default';
 let lab: Lab;
-/** On the machine; a mount of its own that others share. */
+/** A folder on the machine; a mount of its own that others share. */
 let host: string;
 test.before(async () => {
   lab = await Lab.open();

@@ -20,7 +20,7 @@ import { wrongClock } from './events/wrong-clock.ts';
 
 export { backup };
 
-/** By the names that the command line takes. */
+/** The events, by the names that the command line takes. */
 export const events: Readonly<Record<string, YearEvent>> = {
   backup,
   'power-failure': powerFailure,

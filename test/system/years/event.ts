@@ -10,7 +10,7 @@ export interface YearEvent {
    * nothing else.
    */
   manual: string;
-  /** Without backups at hand this cannot happen: the manual calls it hopeless then. */
+  /** This cannot happen without backups at hand: the manual calls it hopeless then. */
   needsBackup?: true;
   /** Breaks something and mends it by the manual. Resolves when nothing is left to type, with a remark if there is something to tell. */
   happen(owner: Owner, victim: Machine, random: Random): Promise<string | undefined>;

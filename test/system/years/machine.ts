@@ -8,7 +8,7 @@ import { loadConfig, type NodeConfig, pathsOf } from '../../../src/node/config/c
 import { clearMachine } from '../../../src/node/members/leaving/machine-reset.ts';
 import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 
-/** As in the unit for systemd. */
+/** The pause is as in the unit for systemd. */
 const restartMs = 2_000;
 const startPatienceMs = 400_000;
 

@@ -22,7 +22,7 @@ import { planYear } from './plan.ts';
 
 const applications = [postgres, redis, pages];
 const machines = 5;
-/** In memory. Images and volumes take a good part of it. */
+/** The disk is in memory. Images and volumes take a good part of it. */
 const diskMiB = 3_000;
 const countMax = 365;
 

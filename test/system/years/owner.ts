@@ -11,12 +11,12 @@ import { writeDebianImages } from '../applications/debian-images.ts';
 import { install, type User } from '../applications/user.ts';
 import { Machine } from './machine.ts';
 
-/** For everything that heals by itself on a busy computer. */
+/** The time for everything that heals by itself on a busy computer. */
 const healingMs = 600_000;
 const keepingMs = 500;
 /** What fails while something is broken is no news. */
 const habits = { say: () => undefined, pauseMs: 1_000 };
-/** In the network of the machines, in the place of the one on the Internet. */
+/** The registry is in the network of the machines, in the place of the one on the Internet. */
 const registryHost = `${bridgeAddress}:5000`;
 
 interface Conditions {

@@ -1,4 +1,4 @@
-/** From a pod's description to what the runtime is told: commands, variables, users, capabilities, needs, links. */
+/** The way from a pod's description to what the runtime is told: commands, variables, users, capabilities, needs, links. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { resolverOf } from '../../../src/agent/dns/pod-resolver.ts';

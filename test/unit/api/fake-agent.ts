@@ -7,7 +7,7 @@ import { streamUpgrade } from '../../../src/protocols/streams/stream-frames.ts';
 
 export interface FakeAgents {
   connector: AgentConnector;
-  /** By `NODE NAMESPACE/POD:PORT`: the local port. */
+  /** The local ports, by `NODE NAMESPACE/POD:PORT`. */
   ports: Map<string, number>;
   /** Answers to plain requests, by path. */
   answers: Map<string, string>;

@@ -55,7 +55,7 @@ export class MemoryCluster implements ClusterStore {
     return new MemoryCluster(store);
   }
 
-  /** For what follows a store itself. */
+  /** The store, for what follows a store itself. */
   get inner(): Store {
     return this.#store;
   }
@@ -111,7 +111,7 @@ export class MemoryCluster implements ClusterStore {
     });
   }
 
-  /** From now on nothing arrives that others have committed, whatever is asked. */
+  /** Nothing that others have committed arrives from now on, whatever is asked. */
   cutOff(): void {
     this.#cutOff = true;
   }

@@ -4,7 +4,7 @@ import type { FoundFile } from '../../../src/compose/sources.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
 
 export interface Given extends Partial<Omit<Wish, 'files'>> {
-  /** By their paths below /shop, the folder of the project. */
+  /** The files, by their paths below /shop, the folder of the project. */
   files?: Record<string, string | FoundFile>;
   environment?: Record<string, string>;
   /** Which ones are merged. */

@@ -27,7 +27,7 @@ import {
 
 test.after.each(removeFolders);
 
-/** With entries of several sectors, some of which are blank. */
+/** A batch with entries of several sectors, some of which are blank. */
 function roughBatch(log: StoredLog, random: Random): LogBatch {
   const batch = randomBatch(log, random);
   for (const each of batch.entries ?? []) {

@@ -24,7 +24,7 @@ export const entries = (from: number, to: number, term: number) =>
   Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term));
 export const meta = (index: number, term: number): SnapshotMeta => ({ index, term, membership: members });
 
-/** In memory: nothing here hangs on when the disk syncs, and it is done thousands of times. */
+/** The files are in memory: nothing here hangs on when the disk syncs, and it is done thousands of times. */
 const place = '/dev/shm';
 const folders: string[] = [];
 export function newFolder(): string {

@@ -52,7 +52,7 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
     sent.some(({ to, wire }) => to === peer && wire.kind === 'raft' && wire.message.type === type);
   /** Time moves only as far as it must: a leader that hears nobody steps down. */
   const until = (condition: () => boolean, what: string) => clock.until(condition, what, 2_000);
-  /** By the votes of c, in term 4. Its first entry is the seventh. */
+  /** Makes it lead by the votes of c, in term 4. Its first entry is the seventh. */
   const lead = async () => {
     const c = { from: 'c', to: 'b' };
     await until(() => saidTo('c', 'preVote'), 'b asks for pre-votes');

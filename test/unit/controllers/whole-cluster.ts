@@ -27,7 +27,7 @@ import { FakeHealth, nodeNamed } from './cluster.ts';
 export interface WholeCluster {
   clock: ManualClock;
   store: MemoryCluster;
-  /** As an administrator. */
+  /** A client that acts as an administrator. */
   client: Client;
   health: FakeHealth;
   /** Copies for assertions. */
@@ -42,7 +42,7 @@ export interface WholeCluster {
   /** All that is served now, user-defined kinds too. */
   resources(): r.Resource[];
   addNode(name: string): Promise<void>;
-  /** From now on machines refuse no pods. */
+  /** Machines refuse no pods from now on. */
   takeAllPods(): void;
   /** The control loops end, and begin anew with what is stored then. `between` happens while nobody leads. */
   changeLeader(between?: () => Promise<unknown>): Promise<void>;

@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LargeMap } from '../../../src/lib/large-map.ts';
 
-/** On either side of the size at which it splits. */
+/** The counts are on either side of the size at which it splits. */
 for (const count of [0, 1, 1_024, 1_025, 20_000]) {
   test(`${count} entries are kept as a Map keeps them, but for their order`, () => {
     const plain = new Map<string, number>();

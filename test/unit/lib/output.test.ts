@@ -30,7 +30,7 @@ async function* bytes(content: string, problem?: string): AsyncGenerator<Uint8Ar
   if (problem) throw new Error(problem);
 }
 
-/** As commands do it. */
+/** Writes, as commands do it. */
 async function write(target: string, content: AsyncIterable<Uint8Array>): Promise<void> {
   const output = await outputAt(target);
   if ('file' in output) await replaceFile(output.file, content, async () => undefined);

@@ -64,7 +64,7 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
     cluster: async () => ({ settings, authority }),
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
-  /** Until when the certificate of the connection is good, and whether it was open before. */
+  /** The end of the connection's certificate, and whether the connection was open before. */
   const ask = (agent: https.Agent | undefined) =>
     new Promise<{ endMs: number; reused: boolean }>((resolve, reject) => {
       const request = https.get({ host: '127.0.0.1', port, path: '/livez', agent }, (response) => {

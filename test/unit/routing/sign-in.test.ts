@@ -6,7 +6,7 @@ import type { Service } from '../../../src/machinery/types.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import type { SignIn } from '../../../src/routing/model.ts';
 
-/** By `NAMESPACE/NAME`. */
+/** The services, by `NAMESPACE/NAME`. */
 const services: Record<string, object> = {
   'default/authelia': { ports: [{ port: 80 }] },
   'auth/outpost': { ports: [{ port: 9000 }] },

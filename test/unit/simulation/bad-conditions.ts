@@ -6,7 +6,7 @@ export interface BadCondition {
   quality: (from: PeerId, to: PeerId, nowMs: number) => Quality;
   /** How long a sync of this machine's disk takes, on average. */
   syncMs: (peer: PeerId) => number;
-  /** For how long this machine stands still now; 0: it does not. */
+  /** How long this machine stands still now; 0: it does not. */
   standsMs: (peer: PeerId, nowMs: number) => number;
   /** A machine that only votes and holds the log. */
   witness?: PeerId;

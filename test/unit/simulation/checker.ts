@@ -12,7 +12,7 @@ function must(condition: boolean, message: () => string): asserts condition {
 /** The same for the same entry in the logs of all peers. */
 export const contentOf = ({ kind, data }: Pick<Entry, 'kind' | 'data'>) =>
   `${kind}:${(Buffer.isBuffer(data) ? data : Buffer.from(data)).toString('latin1')}`;
-/** As one number, which is looked up faster than text. */
+/** Index and term as one number, which is looked up faster than text. */
 const keyOf = (index: number, term: number) => index * 2 ** 16 + term;
 
 export class Checker {
@@ -20,7 +20,7 @@ export class Checker {
   readonly #votes = new Map<string, PeerId>();
   /** Each (index, term) that was ever in a log, with what was there and the term before. */
   readonly #entries = new Map<number, { content: string; previousTerm: number | undefined }>();
-  /** By index: the term of the entry committed there, and the term in which it was seen to be committed first. */
+  /** The term of the entry committed at each index, and the term in which it was seen to be committed first. */
   readonly #committed: { term: number; inTerm: number }[] = [{ term: 0, inTerm: 0 }];
   /** What applying each committed entry gave, and hashes of the state, as the first peer that got there had them. */
   readonly #results = new Map<number, string>();
@@ -36,7 +36,7 @@ export class Checker {
   }
 
   /**
-   * At most one leader in a term, and it has everything that was committed in earlier terms. What a later leader committed it
+   * A term has at most one leader, which has everything that was committed in earlier terms. What a later leader committed it
    * may lack: slow votes can make a leader of a term that is over already.
    */
   led(core: RaftCore): void {

@@ -28,12 +28,12 @@ export interface DaemonOptions {
   syncMs: () => number;
 }
 
-/** As in src/node/peer/heartbeats/gossip-loop.ts. */
+/** The time is as in src/node/peer/heartbeats/gossip-loop.ts. */
 const heartbeatMs = 500;
 const tickMs = 250;
 const linkingMs = 500;
 
-/** From the verdict until a machine's pods are replaced (docs/user/machines.md). */
+/** The time from the verdict until a machine's pods are replaced (docs/user/machines.md). */
 const replacedMs = 2_000;
 
 const nothing = { cpuMilli: 0, memoryBytes: 0, ephemeralStorageBytes: 0, pods: 0 };

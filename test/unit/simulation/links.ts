@@ -28,7 +28,7 @@ const dialingMs = 5_500;
 interface Connection {
   peers: readonly [PeerId, PeerId];
   isOpen: boolean;
-  /** Since when a direction has been cut. */
+  /** The time since which a direction has been cut. */
   cutMs: number | undefined;
   /** The latest arrival in each direction, by receiver. */
   arrivals: Map<PeerId, number>;

@@ -44,7 +44,7 @@ export class Pasts {
   readonly #seen = new Map<number, string>();
   #nowMs = 1;
 
-  /** As a daemon does when it starts, with the log as it is on disk. */
+  /** Opens it, as a daemon does when it starts, with the log as it is on disk. */
   async open(id: PeerId, store: Store, log: readonly Entry[]): Promise<KeptPast> {
     const folder = this.#folders.get(id) ?? new MemoryFolder();
     this.#folders.set(id, folder);

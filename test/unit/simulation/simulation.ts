@@ -33,7 +33,7 @@ export interface SimulationOptions {
   diskLies?: boolean;
   /** A peer whose log was corrupted comes back under its old name, as if it had never promised anything: that must be noticed too. */
   forgets?: boolean;
-  /** At the end, each peer must know so many random moments of the past as they were. */
+  /** Each peer must know so many random moments of the past at the end, as they were. */
   pastMoments?: number;
   /** Keep the latest lines of what happened. */
   keepsLines?: boolean;
@@ -53,7 +53,7 @@ export interface SimulationResult {
   lines: readonly string[];
 }
 
-/** Within this many calm ticks a healed cluster must have caught up. */
+/** A healed cluster must have caught up within this many calm ticks. */
 const healTicksMax = 60 * electionTicks;
 
 export const noCounts: Counts = {

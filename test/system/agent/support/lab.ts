@@ -144,7 +144,7 @@ export class Lab {
     this.#agent = undefined;
   }
 
-  /** As before the machine is switched off. */
+  /** Ends the pods, as before the machine is switched off. */
   async endPods(): Promise<void> {
     await this.#agent?.endPods();
   }

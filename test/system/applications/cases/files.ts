@@ -11,7 +11,7 @@ const settings = `DavLockDB /var/lock/apache2/dav
   Options Indexes
 </Directory>
 `;
-/** By its name, the sum of each file that has arrived. */
+/** The sum of each file that has arrived, by its name. */
 const sums = new Map<string, string>();
 let uploads = 0;
 

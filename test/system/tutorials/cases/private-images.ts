@@ -5,7 +5,7 @@ import { pods } from '../../../../src/machinery/resources.ts';
 import { exampleAccount, startRegistry } from '../../../support/registry.ts';
 import { type SeedCase, shows } from '../bench.ts';
 
-/** On loopback in the network namespace of peer-2, which speaks HTTP with it. */
+/** The registry is on loopback in the network namespace of peer-2, which speaks HTTP with it. */
 export const privateHost = '127.0.0.1:5000';
 
 export const privateImages: SeedCase = {

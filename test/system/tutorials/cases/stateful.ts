@@ -42,7 +42,7 @@ ${spec}
 `;
 
 const rolledOut = (bench: Bench) => bench.ok('rollout status statefulset/web --timeout=180s');
-/** By name, without those that leave. */
+/** The pods by name, without those that leave. */
 async function living(bench: Bench): Promise<Map<string, Pod>> {
   const { items } = await bench.client.list(pods, { namespace: bench.namespace, labelSelector: 'app=nginx' });
   return new Map(items.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => [pod.metadata.name, pod]));

@@ -1,6 +1,6 @@
 import type { YearEvent } from '../event.ts';
 
-/** Until others have taken over what can run elsewhere. */
+/** The time until others have taken over what can run elsewhere. */
 const repairMs = 15_000;
 
 export const deadMachine: YearEvent = {

@@ -30,7 +30,7 @@ export class StrictPlugins {
   readonly folder = mkdtempSync(join(tmpdir(), 'kontiki-cni-'));
   /** `COMMAND TYPE INTERFACE` */
   readonly calls: string[] = [];
-  /** With what they were to connect pods. */
+  /** The configurations with which they were to connect pods. */
   readonly configs: Config[] = [];
   /** What plugins have made and not undone. */
   readonly made = new Map<string, { runtimeConfig: Json | undefined }>();

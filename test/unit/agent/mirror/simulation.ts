@@ -56,7 +56,7 @@ class Simulation {
   readonly #lives = new Map<string, Life>();
   /** Pairs without a connection; `cluster` is where the record is. */
   readonly #cuts = new Set<string>();
-  /** For each block the last write that was acknowledged. */
+  /** The last write of each block that was acknowledged. */
   #promised = new Uint32Array(blocks);
   /** What its writer had promised when each write was begun. */
   readonly #promisedAt: Uint32Array[] = [new Uint32Array(blocks)];
@@ -105,7 +105,7 @@ class Simulation {
     return this.#cuts.has([one, other].sort().join());
   }
 
-  /** By the cluster. */
+  /** Whether it is heard by the cluster. */
   #isHeard(name: string): boolean {
     return this.#lives.has(name) && !this.#clocks.get(name)!.isFrozen && !this.#isCut(name, 'cluster');
   }

@@ -6,7 +6,7 @@ import type { Namespace, Pod } from '../../../../src/machinery/types.ts';
 export interface Case {
   name: string;
   policies: NetworkPolicy[];
-  /** By name, for example `x/a`. */
+  /** Pods are given by name, for example `x/a`. */
   allowed: (from: string, to: string) => boolean;
   protocol?: 'tcp' | 'udp' | 'sctp';
   /** Left out: 80. */
@@ -33,7 +33,7 @@ export function placedPod(name: string, ip: string): PlacedPod {
 
 type Rules = { from?: NetworkPolicyPeer[]; to?: NetworkPolicyPeer[]; ports?: NetworkPolicyPort[] }[];
 
-/** For `x/a`, or all pods of a namespace: `x/*`. Only the directions that it names are isolated. */
+/** A policy for `x/a`, or all pods of a namespace: `x/*`. Only the directions that it names are isolated. */
 function policy(pods: string, { ingress, egress }: { ingress?: Rules; egress?: Rules }): NetworkPolicy {
   const [namespace = '', pod = ''] = pods.split('/');
   const podSelector = pod === '*' ? {} : { matchLabels: { pod } };

@@ -35,7 +35,7 @@ const resource = {
 const status = { name: 'meters/status', singularName: '', namespaced: true, kind: 'Meter', verbs: ['get'] };
 
 const meterKind = { group: 'metrics.example.com', version: 'v1', kind: 'Meter' };
-/** As servers that are built with Kubernetes' libraries describe themselves. */
+/** A document as servers that are built with Kubernetes' libraries describe themselves. */
 const openApi = {
   openapi: '3.0.0',
   paths: {

@@ -1,4 +1,4 @@
-/** On a busy thread, nobody waits for all requests of another group. */
+/** Nobody waits for all requests of another group on a busy thread. */
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';

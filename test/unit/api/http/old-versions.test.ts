@@ -21,7 +21,7 @@ test.before(async (context) => {
 });
 test.after(({ it }) => it.close());
 
-/** As Helm's `Capabilities.APIVersions` and kubectl's mapping of kinds are made of it. */
+/** What is found, as Helm's `Capabilities.APIVersions` and kubectl's mapping of kinds are made of it. */
 async function found(it: ListeningApi, command?: string): Promise<Set<string>> {
   const headers = { accept: aggregated, ...(command ? { 'kubectl-command': command } : {}) };
   const { items } = (await it.request('/apis', { headers })).json<Groups>();

@@ -81,7 +81,7 @@ test.after(async () => {
 
 const podPath = `/api/v1/namespaces/${namespace}/pods`;
 
-/** With a length, too. */
+/** The answer has a length, too. */
 const chunked =
   'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 7\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n';
 

@@ -370,7 +370,7 @@ test('what nobody has taken in yet takes effect once, or not at all when it come
   );
 });
 
-/** As many writes as the store remembers. */
+/** Makes as many writes as the store remembers. */
 async function forgetAll({ store }: ListeningApi): Promise<void> {
   for (let n = 0; n < 10_000; n++) {
     await store.write({ conditions: [], operations: [{ type: 'put', key: '/much', value: Buffer.from(`${n}`) }] });

@@ -14,7 +14,7 @@ const test = suite<{ it: ListeningApi; events: AuditEvent[] }>('names in headers
 const path = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
 /** A string would take the head along into UTF-8 once more. */
 const body = Buffer.from('{}');
-/** As Go's client sends it: the bytes of the UTF-8. */
+/** The bytes of the UTF-8, as Go's client sends them. */
 const raw = (text: string) => Buffer.from(text).toString('latin1');
 const person = 'jürgen@müller.example';
 const headers = {

@@ -10,7 +10,7 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const name = 'tlsoptions.traefik.io';
 
-/** As a chart has it: other columns than the cluster's own, and another version. */
+/** A definition as a chart has it: other columns than the cluster's own, and another version. */
 const theirs = (version = 'v1alpha1', metadata: object = {}) => ({
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',

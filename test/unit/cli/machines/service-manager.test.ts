@@ -9,7 +9,7 @@ import { isMachineEnding } from '../../../../src/cli/machines/service-manager.ts
 test('pods end with the machine, and run on when only the daemon stops or nobody knows', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
   const systemctl = join(folder, 'systemctl');
-  /** As systemd does: only a machine without any failed unit is a success. */
+  /** Only a machine without any failed unit is a success, as with systemd. */
   const says = (state: string) => {
     writeFileSync(systemctl, `#!/bin/sh\necho ${state}\n[ ${state} = running ]\n`, { mode: 0o755 });
     return isMachineEnding(systemctl);

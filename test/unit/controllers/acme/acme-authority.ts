@@ -168,7 +168,7 @@ export async function acmeAuthority(hostPort: () => number, validMs: number, cus
     directory: `http://127.0.0.1:${(server.address() as AddressInfo).port}/directory`,
     orders,
     accounts,
-    /** As when it was installed anew. */
+    /** Forgets them, as when it was installed anew. */
     forgetAccounts: () => accounts.fill(undefined as never),
     close: () => server.close(),
   };

@@ -143,7 +143,7 @@ function replicaSetOf(name: string, replicas: number, image: string, age: number
 class World {
   deployment: Deployment;
   replicaSets: ReplicaSet[] = [];
-  /** For each ReplicaSet its pods: true when available. */
+  /** The pods of each ReplicaSet: true when available. */
   readonly pods = new Map<string, boolean[]>();
   #age = 0;
 

@@ -51,7 +51,7 @@ export async function runRandom({ seed, steps }: { seed: number; steps: number }
   return outcome;
 }
 
-/** As long as pods fail others are made, but not many. */
+/** Other pods are made as long as pods fail, but not many. */
 async function calm(world: WholeCluster): Promise<string[]> {
   await world.clock.advance(calmMinutes * 60_000);
   const writes = countWrites(world);

@@ -11,7 +11,7 @@ import { Choices } from './choices.ts';
 import { activeOf, brokenImage, type Limits, readyOf, workloads } from './workloads.ts';
 
 const steps = 12;
-/** With the back-off after many failures. */
+/** The time to wait, with the back-off after many failures. */
 const patienceMs = 2 * 3_600_000;
 
 export async function runWorkload({ kind, seed }: { kind: string; seed: number }): Promise<string[]> {
@@ -134,7 +134,7 @@ interface Wanted {
   updateStrategy?: { rollingUpdate?: { partition?: number } };
 }
 
-/** With what can run at all. */
+/** The object with what can run at all. */
 function mended(object: KubeObject): KubeObject {
   const next = structuredClone(object) as KubeObject & { spec: Wanted };
   delete next.spec.suspend;

@@ -75,7 +75,7 @@ export class MemoryClient implements Client {
     this.#random = options.random;
   }
 
-  /** From now on watches of this resource show nothing new until `release`. */
+  /** Watches of this resource show nothing new from now until `release`. */
   hold(resource: Kinds): void {
     this.#held.add(resource.resource);
   }

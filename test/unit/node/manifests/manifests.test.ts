@@ -24,7 +24,7 @@ interface Machine {
   folder: string;
   isAway?: boolean;
   write(name: string, text: string, ageSeconds?: number): void;
-  /** As often as it takes until a change counts. */
+  /** Looks as often as it takes until a change counts. */
   look(): Promise<void>;
 }
 

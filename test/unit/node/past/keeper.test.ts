@@ -90,7 +90,7 @@ test('what is damaged here comes from another machine while somebody reads', asy
 test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
   const { archive, clock, keeper } = await machine('a', noOther);
   const day = 86_400_000;
-  /** After this time the machine looks once. */
+  /** The machine looks once after this time. */
   const look = async (ms: number) => {
     await clock.advance(ms);
     keeper.start();

@@ -49,7 +49,7 @@ export interface PeerFiles {
   nodeName: string;
   members: readonly string[];
   term: number;
-  /** From 1 on. */
+  /** The entries from 1 on. */
   entries: readonly Entry[];
   committed: number;
   /** How many the state holds. */
@@ -96,7 +96,7 @@ export async function snapshotPieces(entries: readonly Entry[], header: Partial<
   return pieces;
 }
 
-/** For snapshots that are not encrypted. */
+/** Saving for snapshots that are not encrypted. */
 export const saveOpenly = saveSnapshotFile as (...args: Parameters<typeof saveSnapshotFile>) => Promise<VerifiedSnapshot>;
 
 export async function codeOf(promise: Promise<unknown>): Promise<string> {

@@ -34,7 +34,7 @@ class Busy {
     this.#random = seededRandom(seed);
   }
 
-  /** As after a crash: the store has lost its latest entries, and applies them again. */
+  /** The store has lost its latest entries, and applies them again, as after a crash. */
   async start(onDisk = this.log.length): Promise<this> {
     this.store = await Store.open();
     this.store.apply(this.log.slice(0, onDisk));

@@ -14,7 +14,7 @@ const changed = (...names: string[]): Decision => ({
 const rollout = (revision: string, is: 'begun' | 'done' = 'begun'): Decision => ({ type: 'rollout', is, revision });
 const step: Decision = { type: 'rollout-step', set: 'web-1', from: 0, to: 1, wanted: 9, maxSurge: 1, maxUnavailable: 0 };
 
-/** Of decisions that were made a minute apart, the last one a minute ago. */
+/** The cause of decisions that were made a minute apart, the last one a minute ago. */
 function cause(...decisions: Decision[]): Promise<string[]> {
   const nowMs = decisions.length * 60_000;
   const records = decisions.map((decision, at) => ({ atMs: at * 60_000, decision }));

@@ -17,7 +17,7 @@ import { ManualClock } from '../../../../support/manual-clock.ts';
 const machine = (nodeName: string): Machine => ({ id: nodeName, nodeName, speaksForCluster: true });
 const layer = randomBytes(2_000_000);
 const diffId = digestOf(layer);
-/** By the machine that becomes slow. */
+/** The bytes that the machine which becomes slow sends. */
 const sentBytes = 1_500_000;
 
 async function* pieces(content: Buffer, signal?: AbortSignal): AsyncGenerator<Buffer> {

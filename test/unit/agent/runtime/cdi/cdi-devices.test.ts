@@ -18,7 +18,7 @@ test.before.each(() => {
 });
 test.after(() => rmSync(place, { recursive: true }));
 
-/** As nvidia-ctk writes it, with devices that every machine has. */
+/** A specification as nvidia-ctk writes it, with devices that every machine has. */
 const graphics = `---
 cdiVersion: 0.5.0
 containerEdits:

@@ -11,7 +11,7 @@ import { listeningApi } from '../../listening.ts';
 /** It has no types. */
 const { default: Provider } = await import('oidc-provider' as string);
 
-/** With what RFC 6749 wants to be encoded. */
+/** The secret is one with what RFC 6749 wants to be encoded. */
 const secret = 'se same+100%:/';
 
 async function world(client: object, settings: Partial<OpenIdSettings> = {}) {

@@ -12,16 +12,16 @@ import { testAuthority } from '../../../api/certificates.ts';
 
 export interface Asked {
   path: string;
-  /** In the client's certificate. */
+  /** The name in the client's certificate. */
   name: string | undefined;
   headers: IncomingHttpHeaders;
 }
 
 export interface World {
-  /** Also the person's home. */
+  /** The folder is also the person's home. */
   folder: string;
   port: number;
-  /** As in a kubeconfig. */
+  /** The cluster, as in a kubeconfig. */
   cluster: Cluster;
   ca: string;
   /** A certificate of a user in PEM. */

@@ -21,7 +21,7 @@ interface Snapshots {
   end(name: string): Promise<unknown>;
 }
 
-/** With a bound claim `db` of the driver, and a class `deletes` that is the default. */
+/** Runs with a bound claim `db` of the driver, and a class `deletes` that is the default. */
 const withSnapshots = (run: (snapshots: Snapshots) => Promise<void>) =>
   withStorage(async (storage) => {
     const { client } = storage;

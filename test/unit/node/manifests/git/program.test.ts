@@ -14,7 +14,7 @@ import { type Access, Git } from '../../../../../src/node/manifests/git/program.
 import { createAuthority, issueCertificate } from '../../../../../src/node/records/pki.ts';
 
 const password = 'a word & more';
-/** From when it is needed: all files of a suite are loaded long before. */
+/** The time counts from when it is needed: all files of a suite are loaded long before. */
 const soon = () => AbortSignal.timeout(240_000);
 
 /** Serves repositories below `root` to whoever knows the password. */
