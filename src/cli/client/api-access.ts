@@ -1,6 +1,6 @@
 /** The cluster's API for commands that need it: as administrator on a machine of the cluster, or as the user of a kubeconfig. */
 import { accessSync, constants } from 'node:fs';
-import { Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { errorMessage } from '../../lib/errors.ts';
 import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
@@ -70,15 +70,13 @@ export interface Api {
   /** That of the options, else of the context, else `default`. */
   namespace: string;
   client: Client;
-  /** Sends a request and gives its answer. Throws CliError with the server's message. */
-  stream(method: Method, path: string, body?: Readable, signal?: AbortSignal): Promise<Readable>;
+  /** Sends a request and gives its answer. A `body` that is no stream is sent as JSON. Throws CliError with the server's message. */
+  stream(method: Method, path: string, body?: object, signal?: AbortSignal): Promise<Readable>;
   /** The same with JSON. */
   ask<T>(method: Method, path: string, body?: object): Promise<T>;
 }
 
 const answerBytesMax = 512 << 20;
-
-export const jsonBody = (value: object): Readable => Readable.from([JSON.stringify(value)], { objectMode: false });
 
 /** Closes its connections after `use`. `source`: see `openApi`. */
 export async function withApi<T>(options: AccessOptions, use: (api: Api) => Promise<T>, source?: Source): Promise<T> {
@@ -107,7 +105,7 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
   const ask: Api['ask'] = async <T>(method: Method, path: string, body?: object) => {
     const pieces: Buffer[] = [];
     let bytes = 0;
-    for await (const piece of (await stream(method, path, body && jsonBody(body))) as AsyncIterable<Buffer>) {
+    for await (const piece of (await stream(method, path, body)) as AsyncIterable<Buffer>) {
       bytes += piece.length;
       if (bytes > answerBytesMax) throw new CliError('CommandFailed', 'the answer is too large');
       pieces.push(piece);

@@ -9,26 +9,35 @@ import { isReason } from '../../machinery/status.ts';
 import { loadConfig, pathsOf } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
-import { type AccessOptions, type Api, jsonBody, namesPerson, openApi, sourceOfPerson, withApi } from './api-access.ts';
+import { type AccessOptions, type Api, accessError, namesPerson, openApi, sourceOfPerson } from './api-access.ts';
 import { callDaemon, streamFromDaemon } from './control-client.ts';
 
 const controlPath = '/kontiki/control';
 
 /** Works like `callDaemon`. */
-export async function callCluster<T>(
-  options: AccessOptions,
-  method: string,
-  path: string,
-  body?: unknown,
-  timeoutMs?: number,
-): Promise<T> {
-  const order = { call: `${method} ${path}`, body };
-  return daemonOr(
-    options,
-    () => callDaemon<T>(socketOf(options.config), method, path, body, timeoutMs),
-    () => withApi(options, (api) => api.ask<T>('POST', controlPath, order).catch(refusedBy(api)), sourceOfPerson(options)),
-  );
+export type ClusterCall = <T>(method: string, path: string, body?: unknown, timeoutMs?: number) => Promise<T>;
+
+/** Calls that follow each other share a connection, so that they reach the same machine behind a load balancer, too. */
+export async function withCluster<R>(options: AccessOptions, use: (call: ClusterCall) => Promise<R>): Promise<R> {
+  let api: ReturnType<typeof openApi> | undefined;
+  const call: ClusterCall = <T>(method: string, path: string, body?: unknown, timeoutMs?: number) =>
+    daemonOr(
+      options,
+      () => callDaemon<T>(socketOf(options.config), method, path, body, timeoutMs),
+      async () => {
+        api ??= openApi(options, sourceOfPerson(options));
+        return api.ask<T>('POST', controlPath, { call: `${method} ${path}`, body }).catch(refusedBy(api));
+      },
+    );
+  try {
+    return await use(call);
+  } finally {
+    api?.close();
+  }
 }
+
+export const callCluster = <T>(options: AccessOptions, ...asked: Parameters<ClusterCall>): Promise<T> =>
+  withCluster(options, (call) => call<T>(...asked));
 
 /** Works like `streamFromDaemon`. */
 export async function streamFromCluster(
@@ -45,7 +54,7 @@ export async function streamFromCluster(
 
 async function streamFrom(api: Api & { close(): void }, order: object): Promise<AsyncIterable<Uint8Array>> {
   try {
-    const answer = await api.stream('POST', controlPath, jsonBody(order));
+    const answer = await api.stream('POST', controlPath, order);
     return answer.once('close', () => api.close()) as AsyncIterable<Uint8Array>;
   } catch (error) {
     api.close();
@@ -57,7 +66,8 @@ async function streamFrom(api: Api & { close(): void }, order: object): Promise<
 const refusedBy =
   ({ url }: Api) =>
   (error: unknown): never => {
-    const cause = (error as Error).cause;
+    if (!(error instanceof CliError)) throw accessError(error, { url });
+    const { cause } = error;
     if (!isReason(cause, 'NotFound') || cause.status.details?.name) throw error;
     const cure = 'choose another cluster with --context, or run this as root on one of its machines';
     throw new CliError('CommandFailed', `the API at ${url} is not that of Kontiki 0.2.0 or later: ${cure}`, {}, error);

@@ -6,13 +6,15 @@ import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report
 import type { MemberView } from '../../node/members/voting/administration.ts';
 import type { OrderedUpgrade } from '../../node/upgrade/orders.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
-import { callCluster } from '../client/cluster-call.ts';
+import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { orderedText, upgradeState, upgradeText } from './upgrade-text.ts';
 
 const partBytes = 2 ** 20;
+/** How often the other side may have less of a file than was sent, as when another machine has taken over. Then the command gives up. */
+const setbacksMax = 3;
 /** The time for the checks on the other side. */
 const orderMs = 60_000;
 
@@ -44,10 +46,12 @@ export function addUpgradeCommand(program: Command): void {
         for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
         return;
       }
-      const names: string[] = [];
-      for (const file of files) names.push(await withProgress(`sending ${file}`, send(file, access)));
-      const ordered = callCluster<OrderedUpgrade>(access, 'POST', '/upgrade', { files: names }, orderMs);
-      process.stdout.write(orderedText(await withProgress('checking it', ordered)));
+      const ordered = await withCluster(access, async (call) => {
+        const names: string[] = [];
+        for (const file of files) names.push(await withProgress(`sending ${file}`, send(file, call)));
+        return withProgress('checking it', call<OrderedUpgrade>('POST', '/upgrade', { files: names }, orderMs));
+      });
+      process.stdout.write(orderedText(ordered));
     });
   withOutput(
     withAccess(upgrade.command('status').description('show the version of each machine, and what to upgrade next')),
@@ -65,19 +69,22 @@ export function addUpgradeCommand(program: Command): void {
 }
 
 /** Resolves with the name of the file there: its checksum. */
-async function send(path: string, access: AccessOptions): Promise<string> {
+async function send(path: string, call: ClusterCall): Promise<string> {
   const file = await open(path).catch((error: unknown) => {
     throw new CliError('Usage', `${path} cannot be read`, {}, error);
   });
   try {
     const [sha256, { size }] = [await digestOf(path), await file.stat()];
     const buffer = Buffer.alloc(partBytes);
-    for (let from = 0; from < size; ) {
+    for (let from = 0, setbacks = 0; from < size; ) {
       const { bytesRead } = await file.read(buffer, 0, partBytes, from);
       const data = buffer.toString('base64', 0, bytesRead);
-      const { has } = await callCluster<{ has: number }>(access, 'POST', '/upgrade/part', { sha256, from, data });
+      const { has } = await call<{ has: number }>('POST', '/upgrade/part', { sha256, from, data });
       // Some may be there from an earlier attempt. Where parts go to several machines, none gets all.
-      if (has === from) throw new CliError('CommandFailed', `${path} does not arrive`);
+      if (has <= from && ++setbacks > setbacksMax) {
+        const cure = 'name one machine with --server, or run this on one that votes';
+        throw new CliError('CommandFailed', `${path} does not arrive, as when its parts reach different machines: ${cure}`);
+      }
       from = has;
     }
     return sha256;

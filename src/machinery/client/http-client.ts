@@ -92,8 +92,11 @@ interface Ask {
 }
 
 export interface HttpClient extends Client {
-  /** Sends any request and gives the body of its answer, which may take any time. `path` may have a query. StatusError unless the code is 2xx. */
-  stream(method: Ask['method'], path: string, body?: Readable, signal?: AbortSignal): Promise<http.IncomingMessage>;
+  /**
+   * Sends any request and gives the body of its answer, which may take any time. `path` may have a query. A `body` that is no stream is sent as
+   * JSON. StatusError unless the code is 2xx.
+   */
+  stream(method: Ask['method'], path: string, body?: object, signal?: AbortSignal): Promise<http.IncomingMessage>;
   close(): void;
 }
 

@@ -47,4 +47,23 @@ test('a kubeconfig without a current context, and one of another Kubernetes, are
       assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not that of Kontiki/);
   }));
 
+test('the parts of a new version and the order share a connection, which a load balancer leads to one machine', () => {
+  let count = 0;
+  const answer = () => (++count <= 3 ? { has: count * 2 ** 20 } : refusal);
+  return withMockApi(answer, async (world) => {
+    const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
+    assert.match(await failureOf('upgrade', file, '--kubeconfig', twoContexts(world)), /not for you/);
+    assert.equal([world.asked.length, new Set(world.asked.map(({ from }) => from)).size], [4, 1]);
+  });
+});
+
+test('parts that reach two machines in turns are not sent for ever', () => {
+  let count = 0;
+  const answer = () => (++count > 100 ? refusal : { has: (count % 2) * 2 ** 20 });
+  return withMockApi(answer, async (world) => {
+    const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
+    assert.match(await failureOf('upgrade', file, '--kubeconfig', twoContexts(world)), /does not arrive.*--server/);
+  });
+});
+
 test.run();

@@ -15,6 +15,8 @@ export interface Asked {
   /** The name in the client's certificate. */
   name: string | undefined;
   headers: IncomingHttpHeaders;
+  /** The client's port, which tells its connections apart. */
+  from: number | undefined;
 }
 
 export interface World {
@@ -45,7 +47,12 @@ export async function withMockApi(
   const tls = { ca: authority.ca, ...(await authority.issue('CN=server', ['api.example'])), requestCert: true };
   const server = createServer({ ...tls, rejectUnauthorized: false }, (request, response) => {
     const name = (request.socket as TLSSocket).getPeerCertificate().subject?.CN;
-    asked.push({ path: request.url ?? '', name: name as string | undefined, headers: request.headers });
+    asked.push({
+      path: request.url ?? '',
+      name: name as string | undefined,
+      headers: request.headers,
+      from: request.socket.remotePort,
+    });
     request.resume();
     const said = typeof answer === 'function' ? answer(`${request.method} ${request.url}`) : answer;
     response.statusCode = 'code' in said ? Number(said.code) : 200;
