@@ -1,4 +1,5 @@
 /** `kontiki access`: people's own kubeconfigs. The daemon issues and revokes them. */
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
@@ -10,7 +11,7 @@ import { peerWith } from '../client/local-cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { spanOf } from '../terminal/moment.ts';
-import { print, serverOption, wantsJson, withOutput } from '../terminal/output.ts';
+import { collected, print, serverOption, wantsJson, withOutput } from '../terminal/output.ts';
 import { accessTable, revocationText } from './access-text.ts';
 
 interface NewOptions extends Caller {
@@ -37,12 +38,7 @@ export function addAccessCommands(program: Command): void {
     .option('--role <role>', 'what the person may do: view, edit, admin, cluster-admin or a role of your own')
     .option('-n, --namespace <name>', 'the role counts in this namespace')
     .option('--cluster', 'the role counts in the whole cluster; the default without -n')
-    .option(
-      '--group <name>',
-      'make the person a member of this group; can be repeated',
-      (one, all: string[]) => [...all, one],
-      [],
-    )
+    .option('--group <name>', 'make the person a member of this group; can be repeated', collected, [])
     .addHelpText('after', addHelp)
     .action(add);
   withNew(

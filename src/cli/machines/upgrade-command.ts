@@ -81,7 +81,7 @@ async function send(path: string, call: ClusterCall): Promise<string> {
       const data = buffer.toString('base64', 0, bytesRead);
       const { has } = await call<{ has: number }>('POST', '/upgrade/part', { sha256, from, data });
       // Some may be there from an earlier attempt. Where parts go to several machines, none gets all.
-      if (has <= from && ++setbacks > setbacksMax) {
+      if (has === from || (has < from && ++setbacks > setbacksMax)) {
         const cure = 'name one machine with --server, or run this on one that votes';
         throw new CliError('CommandFailed', `${path} does not arrive, as when its parts reach different machines: ${cure}`);
       }

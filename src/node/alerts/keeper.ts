@@ -26,6 +26,12 @@ const everyMs = 30_000;
 /** The most messages to one receiver in one round, which has to end. The others follow in the next. */
 const messagesMax = 20;
 
+/** The alerts that go into each message. */
+function messagesOf(due: readonly Alert[], oneByOne = false): (readonly Alert[])[] {
+  if (oneByOne) return due.slice(0, messagesMax).map((alert) => [alert]);
+  return due.length > 0 ? [due] : [];
+}
+
 export class AlertKeeper {
   readonly #options: AlertKeeperOptions;
   readonly #task: RepeatingTask;
@@ -77,12 +83,11 @@ export class AlertKeeper {
     const { store, logger } = this.#options;
     const { alerts, waiting } = alertBook(store);
     const due = news(alerts, name);
-    const parts = oneByOne ? due.slice(0, messagesMax).map((alert) => [alert]) : [due];
     const sent: Alert[] = [];
     try {
       // A missing file must not wait for the first alert to be noticed.
-      if (due.length === 0) await check?.();
-      for (const part of due.length === 0 ? [] : parts) {
+      await check?.();
+      for (const part of messagesOf(due, oneByOne)) {
         await send(part, signal);
         sent.push(...part);
       }
