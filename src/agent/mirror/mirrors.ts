@@ -157,12 +157,16 @@ export class Mirrors {
     return found !== undefined && found.size > 0;
   }
 
-  /** Removes this machine's copy, also that of a volume which the cluster has forgotten. False while it is in use. */
-  async remove(handle: string): Promise<boolean> {
+  /**
+   * Takes this node's replica out of replication. `dispose` gets the path of its file, which may be missing, and moves or deletes it. False
+   * while the replica is in use.
+   */
+  async remove(handle: string, dispose: (path: string) => Promise<void> = async () => {}): Promise<boolean> {
     const { process } = this.#options;
     const file = volumeFileName(handle);
     if (!process.hasCopies) return true;
     if (!(await process.call('rest', file))) return false;
+    await dispose(join(process.folder, file));
     await process.call('forget', file);
     return true;
   }
@@ -257,10 +261,10 @@ export class Mirrors {
       if (writer === nodeName) await this.#change(name, { type: 'fail', term });
       this.onLost?.(volume, 'disk');
     }
-    if (isDeleted || !isHolder) {
-      const isKept = isDeleted && volume.spec?.persistentVolumeReclaimPolicy === 'Retain';
-      // One copy stays, as the file of any volume does: see storedVolumes.
-      if (!process.hasCopies || (isKept && localVolumeOf(volume)!.node === nodeName)) return;
+    // LocalVolumes decides what becomes of the replicas of a deleted volume.
+    if (isDeleted) return;
+    if (!isHolder) {
+      if (!process.hasCopies) return;
       await this.#turns.run(handle, async () => {
         if (!(await process.call('look', file)) || (await this.#isHolder(name))) return;
         await this.remove(handle);

@@ -17,8 +17,8 @@ import { withRecoveryKey } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
+import { addReplicaCommands } from './replica-commands.ts';
 import { contentPath, found, lookMs, type VolumeOptions as Options, volumeOf, waitText } from './volume-access.ts';
-import { acceptLoss, mirror } from './volume-copies.ts';
 import { copiesCell, listedCopies } from './volume-copies-text.ts';
 import { importFile, restore } from './volume-restore.ts';
 
@@ -33,17 +33,7 @@ export function addVolumeCommands(program: Command): void {
     .requiredOption('--to <machine>', 'name of the new node; to cancel a move, name the present one')
     .addHelpText('after', moveHelp)
     .action(move);
-  command('mirror <claim>', 'keep the volume of a claim on several machines, so that its pods go on when one is lost')
-    .option('--copies <number>', 'on how many machines; 1 deletes the other copies', '2')
-    .option('--restart', 'replace its running pods now, so that copying begins; they are down for some seconds')
-    .addHelpText('after', mirrorHelp)
-    .action(mirror);
-  command(
-    'accept-loss <claim>',
-    'go on with an older copy of a mirrored volume when the machines with the latest writes are lost',
-  )
-    .option('--yes', 'do not ask for confirmation')
-    .action(acceptLoss);
+  addReplicaCommands(command);
   command('backup <claim> <file>', "save the content of a claim's volume while pods use it (-: to standard output)")
     .addHelpText('after', backupHelp)
     .action(backup);
@@ -73,10 +63,6 @@ Claims are saved by a schedule if they have the annotation kontiki.io/backup: "t
 const importHelp = `
 The file may also be a backup. If the claim has lost its volume, it gets this one and its pods start again. If there is no such claim, it is created.
 Volumes are in agent/volumes below the data folder, mirrored ones in agent/volume-copies; kontiki volume list shows those without a claim (LeftBehind). The file itself is not changed.`;
-
-const mirrorHelp = `
-Pods that have used the volume before it was mirrored must start anew once. Then it is copied while they write to it. On a terminal you are
-asked whether to replace them now; --restart does it without a question.`;
 
 const moveHelp = `
 The volume is copied while pods use it. Then they are stopped, the last changes are copied, and the pods start on the other machine. The

@@ -15,15 +15,13 @@ import type { ManifestStatus } from '../manifests/report.ts';
 import type { MemberView } from '../members/voting/administration.ts';
 import { fillingUp } from './filling-up.ts';
 import type { Look } from './ledger.ts';
+import { failingManifests } from './manifest-rules.ts';
 import {
   endingAccess,
-  failingManifests,
   failingWorkloads,
   fullDisks,
   lateBackups,
-  loneCopies,
   lostMachines,
-  type MirroredVolume,
   oldCertificates,
   openBackups,
   quorumAtRisk,
@@ -32,6 +30,7 @@ import {
   wrongClocks,
 } from './rules.ts';
 import { slowDisks, slowNetwork } from './slow-network.ts';
+import { loneCopies, type MirroredVolume } from './volume-rules.ts';
 
 export interface FactsOptions {
   store: StoreReader;

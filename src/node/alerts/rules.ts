@@ -6,9 +6,7 @@ import { endsSoon } from '../../api/access/certificates/expiry.ts';
 import { type KnownCertificate, lifeMs } from '../../api/access/certificates/records.ts';
 import type { DaemonSet, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Deployment } from '../../machinery/types.ts';
-import type { Copies } from '../../machinery/volumes/copies.ts';
 import { type BackupStatus, isKeyMissing } from '../backup/plan.ts';
-import type { ManifestStatus } from '../manifests/report.ts';
 import type { MemberView } from '../members/voting/administration.ts';
 import type { Trouble } from './alert.ts';
 import { type Filling, fillingText } from './filling-up.ts';
@@ -112,56 +110,6 @@ export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Troub
       afterMs: keyMs,
     },
   ];
-}
-
-/** A copy is complete again by then after a short absence of its machine. */
-const copyMs = 5 * minute;
-
-/** A mirrored volume, by its claim as NAMESPACE/NAME. */
-export interface MirroredVolume {
-  claim: string;
-  copies: Copies;
-}
-
-/** The next failure stops the pods of a volume with only one copy that can be used. `isReady`: of a machine. */
-export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine: string) => boolean): Trouble[] {
-  return volumes.flatMap(({ claim, copies }) => {
-    const living = copies.current.filter(isReady);
-    if (copies.wanted < 2 || living.length > 1) return [];
-    const [namespace, name] = claim.split('/');
-    const rest = living.length === 0 ? 'no copy that can be used' : `only the copy on ${living[0]}`;
-    return [
-      {
-        id: `copies/${claim}`,
-        name: 'CopyMissing',
-        about: `volume ${claim}`,
-        cause: `the mirrored volume ${claim} has ${rest}`,
-        cure: `kontiki why pvc/${name} -n ${namespace}`,
-        afterMs: copyMs,
-      },
-    ];
-  });
-}
-
-/** Whoever has just saved a file or pushed a commit looks for himself. */
-const manifestsMs = 10 * minute;
-
-export function failingManifests(all: readonly ManifestStatus[]): Trouble[] {
-  return all.flatMap(({ name, kind, problems, trouble, pause }) => {
-    const isHidden = pause !== undefined && pause !== 'skip';
-    const why = problems[0] ?? trouble ?? (isHidden ? 'its file cannot be read, or is missing' : undefined);
-    if (why === undefined) return [];
-    return [
-      {
-        id: `manifests/${kind}/${name}`,
-        name: 'ManifestsNotApplied',
-        about: `manifests of ${name}`,
-        cause: `the manifests of ${name} are not applied: ${why}`,
-        cure: 'kontiki status names all that is wrong; correct it there',
-        afterMs: manifestsMs,
-      },
-    ];
-  });
 }
 
 const day = 24 * 60 * minute;

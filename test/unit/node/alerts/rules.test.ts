@@ -3,7 +3,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KnownCertificate } from '../../../../src/api/access/certificates/records.ts';
 import type { Filling } from '../../../../src/node/alerts/filling-up.ts';
+import { failingManifests } from '../../../../src/node/alerts/manifest-rules.ts';
 import * as rules from '../../../../src/node/alerts/rules.ts';
+import { loneCopies } from '../../../../src/node/alerts/volume-rules.ts';
 import type { ManifestStatus } from '../../../../src/node/manifests/report.ts';
 import type { MemberView } from '../../../../src/node/members/voting/administration.ts';
 
@@ -64,7 +66,7 @@ test('manifests that are refused or cannot be read; what somebody has set aside 
     ...{ name, kind: 'file', isDone: true, objects: 1, problems: [], changed: [] },
     ...more,
   });
-  const found = rules.failingManifests([
+  const found = failingManifests([
     of('good.yaml', {}),
     of('off.yaml', { pause: 'skip' }),
     of('bad.yaml', { isDone: false, problems: ['bad.yaml:3: no', 'bad.yaml:4: no'] }),
@@ -84,7 +86,7 @@ test('a mirrored volume with a single copy that can be used', () => {
     copies: { wanted, step: 1, term: 1, current, behind: {}, line: 1 },
   });
   const volumes = [volume('good', 3, 'a', 'b'), volume('one', 2, 'a'), volume('half', 2, 'a', 'dead'), volume('none', 2, 'dead')];
-  const found = rules.loneCopies([...volumes, volume('local', 1, 'a')], (name) => name !== 'dead');
+  const found = loneCopies([...volumes, volume('local', 1, 'a')], (name) => name !== 'dead');
   assert.equal(causes(found), [
     'the mirrored volume shop/one has only the copy on a',
     'the mirrored volume shop/half has only the copy on a',

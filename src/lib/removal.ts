@@ -1,0 +1,52 @@
+/**
+ * The one place that destroys data. User data goes only for a `RemovalReason`: a positive statement of intent, read in full from a source that
+ * is known to be current. "Missing", "empty", "unreadable", "unknown" and "older" are not reasons, so the type has no case for them.
+ * docs/contributing/data-removal.md lists every caller with what authorizes it.
+ */
+import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import type { Logger } from './logger.ts';
+
+export type RemovalReason =
+  /** A person ran this command, such as `kontiki volume purge`. */
+  | { type: 'command'; command: string }
+  /** The deletion of this API object was observed. That an object cannot be found is not enough. */
+  | { type: 'object-deleted'; kind: string; name: string }
+  /** A retention period or count has run out. `setting` names the configuration key or the documented limit. */
+  | { type: 'retention'; setting: string }
+  /** The disk is short of space, and the manual says that this data yields then. */
+  | { type: 'disk-pressure' }
+  /** A complete copy that is at least as new was verified to exist at `by`. */
+  | { type: 'superseded'; by: string }
+  /** A complete, valid revision of a GitOps source has dropped an object that the source created. */
+  | { type: 'pruned'; source: string };
+
+export interface Removal {
+  reason: RemovalReason;
+  /** Gets one line before anything is destroyed, so that a crash cannot hide the removal. */
+  logger: Pick<Logger, 'info'>;
+}
+
+/** Runs `action`, which deletes or overwrites the user data that `target` names: an API object, a backup, a file under a lock. */
+export function destroy<T>(target: string, { reason, logger }: Removal, action: () => T): T {
+  logger.info({ target, reason }, 'removing data');
+  return action();
+}
+
+/** Deletes a file or directory tree with user data. A missing path is no error. */
+export function removeData(path: string, removal: Removal): Promise<void> {
+  return destroy(path, removal, () => removeScratch(path));
+}
+
+export function removeDataSync(path: string, removal: Removal): void {
+  destroy(path, removal, () => removeScratchSync(path));
+}
+
+/** Deletes a file or directory tree that Kontiki created and can create again: bundles, caches, unfinished copies. Never user data. */
+export function removeScratch(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true });
+}
+
+export function removeScratchSync(path: string): void {
+  rmSync(path, { recursive: true, force: true });
+}

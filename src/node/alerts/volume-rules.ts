@@ -1,0 +1,32 @@
+/** Alerts about replicated volumes. Pure. */
+import type { Copies } from '../../machinery/volumes/copies.ts';
+import type { Trouble } from './alert.ts';
+
+/** A copy is complete again by then after a short absence of its machine. */
+const copyMs = 5 * 60_000;
+
+/** A mirrored volume, by its claim as NAMESPACE/NAME. */
+export interface MirroredVolume {
+  claim: string;
+  copies: Copies;
+}
+
+/** The next failure stops the pods of a volume with only one copy that can be used. `isReady`: of a machine. */
+export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine: string) => boolean): Trouble[] {
+  return volumes.flatMap(({ claim, copies }) => {
+    const living = copies.current.filter(isReady);
+    if (copies.wanted < 2 || living.length > 1) return [];
+    const [namespace, name] = claim.split('/');
+    const rest = living.length === 0 ? 'no copy that can be used' : `only the copy on ${living[0]}`;
+    return [
+      {
+        id: `copies/${claim}`,
+        name: 'CopyMissing',
+        about: `volume ${claim}`,
+        cause: `the mirrored volume ${claim} has ${rest}`,
+        cure: `kontiki why pvc/${name} -n ${namespace}`,
+        afterMs: copyMs,
+      },
+    ];
+  });
+}
