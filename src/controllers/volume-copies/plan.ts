@@ -50,23 +50,27 @@ export function planCopies(volume: CopiedVolume, machines: Machines, at: string)
   const to = (change: CopiesChange): CopiesStep => (changedCopies(copies, change) ? { step: 'change', change } : none);
   if (writer !== undefined && machines.hasStopped(writer)) return to({ type: 'end', term, equal: false });
   const holders = holdersOf(copies);
-  // The last current copy stays in the record: it tells what is lost.
-  const gone = holders.find((machine) => machines.isGone(machine) && changedCopies(copies, { type: 'drop', machine }));
-  if (gone !== undefined) return to({ type: 'drop', machine: gone });
   const isAway = (name: string) => machines.awayMs(name) > 0;
+  const living = current.filter((name) => !isAway(name));
+  // A removed node may rejoin with its disk, and a node that has rejoined may have an empty one. So the replica of a removed node stays in
+  // the record until another one has proved to hold the data: it is being written, or enough of them are in sync.
+  const isReplaced = living.length >= wanted || (writer !== undefined && living.includes(writer));
+  const gone = isReplaced ? holders.find((machine) => machines.isGone(machine)) : undefined;
+  if (gone !== undefined) return to({ type: 'drop', machine: gone });
   // Nobody else would grow, save or delete the volume, nor bring other copies up to date.
-  const living = current.find((name) => !isAway(name));
-  if (writer === undefined && living !== undefined && living !== current[0]) return to({ type: 'lead', machine: living });
+  const [first] = living;
+  if (writer === undefined && first !== undefined && first !== current[0]) return to({ type: 'lead', machine: first });
   if (volume.move) return { step: 'move', next: planMove(copies, volume.move, volume.isNeeded, at) };
+  // A new replica would have no source.
+  if (first === undefined) return none;
   const lasting = holders.filter((name) => machines.awayMs(name) < replaceAfterMs);
   if (lasting.length < wanted) {
     const place = placeFor(volume, holders, machines.places());
     return place === undefined ? { step: 'lack', has: lasting.length } : to({ type: 'place', machine: place, at });
   }
-  if (holders.length > wanted && current.filter((name) => !isAway(name)).length >= wanted) {
-    const [machine] = byWorth(copies, isAway).filter((name) => name !== writer);
-    if (machine !== undefined) return to({ type: 'drop', machine });
-  }
+  const isSurplus = (name: string) => name !== writer && living.filter((other) => other !== name).length >= wanted;
+  const surplus = byWorth(copies, isAway).find(isSurplus);
+  if (surplus !== undefined) return to({ type: 'drop', machine: surplus });
   const waits = lasting.filter(isAway).map((name) => replaceAfterMs - machines.awayMs(name));
   return waits.length > 0 ? { step: 'wait', ms: Math.min(...waits) } : none;
 }

@@ -63,7 +63,7 @@ test('the term of a writer ends when its machine has certainly stopped, not when
 test('a machine that is there answers for a volume that nobody writes to', () => {
   assert.is(plan('.abc', {}, { wanted: 3, away: { a: 1 } }), 'lead b');
   assert.is(plan('abc', {}, { wanted: 3, away: { a: 1 } }), 'wait 9');
-  assert.is(plan('.ab', {}, { away: { a: 1, b: 1 } }), 'wait 9');
+  assert.is(plan('.ab', {}, { away: { a: 1, b: 1 } }), 'none');
 });
 
 test('a copy is made anew when its machine stays away, and at once when it was removed', () => {
@@ -73,9 +73,23 @@ test('a copy is made anew when its machine stays away, and at once when it was r
   assert.is(plan('ab', {}, { gone: ['b'] }), 'drop b');
 });
 
-test('the last current copy is never dropped', () => {
-  assert.match(plan('.a', { b: late }, { gone: ['a'] }), /^place [cd]$/);
+test('nothing is dropped or placed while no in-sync replica is on a live node', () => {
+  assert.is(plan('.ab', {}, { gone: ['a', 'b'] }), 'none');
+  assert.is(plan('.ab', {}, { gone: ['b'], away: { a: 30 } }), 'none');
+  assert.is(plan('.a', { b: late }, { gone: ['a', 'b'] }), 'none');
   assert.is(plan('.a', { b: late, c: late }, { gone: ['a'] }), 'none');
+});
+
+test('the replica of a removed node stays in the record until another one is written or replaces it', () => {
+  assert.is(plan('.ab', {}, { gone: ['a'], machines: 'ab' }), 'lead b');
+  assert.is(plan('.ba', {}, { gone: ['a'], machines: 'ab' }), 'lack');
+  assert.match(plan('.ba', {}, { gone: ['a'] }), /^place [cd]$/);
+  assert.is(plan('ba', {}, { gone: ['a'] }), 'drop a');
+  assert.is(plan('.bac', {}, { gone: ['a'] }), 'drop a');
+});
+
+test('the only live replica is no surplus while the writer is unreachable', () => {
+  assert.is(plan('ab', {}, { wanted: 1, away: { a: 1 } }), 'wait 9');
 });
 
 test('of too many copies the worst goes first, but only when enough others are current', () => {
