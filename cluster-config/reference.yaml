@@ -321,9 +321,14 @@ alerts:
 manifests:
   # Puts back what somebody changes or deletes by hand. Otherwise it stays, and kontiki status names it.
   #undoChanges: false
+  # The manifests directory (manifestsPath) of all nodes.
+  directory:
+    # confirm: pruning a Namespace, CRD, PVC or PV, or more than half of a source's objects, waits for kontiki manifests prune.
+    # auto: it does not wait.
+    #prune: confirm
   # Git repositories whose manifests are applied and followed. `git` is the URL (https, ssh or file), `branch` its default
   # branch unless you name another one, `path` a folder in it. `secret` names a Secret as NAMESPACE/NAME: ssh-privatekey, with
-  # known_hosts if you like, or username and password.
+  # known_hosts if you like, or username and password. `prune` is confirm (the default) or auto, as for the directory.
   #repositories: [{git: ssh://git@git.example.com/ann/home.git, path: cluster, secret: kube-system/deploy-key}]  # an example
 
 # History of the cluster's state on each machine that holds it (kontiki history). It takes at most a twentieth of the disk and

@@ -1,6 +1,15 @@
 /** Git repositories whose manifests the cluster follows. Pure. */
 import type { Problem } from './schema-check.ts';
 
+/** Whether risky pruning waits for `kontiki manifests prune`. */
+export type PruneMode = 'confirm' | 'auto';
+
+export interface ManifestsConfig {
+  undoChanges: boolean;
+  directory: { prune: PruneMode };
+  repositories: RepositoryConfig[];
+}
+
 export interface RepositoryConfig {
   name?: string;
   git?: string;
@@ -8,6 +17,8 @@ export interface RepositoryConfig {
   path: string;
   /** The Secret, as NAMESPACE/NAME. */
   secret?: string;
+  /** The mode has no default in the schema: a default would be copied into ClusterSettings, where older releases refuse the key. */
+  prune?: PruneMode;
 }
 
 /** What it is called: the last part of its URL, unless somebody has named it. */

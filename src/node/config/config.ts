@@ -16,7 +16,7 @@ import { readYaml, type YamlText } from '../../machinery/bodies/yaml-text.ts';
 import { isLabelOfMachine } from '../../machinery/node-labels.ts';
 import type { ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
 import { ruleProblems } from '../../machinery/settings/cluster-settings.ts';
-import type { RepositoryConfig } from '../../machinery/settings/repositories.ts';
+import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
 import { checkSchema, problemText } from '../../machinery/settings/schema-check.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
 import { NodeError } from '../errors.ts';
@@ -100,7 +100,7 @@ export interface NodeConfig {
   backup: Omit<PlaceSettings, 'to'> & { to?: string; every: string; keep: number };
   alerts: { receivers: ReceiverConfig[] };
   manifestsPath: string;
-  manifests: { undoChanges: boolean; repositories: RepositoryConfig[] };
+  manifests: ManifestsConfig;
   history: { keep: string; maxSizeMiB: number };
   audit: {
     enabled: boolean;
