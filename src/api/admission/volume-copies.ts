@@ -63,7 +63,12 @@ function changesBy(machine: string, before: Copies, after: Copies): CopiesChange
   // Whoever has lost its copy, or cannot keep it, says so.
   const changes: CopiesChange[] = [{ type: 'drop', machine }];
   if (isTime(at)) changes.push({ type: 'lose', machine, at });
-  if (lost.length === 0 || isTime(at)) changes.push({ type: 'begin', machine, at });
+  if (lost.length === 0 || isTime(at)) {
+    // An in-sync node could write anything to the others, so it may as well say which of them is the newest.
+    changes.push({ type: 'begin', machine, at, after: after.term - 1 });
+    changes.push({ type: 'reconcile', machine, newest: after.current?.[0] ?? '', line: after.line, at });
+  }
+  if (after.conflict) changes.push({ type: 'diverge', machine, conflict: after.conflict });
   if (before.writer !== machine) return changes;
   const mixed = lost.filter((name) => after.behind?.[name]?.mixed);
   if (isTime(at)) changes.push({ type: 'strike', term, machines: lost, mixed, at });

@@ -19,10 +19,20 @@ export function unreadableCopies({ metadata, spec }: PersistentVolume): { name: 
 
 function isRecord(value: unknown): boolean {
   if (!isObject(value)) return false;
-  const { wanted, step, term, writer, current, behind, line } = value;
-  const isNumbered = [wanted, step, term, line].every((number) => Number.isSafeInteger(number) && (number as number) >= 0);
-  const isCurrent = Array.isArray(current) && current.length > 0 && current.every((name) => typeof name === 'string');
-  const isBehind =
-    isObject(behind) && Object.values(behind).every((one) => isObject(one) && !Number.isNaN(Date.parse(`${one.since}`)));
-  return isNumbered && isCurrent && isBehind && (writer === undefined || writer === current[0]);
+  const { wanted, step, term, writer, current, behind, line, unverified, conflict = {} } = value;
+  return (
+    [wanted, step, term, line].every(isCount) &&
+    isNames(current) &&
+    (writer === undefined || writer === current[0]) &&
+    isByNode(behind, ({ since }) => isTime(since)) &&
+    (unverified === undefined || isNames(unverified)) &&
+    isByNode(conflict, (one) => isCount(one.line) && isTime(one.usedAt))
+  );
 }
+
+const isCount = (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0;
+const isTime = (value: unknown) => !Number.isNaN(Date.parse(`${value}`));
+const isNames = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.length > 0 && value.every((name) => typeof name === 'string');
+const isByNode = (value: unknown, isEntry: (entry: Record<string, unknown>) => boolean) =>
+  isObject(value) && Object.values(value).every((entry) => isObject(entry) && isEntry(entry));

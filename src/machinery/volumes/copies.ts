@@ -8,6 +8,9 @@
  *
  * Copies differ after a term that ended suddenly, by writes that nobody was promised. So the next term begins with its writer's copy alone;
  * the others join as soon as they are equal.
+ *
+ * After a restore, the record or a disk may be older than the rest. So the disks keep their own history, and each term begins with a comparison
+ * of both: see src/agent/mirror/start-plan.ts.
  */
 import type { PersistentVolume } from '../kind-types.ts';
 import { sameJson } from '../same-json.ts';
@@ -30,6 +33,17 @@ export interface Copies {
   equal?: boolean;
   /** Raised when a loss was accepted: copies of another line have nothing in common. */
   line: number;
+  /** The record comes from a restore and may be outdated. No term begins until the disks of these nodes were compared with it. */
+  unverified?: readonly string[];
+  /** Each of these nodes has acknowledged writes that the others lack. No term begins until a person chooses one. */
+  conflict?: Readonly<Record<string, Diverged>>;
+}
+
+export interface Diverged {
+  /** The line on its disk, which may be above that of a restored record. */
+  line: number;
+  /** When it was last in use (ISO time). */
+  usedAt: string;
 }
 
 export interface Behind {
@@ -52,8 +66,12 @@ export const firstCopy = (machine: string, wanted: number): Copies => ({
 
 /** What may happen to the record. Times are ISO texts. */
 export type CopiesChange =
-  /** A machine wants to write. */
-  | { type: 'begin'; machine: string; at: string }
+  /** A node wants to write. `after`: the highest term on any disk, which may be above that of a restored record. */
+  | { type: 'begin'; machine: string; at: string; after?: number }
+  /** An in-sync node has compared the disks with the record. `newest` has every write that any of them has, and `line` on its disk. */
+  | { type: 'reconcile'; machine: string; newest: string; line: number; at: string }
+  /** An in-sync node has compared the disks, and none has every write. */
+  | { type: 'diverge'; machine: string; conflict: NonNullable<Copies['conflict']> }
   /** The writer strikes copies off. Machines that do not answer leave `current`. `mixed`: those that it goes on to change. */
   | { type: 'strike'; term: number; machines: readonly string[]; mixed?: readonly string[]; at: string }
   /** The writer says this before it changes the copy of a machine that is behind. */
@@ -73,7 +91,11 @@ export type CopiesChange =
   | { type: 'lead'; machine: string }
   | { type: 'want'; count: number }
   /** A person accepts that what only the other machines have is lost. */
-  | { type: 'accept-loss'; machine: string; at: string };
+  | { type: 'accept-loss'; machine: string; at: string }
+  /** A person says which replica counts, among those that are in sync or in conflict. This ends the term. */
+  | { type: 'choose'; machine: string; at: string }
+  /** The cluster state was restored, and this record with it. */
+  | { type: 'restore' };
 
 /** The record after a change. Undefined when the change is not possible now, or changes nothing. */
 export function changedCopies(copies: Copies, change: CopiesChange): Copies | undefined {
@@ -86,12 +108,24 @@ function nextCopies(copies: Copies, change: CopiesChange): Copies | undefined {
   if ('term' in change && (copies.writer === undefined || copies.term !== change.term)) return undefined;
   switch (change.type) {
     case 'begin': {
-      const { machine, at } = change;
-      if (!current.includes(machine) || (copies.writer ?? machine) !== machine) return undefined;
+      const { machine, at, after = 0 } = change;
+      if (!mayLead(copies, machine) || isOnHold(copies)) return undefined;
       const others = without(current, machine);
-      const begun = { ...copies, term: copies.term + 1, writer: machine, equal: undefined };
+      const begun = { ...copies, term: Math.max(copies.term, after) + 1, writer: machine, equal: undefined };
       if (copies.equal) return { ...begun, current: [machine, ...others] };
       return { ...begun, current: [machine], behind: { ...behind, ...fallenBehind(others, at) } };
+    }
+    case 'reconcile': {
+      const { machine, newest, line, at } = change;
+      if (!mayLead(copies, machine) || copies.conflict || !holdersOf(copies).includes(newest)) return undefined;
+      return onlyFrom(copies, newest, Math.max(copies.line, line), at);
+    }
+    case 'diverge': {
+      const { machine, conflict } = change;
+      const nodes = Object.keys(conflict);
+      if (!mayLead(copies, machine) || nodes.length < 2 || nodes.some((node) => !holdersOf(copies).includes(node)))
+        return undefined;
+      return { ...copies, writer: undefined, equal: undefined, unverified: undefined, conflict };
     }
     case 'strike': {
       const lost = current.filter((name) => name !== copies.writer && change.machines.includes(name));
@@ -134,10 +168,30 @@ function nextCopies(copies: Copies, change: CopiesChange): Copies | undefined {
     case 'accept-loss': {
       const found = behind[change.machine];
       if (copies.writer !== undefined || !found || found.mixed) return undefined;
-      const others = { ...lacking(behind, change.machine), ...fallenBehind(current, change.at) };
-      return { ...copies, current: [change.machine], behind: others, equal: undefined, line: copies.line + 1 };
+      return onlyFrom(copies, change.machine, nextLine(copies), change.at);
+    }
+    case 'choose':
+      if (!current.includes(change.machine) && !copies.conflict?.[change.machine]) return undefined;
+      return onlyFrom(copies, change.machine, nextLine(copies), change.at);
+    case 'restore': {
+      const holders = holdersOf(copies);
+      return holders.length < 2 ? undefined : { ...copies, writer: undefined, equal: undefined, unverified: holders };
     }
   }
+}
+
+/** Whether the volume waits for nodes or for a person. No replica may be written, added or dropped meanwhile. */
+export const isOnHold = ({ unverified, conflict }: Copies): boolean => unverified !== undefined || conflict !== undefined;
+
+const mayLead = ({ current, writer }: Copies, node: string) => current.includes(node) && (writer ?? node) === node;
+
+/** The line after a person's decision, above that of each replica which the decision gives up. */
+export const nextLine = ({ line, conflict = {} }: Copies): number =>
+  Math.max(line, ...Object.values(conflict).map((each) => each.line)) + 1;
+
+/** The record in which only this node's replica is in sync. */
+function onlyFrom({ wanted, step, term, current, behind }: Copies, node: string, line: number, at: string): Copies {
+  return { wanted, step, term, current: [node], behind: lacking({ ...behind, ...fallenBehind(current, at) }, node), line };
 }
 
 const without = (names: readonly string[], ...left: readonly string[]) => names.filter((name) => !left.includes(name));
