@@ -7,6 +7,7 @@ import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { deviceClaimNamesOf } from '../machinery/devices/pod-claims.ts';
 import { type AgentParts, basisOf } from './composition/agent-parts.ts';
 import { composeDevices } from './composition/devices.ts';
+import { composeIoMonitor } from './composition/io-monitor.ts';
 import { composeLease } from './composition/lease.ts';
 import { composeMachine } from './composition/machine.ts';
 import { composeNetworking } from './composition/networking.ts';
@@ -42,6 +43,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const networking = composeNetworking(basis, machine);
   const held = composeDevices(basis, machine);
   const volumes = composeVolumes(basis, machine, held);
+  const ioMonitor = composeIoMonitor(basis, volumes);
   const lease = composeLease(basis, machine, networking);
   const pods = await composePods(basis, machine, networking, held, volumes, lease);
   const serving = composeServing(basis, machine, networking, volumes, pods);
@@ -69,7 +71,12 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       await containers.runtime.prepare();
       watchExits();
       const followers = [services, slices, localVolumes, drivers].map((each) => each.start(signal));
-      followed = Promise.all([...followers, policies.follow(), mirrors.start(localVolumes.volumes, signal)]);
+      followed = Promise.all([
+        ...followers,
+        policies.follow(),
+        mirrors.start(localVolumes.volumes, signal),
+        ioMonitor.run(signal),
+      ]);
       await driverVolumes.start();
       await devices.start();
       await claims.start();

@@ -5,6 +5,7 @@ import type { Api } from '../../api/types.ts';
 import { asBuffer } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { Turns } from '../../lib/turns.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { daemonSets, deployments, ingresses, persistentVolumes, secrets, statefulSets } from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -14,6 +15,7 @@ import { backupReport } from '../backup/report.ts';
 import type { ManifestStatus } from '../manifests/report.ts';
 import type { MemberView } from '../members/voting/administration.ts';
 import { fillingUp } from './filling-up.ts';
+import { ioFaults } from './io-fault-rules.ts';
 import type { Look } from './ledger.ts';
 import { failingManifests } from './manifest-rules.ts';
 import {
@@ -76,6 +78,7 @@ export class Facts {
       this.#slow = { look, atMs: clock.monotonicMs() };
     }
     const backups = await backupReport(store, client, clock);
+    const { items: volumes } = await client.list(persistentVolumes, { resourceVersion: '0' });
     return {
       ...this.#slow.look,
       machines: lostMachines(known),
@@ -83,7 +86,8 @@ export class Facts {
       network: slowNetwork(machines, new Set(known.filter(votes).map(({ name }) => name))),
       'slow-disks': slowDisks(machines),
       disks: fullDisks(await fillingUp(client, clock), low),
-      copies: loneCopies(await this.#mirrored(), (name) => health.get(name)?.verdict === 'alive'),
+      copies: loneCopies(mirroredAmong(volumes), (name) => health.get(name)?.verdict === 'alive'),
+      'volume-io': ioFaults(volumes),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       manifests: failingManifests(manifests()),
       backups: [...lateBackups(backups), ...openBackups(backups)],
@@ -97,15 +101,6 @@ export class Facts {
       return items.map((item) => ({ ...item, kind: resource.kind }));
     });
     return (await Promise.all(all)).flat();
-  }
-
-  async #mirrored(): Promise<MirroredVolume[]> {
-    const { items } = await this.#options.api.client().list(persistentVolumes, { resourceVersion: '0' });
-    return items.flatMap((volume) => {
-      const copies = copiesOf(volume);
-      const { namespace, name } = volume.spec?.claimRef ?? {};
-      return copies && name && !volume.metadata.deletionTimestamp ? [{ claim: `${namespace}/${name}`, copies }] : [];
-    });
   }
 
   /** The bytes tell which pods had a container that ended; only these are parsed. Those that have not changed since the last look stay as they are. */
@@ -164,6 +159,14 @@ export class Facts {
     for (const { name } of living) await ask(name).catch(() => undefined);
     return ahead.size === living.length ? wrongClocks(ahead) : undefined;
   }
+}
+
+function mirroredAmong(volumes: readonly PersistentVolume[]): MirroredVolume[] {
+  return volumes.flatMap((volume) => {
+    const copies = copiesOf(volume);
+    const { namespace, name } = volume.spec?.claimRef ?? {};
+    return copies && name && !volume.metadata.deletionTimestamp ? [{ claim: `${namespace}/${name}`, copies, volume }] : [];
+  });
 }
 
 const votes = ({ role }: MemberView) => role === 'leader' || role === 'voter';

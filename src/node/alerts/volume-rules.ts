@@ -1,4 +1,5 @@
 /** Alerts about replicated volumes. Pure. */
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Copies } from '../../machinery/volumes/copies.ts';
 import type { Trouble } from './alert.ts';
 
@@ -9,6 +10,7 @@ const copyMs = 5 * 60_000;
 export interface MirroredVolume {
   claim: string;
   copies: Copies;
+  volume: PersistentVolume;
 }
 
 /** The next failure stops the pods of a volume with only one copy that can be used. `isReady`: of a machine. */

@@ -12,9 +12,10 @@ import { restartWords, stuckContainer, warningOf } from './containers.ts';
 import { memoryKillOf, memoryWords, windowOf } from './memory-kill.ts';
 import { ended, leaving } from './pod-end.ts';
 import { pendingClaim, waiting } from './unplaced-pod.ts';
+import { withVolumeFaults } from './volume-faults.ts';
 
 export async function explainPod(pod: Pod, sources: Sources): Promise<Explanation> {
-  const explanation = await presentState(pod, sources);
+  const explanation = await withVolumeFaults(await presentState(pod, sources), pod, sources);
   const killedMs = memoryKillOf(pod);
   const words = killedMs && memoryWords(pod, killedMs, await sources.usage(pod, windowOf(killedMs).fromMs));
   return words ? { ...explanation, why: [...explanation.why, words] } : explanation;

@@ -8,6 +8,7 @@ import { storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts'
 import { selectedNode } from '../../machinery/volumes/binding.ts';
 import { copiesOf } from '../../machinery/volumes/copies.ts';
 import { fullInMs, fullText } from '../../machinery/volumes/filling-up.ts';
+import { ioFaultFix, ioFaultOf, ioFaultText } from '../../machinery/volumes/io-fault.ts';
 import { localProvisioner, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, lossCures, lossOf } from '../../machinery/volumes/lost.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
@@ -48,15 +49,18 @@ export async function lookAtClaim(
     }
     const used = users.length > 0 ? `used by ${listed(users)}` : 'no pod uses it';
     const fullMs = volume && fullInMs(volume, sources.nowMs);
+    const fault = volume && ioFaultOf(volume);
     return {
       state,
       why: [
+        ...(fault ? [`its volume ${ioFaultText(fault)}`] : []),
         ...(fullMs === undefined ? [] : [`its volume ${fullText(fullMs)}`]),
         `it has the volume ${spec?.volumeName}`,
         ...(copies?.why ?? []),
         used,
       ],
       cures: [
+        ...(fault ? [ioFaultFix(fault)] : []),
         ...(fullMs === undefined ? [] : ['delete what is not needed, or ask for more in its resources.requests.storage']),
         ...(copies?.cures ?? []),
       ],
@@ -111,7 +115,7 @@ async function copiesOfVolume({ metadata }: PersistentVolumeClaim, volume: Persi
   const ready = new Set(machines.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
   if (isMissing(volume)) ready.delete(localVolumeOf(volume)?.node ?? '');
   const claim = { namespace: metadata.namespace ?? '', name: metadata.name };
-  return copiesWords(claim, copies, (name) => ready.has(name), sources.nowMs);
+  return copiesWords(claim, copies, (name) => ready.has(name), sources.nowMs, volume);
 }
 
 async function volumeOf({ spec }: PersistentVolumeClaim, sources: Sources): Promise<PersistentVolume | undefined> {

@@ -1,4 +1,5 @@
 /** What the owner of a claim should know of the copies of its mirrored volume. Pure. */
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, holdersOf } from '../../machinery/volumes/copies.ts';
 import { listed, sinceText } from '../../machinery/words.ts';
 
@@ -7,6 +8,7 @@ export function copiesWords(
   copies: Copies,
   isReady: (machine: string) => boolean,
   nowMs: number,
+  _volume: PersistentVolume,
 ): { why: string[]; cures: string[] } {
   const { current, behind, wanted } = copies;
   const living = current.filter(isReady);

@@ -1,0 +1,19 @@
+/** The monitor for volumes that are read-only or stalled. */
+import { join } from 'node:path';
+import { IoMonitor } from '../volumes/local/io-monitor.ts';
+import { readLoopDevices } from '../volumes/local/loop-devices.ts';
+import { volumesFolder } from '../volumes/local/stored-volumes.ts';
+import type { Basis } from './agent-parts.ts';
+import type { VolumeParts } from './volumes.ts';
+
+export function composeIoMonitor({ options, client, events, aligned, logger }: Basis, { localVolumes }: VolumeParts): IoMonitor {
+  return new IoMonitor({
+    nodeName: options.nodeName,
+    volumes: () => localVolumes.volumes.list(),
+    devices: () => readLoopDevices(join(options.dataDir, volumesFolder)),
+    client,
+    events,
+    clock: aligned,
+    logger,
+  });
+}

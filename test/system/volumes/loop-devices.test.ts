@@ -1,0 +1,65 @@
+/** What the kernel shows of loop devices that are healthy, read-only or stalled. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type LoopDevice, readLoopDevices } from '../../../src/agent/volumes/local/loop-devices.ts';
+import { delay, systemClock } from '../../../src/lib/clock.ts';
+
+const test = suite<{ dir: string; undo: (() => void)[] }>('loop devices');
+const run = (command: string, ...args: string[]) => execFileSync(command, args, { encoding: 'utf8' }).trim();
+
+test.before.each((context) => {
+  context.dir = mkdtempSync(join(tmpdir(), 'ktk-loop-'));
+  context.undo = [];
+});
+
+test.after.each(({ dir, undo }) => {
+  for (const step of undo.reverse()) step();
+  rmSync(dir, { recursive: true });
+});
+
+/** Mounts a new file system that is stored in `directory`, and returns its mount point. */
+function mountNew(directory: string, size: string, options: string, undo: (() => void)[]): string {
+  const [file, point] = [join(directory, 'volume.ext4'), join(directory, 'mounted')];
+  run('mkfs.ext4', '-q', file, size);
+  mkdirSync(point);
+  run('mount', '-o', `loop,${options}`, file, point);
+  undo.push(() => run('umount', point));
+  return point;
+}
+
+async function until(directory: string, holds: (device: LoopDevice) => boolean): Promise<void> {
+  const timeout = AbortSignal.timeout(60_000);
+  while (!readLoopDevices(directory).some(holds)) await delay(systemClock, 20, timeout);
+}
+
+test('a file system is read-only after an error, not when it was mounted so', ({ dir, undo }) => {
+  const point = mountNew(dir, '16M', 'errors=remount-ro', undo);
+  run('mount', '-o', 'remount,ro', point);
+  const states = () => readLoopDevices(dir).map(({ file, isReadOnly }) => [file, isReadOnly]);
+  assert.equal(states(), [['volume.ext4', false]]);
+  run('mount', '-o', 'remount,rw', point);
+  writeFileSync(`/sys/fs/ext4/${readLoopDevices(dir)[0]?.name}/trigger_fs_error`, 'test');
+  assert.equal(states(), [['volume.ext4', true]]);
+});
+
+test('a write to a raw device is pending while the disk under it hangs', async ({ dir, undo }) => {
+  const disk = mountNew(dir, '16M', 'rw', undo);
+  run('truncate', '--size', '4M', join(disk, 'volume.raw'));
+  const path = run('losetup', '--find', '--show', join(disk, 'volume.raw'));
+  undo.push(() => run('losetup', '--detach', path));
+  await using device = await open(path, 'r+');
+  await device.write('data', 0);
+  const before = readLoopDevices(disk)[0]!.writes.completed;
+  run('fsfreeze', '--freeze', disk);
+  const synced = device.sync();
+  await until(disk, ({ all, writes }) => all.isPending && writes.isPending).finally(() => run('fsfreeze', '--unfreeze', disk));
+  await synced;
+  await until(disk, ({ all, writes }) => !all.isPending && !writes.isPending && writes.completed > before);
+});
+
+test.run();
