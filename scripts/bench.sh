@@ -3,14 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/install.sh crun strace
-if [ "$1" = network ]; then
-  (
-    # Packages would start their servers; invoke-rc.d(8).
-    policy=/usr/sbin/policy-rc.d
-    [ -e "$policy" ] || { trap 'rm -f "$policy"' EXIT; printf '#!/bin/sh\nexit 101\n' >"$policy"; chmod +x "$policy"; }
-    bash scripts/install.sh iperf3 dnsperf unbound nginx-light wrk
-  )
-fi
+[ "$1" != network ] || bash scripts/install.sh iperf3 dnsperf unbound nginx-light wrk
 
 if [ "$1" = ui ]; then
   bash scripts/install.sh chromium-headless-shell

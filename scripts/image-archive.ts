@@ -1,7 +1,17 @@
 /** Builds small container images from this machine's programs, as Docker archives for the demo and for tests. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 
 export interface ImageArchive {
@@ -70,6 +80,10 @@ function tar(file: string, folder: string, names: string[]): void {
   execFileSync('tar', [...repeatable, '-C', folder, '-cf', file, ...names]);
 }
 
+/** scripts/debian-packages.sh unpacks busybox-static here on hosts with Debian's other busybox, which needs libraries. */
+const unpackedBusybox = '/var/cache/kontiki-busybox/busybox';
+export const staticBusybox = existsSync(unpackedBusybox) ? unpackedBusybox : '/bin/busybox';
+
 const applets = [
   'sh',
   'cat',
@@ -122,7 +136,7 @@ export function busyboxImage(reference: string, extra: Partial<ImageArchive> = {
     cmd: ['sh'],
     ...extra,
     files: {
-      'bin/busybox': { from: '/bin/busybox' },
+      'bin/busybox': { from: staticBusybox },
       'etc/passwd': { text: 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n' },
       'etc/group': { text: 'root:x:0:\nnogroup:x:65534:\n' },
       ...extra.files,

@@ -9,6 +9,7 @@ command -v micromamba >/dev/null || {
 }
 bash scripts/install.sh
 servers=$PWD/node_modules/.cache/s3-servers
+echo "== installing minio-server and seaweedfs from conda-forge into $servers"
 micromamba create --quiet --yes --prefix "$servers" --channel conda-forge minio-server seaweedfs
 export S3_SERVERS=$servers/bin
 # shellcheck disable=SC2016

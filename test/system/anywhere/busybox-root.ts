@@ -1,11 +1,13 @@
 /** The files of a machine with a shell and nothing else. */
+
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { staticBusybox } from '../../../scripts/image-archive.ts';
 
 export function makeBusyboxRoot(folder: string): void {
   for (const name of ['bin', 'etc', 'root', 'var']) mkdirSync(join(folder, name), { recursive: true });
-  copyFileSync('/bin/busybox', join(folder, 'bin/busybox'));
+  copyFileSync(staticBusybox, join(folder, 'bin/busybox'));
   execFileSync('chroot', [folder, '/bin/busybox', '--install', '-s', '/bin']);
   writeFileSync(join(folder, 'etc/passwd'), 'root:x:0:0:root:/root:/bin/sh\n');
 }

@@ -2,6 +2,7 @@
  * A machine whose kernel has version 2 of cgroups and nothing else: Debian's cloud kernel under qemu, without a disk or a network.
  * Its only file system comes in memory: the agent bundled into one file, Node.js, runc, conmon and what they call.
  */
+
 import { execFileSync, spawn } from 'node:child_process';
 import {
   chmodSync,
@@ -17,6 +18,7 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { build } from 'esbuild';
+import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { copyModule } from '../../support/kernel-modules.ts';
 
 /** The kernel's package unpacked, by scripts/test-cgroup2.sh. */
@@ -163,7 +165,7 @@ function furnish(root: string, kernelModules: string[]): void {
     copyFileSync(library, join(root, library));
   }
   cpSync(perlModules, join(root, perlModules), { recursive: true });
-  copyFileSync('/bin/busybox', join(root, 'bin/busybox'));
+  copyFileSync(staticBusybox, join(root, 'bin/busybox'));
   symlinkSync('busybox', join(root, 'bin/sh'));
   mkdirSync(join(root, 'modules'));
   for (const module of kernelModules) copyModule(module, join(root, 'modules'));
@@ -178,7 +180,7 @@ function furnish(root: string, kernelModules: string[]): void {
 
 function pack(folder: string, image: string): void {
   mkdirSync(join(folder, 'bin'));
-  copyFileSync('/bin/busybox', join(folder, 'bin/busybox'));
+  copyFileSync(staticBusybox, join(folder, 'bin/busybox'));
   executable(join(folder, 'init'), firstInit);
   execFileSync('sh', ['-c', 'find . | busybox cpio -o -H newc > "$1"', 'sh', image], {
     cwd: folder,

@@ -1,9 +1,11 @@
 /** Builds small images by hand, as archives in Docker's and OCI's form, and hostile layers. For tests only. */
+
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { encodeHeader, paddingBytes, type TarHeader } from '../../../src/agent/images/layers/tar-format.ts';
 
 export const sha256 = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
@@ -41,7 +43,7 @@ export function busyboxLayer(): Buffer {
   try {
     mkdirSync(join(folder, 'bin'));
     mkdirSync(join(folder, 'tmp'), { mode: 0o1777 });
-    copyFileSync('/bin/busybox', join(folder, 'bin/busybox'));
+    copyFileSync(staticBusybox, join(folder, 'bin/busybox'));
     for (const name of ['sh', 'cat', 'ls', 'ping', 'ip']) symlinkSync('busybox', join(folder, 'bin', name));
     return execFileSync('tar', ['-c', '--numeric-owner', '--owner=0', '--group=0', '-C', folder, '.'], { maxBuffer: 1e8 });
   } finally {

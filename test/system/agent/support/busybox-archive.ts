@@ -1,8 +1,10 @@
 /** A Docker archive of one image made of the machine's static busybox: what `docker save` would write. */
+
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { staticBusybox } from '../../../../scripts/image-archive.ts';
 
 const programs = [
   'sh',
@@ -45,7 +47,7 @@ const programs = [
 export function busyboxArchive(folder: string, reference: string): string {
   const root = join(folder, 'root');
   for (const dir of ['bin', 'etc', 'tmp', 'proc', 'sys', 'dev', 'var', 'home']) mkdirSync(join(root, dir), { recursive: true });
-  copyFileSync('/bin/busybox', join(root, 'bin', 'busybox'));
+  copyFileSync(staticBusybox, join(root, 'bin', 'busybox'));
   for (const program of programs) symlinkSync('busybox', join(root, 'bin', program));
   writeFileSync(join(root, 'etc', 'passwd'), 'root:x:0:0:root:/:/bin/sh\nweb:x:101:102:web:/home:/bin/sh\n');
   writeFileSync(join(root, 'etc', 'group'), 'root:x:0:\nweb:x:102:\nlog:x:103:web\n');
