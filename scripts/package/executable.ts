@@ -1,6 +1,7 @@
 /** `kontiki` as one file: unpack.sh with the tree behind it. */
 import { createHash } from 'node:crypto';
-import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { archive } from './archive.ts';
 import type { Architecture } from './tree.ts';
 
@@ -9,13 +10,16 @@ export function makeExecutable(file: string, tree: string, architecture: Archite
   // All files have the time 0, which unpack.sh checks.
   const content = archive(tree, { level });
   const digest = createHash('sha256').update(content).digest('hex');
-  const files = readdirSync(tree, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const entries = readdirSync(tree, { recursive: true, withFileTypes: true });
+  const filesWithContent = entries.filter((entry) => entry.isFile() && statSync(join(entry.parentPath, entry.name)).size > 0);
   const script = readFileSync('scripts/package/unpack.sh', 'utf8');
+  // The script is part of the name: a directory that an earlier one has unpacked with less care is never reused.
+  const build = createHash('sha256').update(script).update(digest).digest('hex');
   const values: Record<string, string> = {
     VERSION: version,
     ARCHITECTURE: architecture,
-    NAME: `${version}-${digest.slice(0, 12)}`,
-    FILES: String(files.length),
+    NAME: `${version}-${build.slice(0, 12)}`,
+    FILES: String(filesWithContent.length),
     DIGEST: digest,
     FIRST_LINE: String(script.split('\n').length),
   };

@@ -1,44 +1,89 @@
 #!/bin/sh
 # Kontiki @VERSION@ for @ARCHITECTURE@: this script, and behind it the program as a compressed archive. It is unpacked at the first start, into a
-# folder of its own for each build: so a daemon that runs keeps its files when this one is replaced. Any shell and busybox will do.
+# directory of its own for each build: so a daemon that runs keeps its files when this one is replaced. Any shell and busybox will do.
 set -eu
 fail() { echo "kontiki: $*" >&2; exit 1; }
+user=$(id -u)
 
-# Every file is there, and none was changed: none is newer than the license.
+# Every file is there, has content, belongs to root or to this user, and was not changed: none is newer than the license.
 whole() {
   [ -d "$1/@NAME@" ] || return
-  files=$(find "$1/@NAME@" -type f ! -newer "$1/@NAME@/LICENSE" 2>/dev/null | wc -l)
+  files=$(find "$1/@NAME@" ! -user 0 ! -user "$user" -prune -o -type f -size +0c ! -newer "$1/@NAME@/LICENSE" -print 2>/dev/null | wc -l)
   [ "$files" -eq @FILES@ ]
 }
 # Files can be written there, and programs run: neither is so everywhere.
-usable() {
-  mkdir -p "$1" && printf '#!/bin/sh\n' >"$1/try.$$" && chmod +x "$1/try.$$" && "$1/try.$$" && rm "$1/try.$$"
-} 2>/dev/null
+usable() (
+  umask 022
+  try=$1/.kontiki-try.$$
+  trap 'rm -f "$try"' EXIT
+  mkdir -p "$1" && printf '#!/bin/sh\n' >"$try" && chmod +x "$try" && "$try"
+) 2>/dev/null
 archive() { tail -n +@FIRST_LINE@ "$0"; }
+# Not every sync can be limited to one file system.
+flush() { if sync -f /proc 2>/dev/null; then sync -f "$1"; else sync; fi; }
+matches() { echo "${1##*/}" | grep -Eq "$2"; }
+
+# The cache may hold users' files, too. Ours have a build's name, and in a finished build the time 0. Earlier releases unpacked into new.PID.
+# src/cli/install/unpacked-builds.ts has the same rule.
+is_unused() {
+  [ -d "$1" ] && [ ! -L "$1" ] || return
+  case $running in *"$1/"*) return 1 ;; esac
+  # The process that made it is still at work.
+  ! matches "$1" '(new|damaged)\.[0-9]+$' || [ ! -d "/proc/${1##*.}" ] || [ "${1##*.}" = $$ ] || return
+  if matches "$1" '[-][0-9a-f]{12}\.(new|damaged)\.[0-9]+$'; then true
+  elif [ "${1##*/}" = @NAME@ ]; then ! whole "${1%/*}"
+  else matches "$1" '[-][0-9a-f]{12}$|^new\.[0-9]+$' && [ "$(date -r "$1/LICENSE" +%s 2>/dev/null)" = 0 ]; fi
+}
+remove_unused() {
+  # Busybox's readlink takes one at a time.
+  running=$(for program in /proc/[0-9]*/exe; do readlink "$program" || true; done 2>/dev/null)
+  for other in "$1"/*; do
+    # Renamed first, so that an interrupted removal is recognized and finished later.
+    if is_unused "$other" && mv "$other" "$new"; then rm -rf "$new"; fi
+  done
+}
+extract() {
+  mkdir -m 755 "$new" && archive | gzip -d | tar -xf - -C "$new" || return
+  [ ! -d "$new/tools" ] || sh "$new/tools/settle" "$new" "$1/@NAME@" || return
+  # The content must be on disk before the name that declares it complete.
+  flush "$new"
+}
 # Several first starts at once each do it, and one of them wins: not every machine has a program that locks.
 unpack() {
   [ "$(archive | sha256sum)" = '@DIGEST@  -' ] || fail "$0 is damaged; get it again"
-  # Busybox's readlink takes one at a time.
-  running=$(for program in /proc/[0-9]*/exe; do readlink "$program" || true; done 2>/dev/null)
-  for other in "$1"/*/; do
-    maker=${other##*/new.}
-    case $running in *"$other"*) ;; *) [ -d "/proc/$maker" ] || rm -rf "$other" ;; esac
-  done
-  new=$1/new.$$
-  { mkdir "$new" && archive | gzip -d | tar -xf - -C "$new"; } || fail "$1 has no room for 300 MB"
-  [ ! -d "$new/tools" ] || sh "$new/tools/settle" "$new" "$1/@NAME@"
-  if whole "$1"; then rm -rf "$new" && return; fi
-  # Whoever runs from a damaged folder keeps what is left of it.
-  [ ! -d "$1/@NAME@" ] || mv "$1/@NAME@" "$1/@NAME@.damaged.$$"
-  mv "$new" "$1/@NAME@"
+  new=$1/@NAME@.new.$$
+  trap 'rm -rf "$new"; [ -z "$created" ] || rmdir "${new%/*}" 2>/dev/null' EXIT
+  trap 'exit 1' HUP INT TERM
+  rm -rf "$new"
+  remove_unused "$1"
+  errors=$(export LC_ALL=C && extract "$1" 2>&1) || case $errors in
+    *'No space left'* | *'quota exceeded'* | *'Wrote only'*) fail "$1 has no room for 300 MB; free space, or set KONTIKI_CACHE" ;;
+    *) fail "cannot unpack 300 MB into $1: $(echo "$errors" | head -n 1)" ;;
+  esac
+  if ! whole "$1"; then
+    # Whoever runs from a damaged directory keeps what is left of it.
+    [ ! -e "$1/@NAME@" ] || mv "$1/@NAME@" "$1/@NAME@.damaged.$$"
+    mv "$new" "$1/@NAME@"
+    flush "$1"
+  fi
+  # If another start has won just now, mv has put ours inside of its directory.
+  rm -rf "$new" "$1/@NAME@/${new##*/}"
+  trap - EXIT HUP INT TERM
 }
 
 if [ -n "${KONTIKI_CACHE:-}" ]; then cache=$KONTIKI_CACHE
 elif [ -O / ]; then
-  for cache in /var/cache/kontiki /opt/kontiki /run/kontiki-program; do ! whole "$cache" && ! usable "$cache" || break; done
+  # Another owner could exchange what root runs. Only the first directory is certainly ours to take back.
+  is_foreign() { [ -e "$1" ] && [ ! -O "$1" ]; }
+  ! is_foreign /var/cache/kontiki || chown -h 0:0 /var/cache/kontiki 2>/dev/null || true
+  for cache in /var/cache/kontiki /opt/kontiki /run/kontiki-program; do
+    if ! is_foreign "$cache" && { whole "$cache" || usable "$cache"; }; then break; fi
+  done
 else cache=${XDG_CACHE_HOME:-${HOME:?}/.cache}/kontiki; fi
 if ! whole "$cache"; then
-  usable "$cache" || fail "$cache cannot be written, or no program may run there; name another folder by KONTIKI_CACHE"
-  unpack "$cache"
+  if [ -d "$cache" ]; then created=; else created=1; fi
+  usable "$cache" || fail "$cache is full or read-only, or no program may run there; free space, or set KONTIKI_CACHE"
+  # /proc names running programs by their real paths.
+  unpack "$(CDPATH='' cd -P -- "$cache" && pwd)"
 fi
 KONTIKI_FILE=$0 KONTIKI_BUILD=@NAME@ exec "$cache/@NAME@/kontiki" "$@"

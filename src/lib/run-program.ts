@@ -2,7 +2,7 @@
  * Runs a program of the build with what V8 compiled of it at earlier starts, since half of a start's time would go into that. Node's own
  * compile cache holds no function that is compiled when it is first called, as most are.
  */
-import { accessSync, constants as constantsOfFiles, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { accessSync, constants as constantsOfFiles, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -79,8 +79,14 @@ function keeper(file: string, script: Script, starts: number, sourceSum: number)
       // Other processes may read it or write their own right now.
       const own = `${file}.${process.pid}`;
       const code = withoutOptions(() => script.createCachedData());
-      writeFileSync(own, Buffer.concat([headOf({ code, starts }, sourceSum), code]));
-      renameSync(own, file);
+      try {
+        writeFileSync(own, Buffer.concat([headOf({ code, starts }, sourceSum), code]));
+        // No fsync: the checksum in the head exposes what a power failure has damaged.
+        renameSync(own, file);
+      } finally {
+        // On a full disk each start would leave another piece.
+        rmSync(own, { force: true });
+      }
     } catch {
       // On a disk that is read-only or full, each start compiles anew.
     }

@@ -1,0 +1,92 @@
+/** The single binary's script around a small payload, on real file systems, with GNU's tools and with busybox alone. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { staticBusybox } from '../../../scripts/image-archive.ts';
+import { makeExecutable } from '../../../scripts/package/executable.ts';
+import { headOf } from '../../../src/node/upgrade/kept-files.ts';
+
+const test = suite('single binary');
+let root = '';
+
+test.before.each(() => {
+  root = mkdtempSync(join(tmpdir(), 'kontiki-binary-'));
+  for (const directory of ['tree/dist', 'busybox', 'disk']) mkdirSync(join(root, directory), { recursive: true });
+  execFileSync(staticBusybox, ['--install', '-s', join(root, 'busybox')]);
+  const write = (path: string, text: string) => writeFileSync(join(root, 'tree', path), text, { mode: 0o755 });
+  write('LICENSE', 'license');
+  write('kontiki', '#!/bin/sh\ncat "$(dirname "$0")/dist/version"\n');
+  write('dist/empty', '');
+  for (let index = 0; index < 20; index++) write(`dist/${index}.js`, 'x'.repeat(100_000));
+  for (const version of ['1', '2']) {
+    write('dist/version', `${version}\n`);
+    makeExecutable(join(root, `v${version}`), join(root, 'tree'), 'amd64', version, 1);
+  }
+});
+test.after.each(() => rmSync(root, { recursive: true }));
+
+for (const [tools, start] of [
+  ['GNU', 'sh'],
+  ['busybox', 'env PATH="$PWD/busybox" sh'],
+]) {
+  /** The lines that `script` prints. In it `start FILE` runs a binary. Its mounts end with it. */
+  const run = (script: string): string[] => {
+    const all = `export KONTIKI_CACHE=$PWD/disk/cache; start() { ${start} "$@" 2>&1; }\n${script}`;
+    const { status, stdout, stderr } = spawnSync('unshare', ['--mount', 'bash', '-ec', all], { cwd: root, encoding: 'utf8' });
+    assert.is(status, 0, `${stdout}${stderr}`);
+    return stdout.trimEnd().split('\n');
+  };
+
+  test(`${tools}: what was unpacked survives a power failure`, () => {
+    // Another program's fsync commits names and times, but no content. The copy of the image is what the disk holds at that moment.
+    const lines = run(`truncate -s 32M before; mkfs.ext4 -q before; mount -o loop before disk; start v1
+      dd if=/dev/zero of=disk/log bs=1 count=1 conv=fsync status=none; cp --sparse=always before after
+      umount disk; mount -o loop after disk; diff -r tree/dist disk/cache/1-*/dist --exclude version; start v1`);
+    assert.equal(lines, ['1', '1']);
+  });
+
+  test(`${tools}: files that have lost their content and kept their times are unpacked again`, () => {
+    for (const name of ['*', 'version']) {
+      const lines = run(`start v1; find disk/cache -type f -name '${name}' -exec truncate -s 0 {} +
+        find disk/cache -type f -exec touch -d @0 {} +; start v1; ls disk/cache | wc -l`);
+      assert.equal(lines, ['1', '1', '1']);
+    }
+  });
+
+  test(`${tools}: a full disk gets one line and is left as it was`, () => {
+    for (const options of ['size=1m', 'nr_inodes=10']) {
+      const [message, ...rest] = run(`mount -t tmpfs -o ${options} small disk; start v1 || echo $?; find disk`);
+      assert.match(message ?? '', /^kontiki: .*disk\/cache/);
+      assert.equal(rest, ['1', 'disk']);
+    }
+  });
+
+  test(`${tools}: files that belong to a user are replaced by root's`, () => {
+    const lines = run(`start v1; chown -R 1000:1000 disk/cache/*; start v1; chown 1000 disk/cache/*/dist; start v1
+      find disk ! -user 0 -o ! -group 0`);
+    assert.equal(lines, ['1', '1', '1']);
+  });
+
+  test(`${tools}: unused builds are deleted, and nothing else in the cache`, () => {
+    const theirs = ['photos', 'new.99999999', '1.0-0123456789ab'];
+    run(`start v1; cd disk/cache; cp -a 1-* new.99999998; mkdir 0-0123456789ab.new.99999997
+      for name in ${theirs.join(' ')}; do mkdir $name; echo mine >$name/LICENSE; done; cd ../..; start v2`);
+    const left = readdirSync(join(root, 'disk/cache')).filter((name) => !name.startsWith('2-'));
+    assert.equal(left.sort(), theirs.sort());
+  });
+
+  test(`${tools}: a build in use stays, also when the cache is behind a link`, () => {
+    const lines = run(`mkdir real; ln -s ../real disk/cache; start v1; build=$(echo real/1-*); cp /bin/sh $build/daemon
+      coproc $build/daemon -c 'echo; read -r _'; read -r _ <&$COPROC; start v2; ls real | wc -l`);
+    assert.equal(lines, ['1', '2', '2']);
+  });
+}
+
+test('daemons find version and build within the first 8 KiB, where earlier releases look', () => {
+  assert.is(headOf(readFileSync(join(root, 'v1')).toString('latin1', 0, 8_192))?.version, '1');
+});
+
+test.run();
