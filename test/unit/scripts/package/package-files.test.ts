@@ -12,12 +12,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
 import { systemdUnit } from '../../../../src/cli/install/service-files.ts';
-import { parseConfig } from '../../../../src/node/config/config.ts';
+import { parseConfig, pathsOf } from '../../../../src/node/config/config.ts';
 import { asRoot } from '../../../support/as-root.ts';
 
 const test = suite('package files');
@@ -29,7 +29,10 @@ test.after.each(() => rmSync(root, { recursive: true }));
 
 /** Runs a script of the package on a machine whose files are below `root`. What `before` mounts is gone afterwards. */
 function run(name: string, argument: string, before: string): void {
-  const script = readFileSync(`scripts/package/${name}`, 'utf8').replaceAll(/(?<=[ =])\/(?=(var|etc|run)\/)/g, `${root}/`);
+  const script = readFileSync(`scripts/package/${name}`, 'utf8').replaceAll(
+    /(?<=[ =])\/(?=(var|etc|run|opt|usr\/local)\/)/g,
+    `${root}/`,
+  );
   const commands = `${before}\nset -- ${argument}\n${script}`;
   execFileSync('unshare', ['--mount', 'sh', '-ec', commands], { cwd: root, stdio: ['ignore', 'ignore', 'pipe'] });
 }
@@ -55,6 +58,27 @@ asRoot(test)('a purge deletes nothing through the mounts of pods that still run'
   writeFileSync(join(root, 'theirs/file'), '');
   purge('mount --bind theirs var/lib/kontiki/volume');
   assert.ok(existsSync(join(root, 'theirs/file')));
+});
+
+function create(...files: string[]): void {
+  for (const file of files) {
+    mkdirSync(dirname(join(root, file)), { recursive: true });
+    writeFileSync(join(root, file), '');
+  }
+}
+
+asRoot(test)("a purge deletes all of Kontiki's files in the data directory, and no others", () => {
+  const own = Object.values(pathsOf('var/lib/kontiki')).filter((path, _, all) => !all.some((one) => one.startsWith(`${path}/`)));
+  create(...own, 'var/lib/kontiki/replaced-20260101T000000000Z/raft', 'var/lib/kontiki/photos/1.jpg');
+  purge();
+  assert.equal(readdirSync(join(root, 'var/lib/kontiki'), { recursive: true }), ['photos', 'photos/1.jpg']);
+});
+
+asRoot(test)('a purge leaves the data of a node that the single binary has taken over', () => {
+  const kept = ['usr/local/bin/kontiki', 'var/lib/kontiki/agent/volume', 'var/lib/kontiki.member.json', 'etc/default/kontiki'];
+  create(...kept);
+  purge();
+  for (const file of kept) assert.ok(existsSync(join(root, file)), file);
 });
 
 const unit = systemdUnit('/usr/bin/kontiki');
