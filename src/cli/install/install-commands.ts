@@ -27,7 +27,7 @@ export function addInstallCommands(program: Command): void {
       if (options.witness && !joining) throw new CliError('Usage', '--witness needs --join: it founds no cluster');
       const file = joining?.tokenFile;
       const token = joining?.token ?? (file === undefined ? undefined : await readGivenToken(file));
-      const { program: path, init } = install(
+      const { program: path, init } = await install(
         joining && { address: joining.address, witness: options.witness, ...(token ? { token } : {}) },
       );
       stdout.write(`${path} runs now, and whenever this machine boots (${init})\n`);
@@ -47,6 +47,6 @@ export function addInstallCommands(program: Command): void {
       if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
       removeService();
       await reset({ yes: true });
-      removeFiles();
+      await removeFiles();
     });
 }

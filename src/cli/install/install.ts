@@ -1,19 +1,11 @@
 /** Puts the program and its service on this machine, and takes both away. */
 import { spawnSync } from 'node:child_process';
-import {
-  accessSync,
-  chmodSync,
-  constants,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { removeScratch } from '../../lib/removal.ts';
+import { ensureRootOwns, installFile, installProgram } from '../../node/disk/installed-file.ts';
 import { besideProgram } from '../../node/disk/own-program.ts';
 import { CliError } from '../terminal/errors.ts';
 import {
@@ -26,6 +18,7 @@ import {
   serviceCommands,
   serviceFiles,
 } from './service-files.ts';
+import { cacheDirectories, removeUnpackedBuilds } from './unpacked-builds.ts';
 
 /** Set by the one file (scripts/package/unpack.sh): its path. */
 const ownFile = process.env.KONTIKI_FILE;
@@ -49,9 +42,10 @@ export function runningInit(exists = existsSync): Init | undefined {
 }
 
 /** Starts the daemon, too. Throws CliError when something of it cannot be done, and says what to do. */
-export function install(join: Joined | undefined): Installed {
+export async function install(join: Joined | undefined): Promise<Installed> {
   demandMachine();
-  const program = ownFile ? placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
+  const environment = environmentText(join);
+  const program = ownFile ? await placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
   const init = runningInit();
   if (!init) {
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
@@ -61,9 +55,8 @@ export function install(join: Joined | undefined): Installed {
     );
   }
   if (!isDebians)
-    for (const { path, text, isProgram } of serviceFiles(init, program)) write(path, text, isProgram ? 0o755 : 0o644);
-  const environment = environmentText(join);
-  if (environment) write(environmentFile[init], environment, 0o600);
+    for (const { path, text, isProgram } of serviceFiles(init, program)) await write(path, text, isProgram ? 0o755 : 0o644);
+  if (environment) await write(environmentFile[init], environment, 0o600);
   for (const command of serviceCommands(init, runitFolder()).start) run(command);
   return { program, init };
 }
@@ -78,14 +71,14 @@ export function removeService(): void {
 }
 
 /** What `install` has written. */
-export function removeFiles(): void {
+export async function removeFiles(): Promise<void> {
   const services = inits.flatMap((init) => [...serviceFiles(init, '').map(({ path }) => path), environmentFile[init]]);
   const places = programFolders.map((folder) => join(folder, 'kontiki'));
   const programs = places.flatMap((place) => [place, ...besideProgram.map((suffix) => `${place}${suffix}`)]);
   // Whoever runs it keeps what is open.
-  for (const path of [...services, '/etc/sv/kontiki', ...programs, '/var/cache/kontiki', '/opt/kontiki']) {
-    rmSync(path, { recursive: true, force: true });
-  }
+  for (const path of [...services, ...programs]) rmSync(path, { force: true });
+  await removeScratch('/etc/sv/kontiki');
+  for (const cache of cacheDirectories) await removeUnpackedBuilds(cache);
 }
 
 function demandMachine(): void {
@@ -94,7 +87,7 @@ function demandMachine(): void {
 }
 
 /** Copies the one file to where everybody finds it. Returns the path. */
-function placeProgram(file: string): string {
+async function placeProgram(file: string): Promise<string> {
   const folder = programFolders.find(canWrite);
   if (!folder)
     throw new CliError(
@@ -102,13 +95,18 @@ function placeProgram(file: string): string {
       `none of ${programFolders.join(', ')} can be written: copy ${file} yourself, and run it from there`,
     );
   const place = join(folder, 'kontiki');
-  if (place === file) return file;
-  // Ends the trial of another version: that would put the one before it back.
-  rmSync(`${place}.starts`, { force: true });
-  // A shell that runs the old one goes on reading it.
-  copyFileSync(file, `${place}.new`);
-  chmodSync(`${place}.new`, 0o755);
-  renameSync(`${place}.new`, place);
+  try {
+    if (place !== file) {
+      // Ends the trial of another version: that would put the one before it back.
+      rmSync(`${place}.starts`, { force: true });
+      // A shell that runs the old one goes on reading it.
+      await installProgram(file, place);
+    }
+    // Earlier releases kept the owner of the file that was installed. A rollback runs `.old`.
+    for (const program of [place, `${place}.old`]) await ensureRootOwns(program);
+  } catch (error) {
+    throw new CliError('CommandFailed', `${place} cannot be written: ${errorMessage(error)}`);
+  }
   return place;
 }
 
@@ -125,11 +123,10 @@ function canWrite(folder: string): boolean {
 
 const runitFolder = () => runitFolders.find((folder) => existsSync(folder));
 
-function write(path: string, text: string, mode: number): void {
+async function write(path: string, text: string, mode: number): Promise<void> {
   try {
     mkdirSync(dirname(path), { recursive: true });
-    rmSync(path, { force: true });
-    writeFileSync(path, text, { mode });
+    await installFile(path, text, mode);
   } catch (error) {
     const why = errorCode(error) === 'EROFS' ? 'the disk is read-only' : errorMessage(error);
     throw new CliError(

@@ -1,4 +1,5 @@
 /** The files by which a machine starts Kontiki when it boots, for each service manager that we know. Pure. */
+import { CliError } from '../terminal/errors.ts';
 
 export const inits = ['systemd', 'openrc', 'runit'] as const;
 export type Init = (typeof inits)[number];
@@ -140,8 +141,11 @@ export interface Joined {
 /** The options of `kontiki up`. */
 export const optionsOf = ({ address, witness }: Joined) => `${witness ? '--witness ' : ''}--join ${address}`;
 
-/** What the file of the environment says. The token stands in no list of processes there. */
+/** What the file of the environment says. The token stands in no list of processes there. Throws CliError for text that a shell would interpret. */
 export function environmentText(join: Joined | undefined): string {
   if (!join) return '';
+  const special = /[\s"'`$\\;&|<>()]/;
+  if (special.test(join.address)) throw new CliError('Usage', '--join takes an address such as 10.0.0.1:7420');
+  if (special.test(join.token ?? '')) throw new CliError('Usage', 'this is no join token; make one with: kontiki token create');
   return `KONTIKI_OPTIONS="${optionsOf(join)}"\n${join.token ? `KONTIKI_TOKEN=${join.token}\n` : ''}`;
 }

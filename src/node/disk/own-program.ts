@@ -6,13 +6,15 @@
  *   kontiki.works   there since the new daemon works
  *   kontiki.trial   which order it was, and what became of it
  */
-import { access, copyFile, link, open, rename, rm, writeFile } from 'node:fs/promises';
+import { access, link, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { sync } from '../../lib/sync.ts';
 import type { ProgramFacts } from '../records/cluster-records.ts';
 import { readIfExists } from './durable-file.ts';
+import { ensureRootOwns, installFile, installProgram } from './installed-file.ts';
 
 /** What is left beside a program that was upgraded. */
-export const besideProgram = ['.next', '.old', '.starts', '.works', '.trial'];
+export const besideProgram = ['.new', '.next', '.old', '.starts', '.works', '.trial'];
 
 /** A daemon ends with it, as for "try again" (EX_TEMPFAIL), when another version is in its place: the service manager starts that. */
 export const replacedCode = 75;
@@ -58,11 +60,13 @@ export class OwnProgram {
     if (this.isOnTrial) throw new Error('another version is still on trial');
     this.#refused = undefined;
     await this.#remove('.starts', '.works', '.old');
+    await ensureRootOwns(place);
     // Not every file system has links.
-    await link(place, `${place}.old`).catch(() => copyFile(place, `${place}.old`));
+    await link(place, `${place}.old`).catch(() => installProgram(place, `${place}.old`));
     await this.#note(trial);
-    await writeFile(`${place}.new`, trialScript(place, this.#limits), { mode: 0o755, flush: true });
-    await this.#move('.new', '');
+    // Both programs must be on disk before the script that chooses between them.
+    for (const path of [`${place}.next`, dirname(place)]) await sync(path);
+    await installFile(place, trialScript(place, this.#limits), 0o755);
   }
 
   /** Says that the daemon works: see trialScript. */
@@ -88,6 +92,8 @@ export class OwnProgram {
     await this.#remove('.starts');
     await this.#move('.next', '');
     await this.#remove('.works', '.trial');
+    // An earlier release may have begun the trial, and kept its program's owner. A rollback runs that one as root.
+    for (const suffix of ['', '.old']) await ensureRootOwns(`${this.#place()}${suffix}`);
   }
 
   /** The old program runs at the next start. */
@@ -130,8 +136,7 @@ export class OwnProgram {
 
   async #move(from: string, to: string): Promise<void> {
     await rename(`${this.#place()}${from}`, `${this.#place()}${to}`);
-    const folder = await open(dirname(this.#place()));
-    await folder.sync().finally(() => folder.close());
+    await sync(dirname(this.#place()));
   }
 }
 
@@ -143,9 +148,10 @@ const trialScript = (place: string, { startsMax, worksSeconds, confirmedSeconds 
 # Kontiki tries another version, ${place}.next. The one before it comes back if that does not work, or the cluster does not confirm it.
 place=${place}
 [ "\${1:-}" = up ] || exec "$place.old" "$@"
+roll_back() { mv -f "$place.old" "$place" && { sync "\${place%/*}" || true; }; }
 start="$$ $(cat /proc/uptime)"
 if ! echo "$start" >>"$place.starts" || [ "$(wc -l <"$place.starts")" -gt ${startsMax} ]; then
-  ! mv -f "$place.old" "$place" || exec "$place" "$@"
+  ! roll_back || exec "$place" "$@"
 fi
 rm -f "$place.works"
 export KONTIKI_TRIAL="$$"
@@ -154,7 +160,7 @@ export KONTIKI_TRIAL="$$"
   sleep ${worksSeconds}
   [ ! -e "$place.works" ] || sleep ${confirmedSeconds}
   # Neither confirmed nor started again.
-  if [ "$(tail -n 1 "$place.starts" 2>/dev/null)" = "$start" ] && mv -f "$place.old" "$place"; then
+  if [ "$(tail -n 1 "$place.starts" 2>/dev/null)" = "$start" ] && roll_back; then
     ! grep -q "KONTIKI_TRIAL=$$" "/proc/$$/environ" || kill -9 "$$"
   fi
 ) </dev/null >/dev/null 2>&1 & )

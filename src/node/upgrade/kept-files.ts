@@ -4,6 +4,7 @@ import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { digestOf } from '../../lib/file-digest.ts';
+import { sync } from '../../lib/sync.ts';
 import { NodeError } from '../errors.ts';
 import type { Architecture } from '../records/cluster-records.ts';
 import type { ProgramFile } from '../records/upgrade-record.ts';
@@ -60,7 +61,10 @@ export class KeptFiles {
         await rm(`${path}${partial}`);
         throw new NodeError('UpgradeRefused', 'the file was damaged on its way; try again');
       }
+      // Under its final name the file is trusted without another check.
+      await sync(`${path}${partial}`);
       await rename(`${path}${partial}`, path);
+      await sync(this.#folder);
     }
     const file = await open(path);
     try {

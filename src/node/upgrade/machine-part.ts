@@ -159,12 +159,16 @@ export class MachineUpgrade {
 
   /** Runs a program beside this one once, which also unpacks it: so this machine is away for a moment only. Resolves with its version. */
   async #versionOf(suffix: string): Promise<string> {
-    const tried = run(`${this.#options.program.file}${suffix}`, ['--version'], { timeout: unpackMs });
+    const program = `${this.#options.program.file}${suffix}`;
+    const tried = run(program, ['--version'], { timeout: unpackMs });
     // Pods come first.
     if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
     const { stdout } = await tried.catch((error: Error & { stderr?: string }) => {
       throw new NodeError('UpgradeRefused', error.stderr?.trim() || `it does not run here: ${errorMessage(error)}`, {}, error);
     });
+    // Earlier releases do this when a power failure has emptied their unpacked files.
+    if (stdout.trim() === '')
+      throw new NodeError('UpgradeRefused', `${program} prints no version: delete its directory in /var/cache/kontiki`);
     return stdout.trim();
   }
 }

@@ -23,6 +23,11 @@ test('the environment of a machine that joins is what both a shell and systemd r
   assert.is(environmentText(undefined), '');
 });
 
+test('an address or a token that the shell would interpret is refused', () => {
+  assert.throws(() => environmentText({ address: '$(id):7420' }), /--join/);
+  assert.throws(() => environmentText({ address: '[fd00::1]:7420', token: 'Welcome back' }), /token/);
+});
+
 test('the service manager that runs counts, whatever else is installed', () => {
   const machine = (...there: string[]) => runningInit((path) => there.includes(String(path)));
   assert.is(machine('/run/systemd/system', '/etc/sv'), 'systemd');

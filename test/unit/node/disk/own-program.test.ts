@@ -1,12 +1,13 @@
 /** A new program on trial, with the script that shells run in its place. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { OwnProgram } from '../../../../src/node/disk/own-program.ts';
+import { asRoot } from '../../../support/as-root.ts';
 
 const test = suite('own program');
 const folders: string[] = [];
@@ -55,6 +56,17 @@ test('other commands use the old program meanwhile; once it is confirmed, the ne
   assert.equal([says('up'), program('old').facts.failed], ['old', undefined]);
   assert.equal(readdirSync(folder), ['kontiki']);
   assert.match(readFileSync(place, 'utf8'), /old/);
+});
+
+asRoot(test)('an upgrade leaves no program that belongs to a user, also if an earlier release began it', async () => {
+  const { place, program, says } = machine('echo new');
+  const owners = () => ['', '.old'].map((suffix) => statSync(`${place}${suffix}`)).map(({ uid, gid }) => `${uid}:${gid}`);
+  chownSync(place, 1000, 1000);
+  await program('old').try(trial);
+  assert.equal([owners(), says('status'), says('up')], [['0:0', '0:0'], 'old', 'new']);
+  chownSync(`${place}.old`, 1000, 1000);
+  await program('new').confirm();
+  assert.equal(owners(), ['0:0', '0:0']);
 });
 
 for (const [what, works] of [
