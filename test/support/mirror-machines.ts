@@ -1,6 +1,7 @@
 /** Processes with mirrored volumes as on several machines, and the records that all of them share. Everything is on loopback. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -108,7 +109,9 @@ export class MirrorMachines {
     return this.machines.get(name)!.port;
   }
 
-  kill(name: string): void {
-    this.machines.get(name)?.process.kill('SIGKILL');
+  /** Sends the signal at once, and resolves when the process has ended. */
+  async kill(name: string): Promise<void> {
+    const child = this.machines.get(name)?.process;
+    if (child?.kill('SIGKILL')) await once(child, 'exit');
   }
 }
