@@ -42,6 +42,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/cri/cni-plugin.pl',
     'agent/host/executor.pl',
     'agent/host/lease-guard.pl',
+    'agent/pods/containers/volume-seed.pl',
     'agent/streams/attach-input.pl',
     'agent/streams/pod-connection.pl',
     'agent/volumes/local/volume-room.pl',

@@ -15,7 +15,7 @@ const node = process.execPath;
 /** Far more than one test needs on a quiet machine, because busy ones are slow. */
 const silentMinutesMax = 10;
 
-/** The suite `agent` is in both rooms, so these are given. */
+/** The suites `agent` and `compose` are in both directories, so their paths name the directory. */
 function uvu(path: string): Suite {
   const folder = ['', 'unit/', 'system/'].map((room) => `test/${room}${path}`).find((path) => existsSync(path));
   if (!folder) throw new Error(`${path} is listed in scripts/suites.ts but is not in test/unit or test/system`);
@@ -72,13 +72,13 @@ function withOptions(suite: Suite, options: string[]): Suite {
 /** These need neither root nor other programs. The longest come first. */
 export const computing: Suite[] = [
   ...['api', 'controllers', 'node', 'simulation', 'transport', 'unit/agent', 'consensus', 'why', 'store', 'machinery'],
-  ...['scheduler', 'cli', 'lib', 'gossip', 'unit/scripts', 'cel', 'protocols', 'routing', 'ui', 'years'],
+  ...['scheduler', 'cli', 'lib', 'gossip', 'unit/scripts', 'cel', 'protocols', 'routing', 'unit/compose', 'ui', 'years'],
 ].map(ofComputing);
 
 /** These run programs or whole machines. Those that mostly wait come first, then the longest. */
 const ofMachines = [
   ...['network', 'system/agent', 'volumes', 'host', 'lab', 'protection', 'membership', 'released', 'cluster'],
-  ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery'],
+  ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery', 'system/compose'],
 ];
 
 /** These serve no kubectl: the main thread can collect garbage alone, and seldom, which spares a tenth of their processor time. */

@@ -4,6 +4,7 @@ import type { ConfigMap, Container, KubeObject, Service } from '../machinery/typ
 import { ComposeError } from './errors.ts';
 import { hostName, projectLabel, serviceLabel } from './names.ts';
 import { type Asked, readProject } from './reading/project.ts';
+import { anonymousMountsOf, anonymousVolumesOf } from './sections/anonymous-volumes.ts';
 import { commandOf } from './sections/command.ts';
 import { configsOf, secretsOf } from './sections/content.ts';
 import { environmentOf } from './sections/environment.ts';
@@ -13,21 +14,26 @@ import { aliasesOf, policyOf, tellNetworks } from './sections/networks.ts';
 import { nodeSelectorOf, surroundingsOf } from './sections/placing.ts';
 import { type Published, publishedPorts, publishing } from './sections/ports.ts';
 import { resourcesOf } from './sections/resources.ts';
-import type { Scope } from './sections/scope.ts';
+import type { ImageVolumes, Scope } from './sections/scope.ts';
 import { containerSecurity, podSecurity } from './sections/security.ts';
 import { tellUnread } from './sections/unread.ts';
 import { volumesOf } from './sections/volumes.ts';
-import { workloadOf } from './sections/workload.ts';
+import { shapeOf, workloadOf } from './sections/workload.ts';
 import type { Note, Sources } from './sources.ts';
 import { isTrue, wordOf } from './value.ts';
 
 export interface Wish extends Asked {
   /** The size of volumes whose file names none. */
   volumeSize: string;
+  /** Gets the name of a service's workload. Left out: images count as having no `VOLUME`. */
+  imageVolumesOf?: ((name: string) => ImageVolumes) | undefined;
 }
 
 export interface Converted {
   project: string;
+  directory: string;
+  /** The object names of the services whose profiles are not chosen. */
+  inactiveServices: string[];
   /** The objects in the order in which they are applied. */
   objects: KubeObject[];
   /** What the cluster does otherwise than the files say. */
@@ -35,19 +41,21 @@ export interface Converted {
 }
 
 /** ComposeError for a mistake in the files. */
-export function convert({ volumeSize, ...asked }: Wish, sources: Sources): Converted {
+export function convert({ volumeSize, imageVolumesOf, ...asked }: Wish, sources: Sources): Converted {
   const notes = new Map<string, Note>();
   const tell = (note: Note) => notes.set(`${note.place.file}:${note.place.line}:${note.of}:${note.text}`, note);
   const project = readProject(asked, sources, tell);
   tellNetworks(project, tell);
   const scopes = [...project.services].map(([service, { fields, place }]): Scope => {
-    return { service, name: hostName(service), place, fields, project, sources, volumeSize, tell };
+    const name = hostName(service);
+    const imageVolumes = imageVolumesOf?.(name) ?? { paths: [], isComplete: true };
+    return { service, name, place, fields, project, sources, volumeSize, imageVolumes, tell };
   });
   const objects = new Map<string, KubeObject>();
   /** `of`: the service that alone has it. */
   const add = (object: KubeObject, of?: string) => {
     const { metadata } = object;
-    const labels = { [projectLabel]: project.name, ...(of && { [serviceLabel]: of }) };
+    const labels = { ...metadata.labels, [projectLabel]: project.name, ...(of && { [serviceLabel]: of }) };
     objects.set(`${object.kind}/${metadata.name}`, { ...object, metadata: { ...metadata, labels } });
   };
   const seen = new Map<string, string>();
@@ -64,6 +72,8 @@ export function convert({ volumeSize, ...asked }: Wish, sources: Sources): Conve
   const order = (kind: string) => (kinds.includes(kind) ? kinds.indexOf(kind) : kinds.length);
   return {
     project: project.name,
+    directory: project.directory,
+    inactiveServices: project.inactiveServices.map(hostName),
     objects: [...objects.values()].sort((a, b) => order(a.kind) - order(b.kind)),
     notes: [...notes.values()].sort((a, b) => a.place.file.localeCompare(b.place.file) || a.place.line - b.place.line),
   };
@@ -78,8 +88,17 @@ function objectsOf(scope: Scope): { shared: KubeObject[]; own: KubeObject[] } {
   const isOnHost = wordOf(fields.get('network_mode')) === 'host';
   // What uses the network of its machine is reachable there anyhow.
   const published: Published[] = isOnHost ? [] : publishedPorts(scope);
-  const { mounts, volumes, objects, keepsData } = volumesOf(scope);
+  const { mounts, volumes, objects, keepsData, unnamed } = volumesOf(scope);
   const files = [...configsOf(scope), ...secretsOf(scope)];
+  const others = {
+    mounts: [...mounts, ...files.map(({ mount }) => mount)],
+    volumes: [...volumes, ...files.map(({ volume }) => volume)],
+  };
+  const anonymousMounts = anonymousMountsOf(scope, unnamed, others);
+  const namedClaim = volumes.some(({ persistentVolumeClaim }) => persistentVolumeClaim);
+  const shape = shapeOf(scope, { namedClaim, anonymousVolumes: anonymousMounts !== undefined });
+  const anonymous = anonymousMounts && anonymousVolumesOf(scope, unnamed, anonymousMounts, shape);
+  const volumeMounts = [...others.mounts, ...(anonymousMounts ?? [])];
   const env = environmentOf(scope);
   const container: Container = {
     name,
@@ -92,15 +111,16 @@ function objectsOf(scope: Scope): { shared: KubeObject[]; own: KubeObject[] } {
     ...containerSecurity(scope),
     ...(isTrue(fields.get('tty')) && { tty: true }),
     ...(isTrue(fields.get('stdin_open')) && { stdin: true }),
-    ...(mounts.length + files.length > 0 && { volumeMounts: [...mounts, ...files.map(({ mount }) => mount)] }),
+    ...(volumeMounts.length > 0 && { volumeMounts }),
   };
-  const allVolumes = [...volumes, ...files.map(({ volume }) => volume)];
+  const allVolumes = [...others.volumes, ...(anonymous?.volumes ?? [])];
   const taken = [...objects, ...files.flatMap(({ object }) => object ?? [])];
   const content = contentHash(taken);
+  const annotations = { ...(content && { 'kontiki.io/compose-content': content }), ...anonymous?.annotations };
   const template = {
     metadata: {
       labels: { [projectLabel]: project.name, [serviceLabel]: name },
-      ...(content && { annotations: { 'kontiki.io/compose-content': content } }),
+      ...(Object.keys(annotations).length > 0 && { annotations }),
     },
     spec: {
       // Variables such as DB_PORT, which Kubernetes would add for each service, mislead programs.
@@ -113,14 +133,14 @@ function objectsOf(scope: Scope): { shared: KubeObject[]; own: KubeObject[] } {
       ...(allVolumes.length > 0 && { volumes: allVolumes }),
     },
   };
-  const hasClaim = allVolumes.some(({ persistentVolumeClaim }) => persistentVolumeClaim);
   const policy = policyOf(scope, published);
   tellUnread(scope);
   const own = [
+    ...(anonymous?.claims ?? []),
     ...(policy ? [policy] : []),
     nameService(project.name, name, name),
     ...Object.entries(publishing(published)).map(([suffix, spec]) => service(project.name, `${name}-${suffix}`, name, spec)),
-    workloadOf(scope, template, keepsData, hasClaim),
+    workloadOf(scope, shape, template, { keepsData: keepsData || !!anonymous, claimTemplate: anonymous?.claimTemplate }),
   ];
   return { shared: taken, own };
 }

@@ -1,7 +1,12 @@
 /** How objects of a project are called, and how its own are found again. */
+import { composeServiceLabel } from '../machinery/pods/anonymous-volumes.ts';
 
 export const projectLabel = 'kontiki.io/compose-project';
-export const serviceLabel = 'kontiki.io/compose-service';
+export const serviceLabel = composeServiceLabel;
+/** The label of the PVCs that hold a service's anonymous volumes. All of one service have the same value. */
+export const anonymousLabel = 'kontiki.io/compose-anonymous';
+/** The directory from which `up` has deployed an object. Earlier releases did not write it. */
+export const directoryAnnotation = 'kontiki.io/compose-directory';
 
 const nameMax = 63;
 

@@ -199,5 +199,7 @@ function imageOf(
   info: Record<string, string> | undefined,
 ): Image {
   const { imageSpec } = infoOf(info) as { imageSpec?: { config?: unknown } };
-  return { id, references: repoTags, digests: repoDigests, sizeBytes: size, config: runConfigOf(imageSpec?.config), layers: [] };
+  const { volumes, ...others } = runConfigOf(imageSpec?.config);
+  const config = { ...others, ...(imageSpec && volumes && { volumes }) };
+  return { id, references: repoTags, digests: repoDigests, sizeBytes: size, config, layers: [] };
 }

@@ -22,6 +22,7 @@ const numbers = {
     clock_gettime: 228,
     rt_sigprocmask: 14,
     signalfd4: 289,
+    syncfs: 306,
   },
   arm64: {
     fallocate: 47,
@@ -38,6 +39,7 @@ const numbers = {
     clock_gettime: 113,
     rt_sigprocmask: 135,
     signalfd4: 74,
+    syncfs: 267,
   },
 }[process.arch as string];
 

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { readOptional, writeAtomic } from '../host/atomic-file.ts';
+import { runConfigOf } from './manifest.ts';
 import type { ImageConfig } from './types.ts';
 
 export interface ImageRecord {
@@ -55,7 +56,7 @@ export class ImageRecords {
       const file = join(this.#folder, 'records', name);
       try {
         const record = JSON.parse(await readFile(file, 'utf8')) as ImageRecord;
-        this.#records.set(record.id, record);
+        this.#records.set(record.id, await this.#withVolumes(record));
       } catch (error) {
         this.#logger.warn({ file, error }, 'dropped an image record that cannot be read');
         await rm(file, { force: true });
@@ -78,6 +79,18 @@ export class ImageRecords {
     for (const name of await readdir(join(this.#folder, 'manifests'))) {
       const file = join(this.#folder, 'manifests', name);
       if (!proven.has(file)) await rm(file, { force: true });
+    }
+  }
+
+  /** Records of earlier releases lack the image's `VOLUME`s. They stay unknown if the original config cannot be read. */
+  async #withVolumes(record: ImageRecord): Promise<ImageRecord> {
+    if (record.config.volumes) return record;
+    try {
+      const { config } = JSON.parse(await readFile(this.#configFile(record.id), 'utf8')) as { config?: unknown };
+      return { ...record, config: { ...runConfigOf(config), ...record.config } };
+    } catch (error) {
+      this.#logger.warn({ image: record.id, error }, 'the original config of an image cannot be read');
+      return record;
     }
   }
 

@@ -183,6 +183,7 @@ export function runConfigOf(config: unknown): ImageConfig {
     workingDir: text(run.WorkingDir),
     user: text(run.User),
     stopSignal: text(run.StopSignal),
+    volumes: Object.keys(run.Volumes ?? {}),
   };
 }
 

@@ -10,6 +10,8 @@ export interface ImageConfig {
   workingDir: string;
   user: string;
   stopSignal: string;
+  /** The paths of its `VOLUME`s. Left out: unknown, which does not mean that it has none. */
+  volumes?: string[];
 }
 
 export interface Image {

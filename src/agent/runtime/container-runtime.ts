@@ -6,6 +6,7 @@
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
+import { removeScratch } from '../../lib/removal.ts';
 import { AgentError } from '../errors.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import { unmountBelow } from '../host/mounts.ts';
@@ -200,7 +201,7 @@ export class ContainerRuntime implements PodRuntime {
       const isEmpty = podUid !== undefined && (await hasOnlyFolders(state)) && this.#options.cgroups.removeEnded(podUid, id);
       if (!isEmpty) await this.#deleteByRuntime(home, id);
       // A runtime that died during the creation leaves a folder that it does not recognize later.
-      await rm(state, { recursive: true, force: true });
+      await removeScratch(state);
     }
     await rm(join(this.exitDir, id), { force: true });
   }

@@ -3,9 +3,10 @@
  * SIGCHLD ignored the kernel reaps its children. The program is a tiny static executable that we write ourselves, alone in its root. So a
  * container that can see all processes of the pod finds nothing of the machine behind `/proc/1/root`.
  */
-import { chmod, chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
+import { removeScratch } from '../../lib/removal.ts';
 import { AgentError } from '../errors.ts';
 import { type ProcessIdentity, processStart, signalProcess } from '../host/process-identity.ts';
 import type { Executor } from '../host/types.ts';
@@ -82,8 +83,8 @@ export async function stopPause(
 ): Promise<void> {
   if (known) await signalProcess(known, 'SIGKILL');
   await runtime.abandon(podUid, id);
-  await rm(bundle, { recursive: true, force: true });
-  await rm(rootfs, { recursive: true, force: true });
+  await removeScratch(bundle);
+  await removeScratch(rootfs);
 }
 
 function describePause({ cgroupsPath, namespaces, firstUserId }: PauseOptions, rootPath: string): object {

@@ -2,7 +2,7 @@
 
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type Converted, convert } from '../../compose/convert.ts';
+import { type Converted, convert, type Wish } from '../../compose/convert.ts';
 import { projectLabel } from '../../compose/names.ts';
 import { durationMs } from '../../machinery/duration.ts';
 import { isQuantity } from '../../machinery/quantity.ts';
@@ -16,8 +16,10 @@ import { collected, textTable } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { composeFiles, sourcesHere } from './compose-files.ts';
 import { manifestsText, notesText } from './compose-text.ts';
-import { applyAll, leftOver, madeBefore, removeAll } from './project-objects.ts';
+import { applyAll, keyOf, type Made, madeBefore, removeAll, removeVolumes } from './project-objects.ts';
 import { isReady, isStuck, type Progress, progressOf } from './readiness.ts';
+import { leftOver, otherDirectory, removedByDown } from './removal-plan.ts';
+import { planVolumes } from './volume-plan.ts';
 
 interface FileOptions {
   projectName?: string;
@@ -49,35 +51,65 @@ export function addComposeCommands(program: Command): void {
     .option('--timeout <duration>', 'how long to wait', '5m')
     .action(up);
   withAccess(withNamespace(command('down', 'remove what up has made, but for the volumes'), 'project'))
-    .option('--volumes', 'remove the volumes and their files, too')
+    .option('--volumes', 'also remove the volumes that the files use, with their data; with -p and no files, all of the project')
     .action(down);
 }
 
-function converted(files: string[], { projectName, profile = [], envFile, volumeSize }: FileOptions): Converted {
+function converted(files: string[], options: FileOptions, imageVolumesOf?: Wish['imageVolumesOf']): Converted {
+  const { projectName: name, profile: profiles = [], envFile, volumeSize } = options;
   if (!isQuantity(volumeSize)) throw new CliError('Usage', `"${volumeSize}" is no size, such as 10Gi`);
   const envFiles = envFile && composeFiles(envFile);
-  return convert({ files: composeFiles(files), name: projectName, profiles: profile, envFiles, volumeSize }, sourcesHere);
+  return convert({ files: composeFiles(files), name, profiles, envFiles, volumeSize, imageVolumesOf }, sourcesHere);
 }
+
+const offlineNote =
+  "convert reads no images, so an image's VOLUME gets no volume: list such paths under the service's volumes, or use kontiki compose up";
 
 function print(files: string[], options: FileOptions): void {
   const found = converted(files, options);
   process.stdout.write(manifestsText(found));
-  process.stderr.write(notesText(found));
+  process.stderr.write(`${notesText(found)}${offlineNote}\n`);
 }
 
-async function up(files: string[], { forceConflicts = false, removeOrphans, timeout, ...options }: UpOptions): Promise<void> {
-  const limitMs = durationMs(timeout);
-  if (limitMs <= 0) throw new CliError('Usage', `"${timeout}" is no duration, such as 5m`);
-  const found = converted(files, options);
-  process.stderr.write(notesText(found));
+/** A short --timeout must not make images count as unreadable. */
+const inspectionMsMin = 60_000;
+
+/** Converts with the `VOLUME`s of the images, and applies the result. */
+async function deploy(api: Api, offline: Converted, files: string[], options: UpOptions): Promise<Converted> {
+  const { project } = offline;
+  const before = await madeBefore(api, project);
+  const inContainer = converted(files, options, () => 'in-container');
+  const limitMs = Math.max(durationMs(options.timeout), inspectionMsMin);
+  const plan = await withProgress('pulling images', planVolumes(api, { offline, inContainer, limitMs }));
+  const found = converted(files, options, (name) => {
+    const volumes = plan.imageVolumes.get(name);
+    if (!volumes) throw new CliError('CommandFailed', 'nothing was changed: the files were edited meanwhile; run it again');
+    return volumes;
+  });
+  const printed = new Set(offline.notes.map((note) => notesText({ notes: [note] })));
+  process.stderr.write(notesText({ notes: found.notes.filter((note) => !printed.has(notesText({ notes: [note] }))) }));
+  for (const warning of plan.warnings) process.stderr.write(`${warning}\n`);
+  for (const directory of new Set(before.flatMap((made) => otherDirectory(made, found) ?? []))) {
+    process.stderr.write(`${project} was also deployed from ${directory}; if that is another project, use -p or -n\n`);
+  }
+  const { stale, orphans } = leftOver(found, before);
+  const isEarlier = (name: string) => plan.imageVolumes.get(name) === 'in-container';
+  await withProgress(`applying ${project}`, applyAll(api, found, { stale, force: options.forceConflicts === true, isEarlier }));
+  if (options.removeOrphans) await removeAll(api, orphans);
+  else if (orphans.length > 0)
+    process.stderr.write(`no longer in the file: ${keysOf(orphans)}; to remove them: --remove-orphans\n`);
+  return found;
+}
+
+const keysOf = (made: readonly Made[]) => made.map(({ object }) => keyOf(object)).join(', ');
+
+async function up(files: string[], options: UpOptions): Promise<void> {
+  const limitMs = durationMs(options.timeout);
+  if (limitMs <= 0) throw new CliError('Usage', `"${options.timeout}" is no duration, such as 5m`);
+  const offline = converted(files, options);
+  process.stderr.write(notesText(offline));
   await withApi(options, async (api) => {
-    const { stale, orphans } = leftOver(found, await madeBefore(api, found.project));
-    await withProgress(`applying ${found.project}`, applyAll(api, found, stale, forceConflicts));
-    if (removeOrphans) await removeAll(api, orphans);
-    if (orphans.length > 0 && !removeOrphans) {
-      const names = orphans.map(({ object }) => `${object.kind}/${object.metadata.name}`).join(', ');
-      process.stderr.write(`no longer in the file: ${names}; to remove them: --remove-orphans\n`);
-    }
+    const found = await deploy(api, offline, files, options);
     const names = new Set(found.objects.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`));
     let progress: Progress[] = [];
     const waiting = waitReady(api, found.project, limitMs, (now) => {
@@ -124,16 +156,28 @@ async function down(
   files: string[],
   { volumes = false, ...options }: FileOptions & AccessOptions & { volumes?: boolean },
 ): Promise<void> {
+  const { projectName } = options;
+  // An unset variable in a script must not select a project.
+  if (projectName === '') throw new CliError('Usage', '--project-name is empty');
   // With a name it works without the files.
-  const project = options.projectName ?? converted(files, options).project;
+  const found = projectName !== undefined && files.length === 0 ? undefined : converted(files, options);
+  const project = found?.project ?? projectName!;
   await withApi(options, async (api) => {
     const made = await madeBefore(api, project);
-    const kept = made.filter(({ resource }) => resource === r.persistentVolumeClaims && !volumes);
-    const removed = made.filter((one) => !kept.includes(one));
-    await withProgress(`removing ${project}`, removeAll(api, removed));
+    const removed = removedByDown(made, { files: found, isNamed: projectName !== undefined, volumes });
+    const isVolume = ({ resource }: Made) => resource === r.persistentVolumeClaims;
+    const others = removed.filter((one) => !isVolume(one));
+    await withProgress(`removing ${project}`, removeAll(api, others));
+    await removeVolumes(api, removed.filter(isVolume));
     process.stdout.write(`removed ${counted(removed.length, 'object')} of ${project} in namespace ${api.namespace}\n`);
-    if (kept.length === 0) return;
-    const names = kept.map(({ object }) => object.metadata.name).join(', ');
-    process.stdout.write(`kept the volumes ${names}; to remove them and their files: --volumes\n`);
+    const kept = made.filter((one) => !removed.includes(one));
+    const foreign = kept.filter((one) => !isVolume(one));
+    if (foreign.length > 0) process.stdout.write(`kept ${keysOf(foreign)}, deployed from another directory\n`);
+    const names = kept.filter(isVolume).map(({ object }) => object.metadata.name);
+    if (names.length === 0) return;
+    const fix = volumes
+      ? ', which these files and profiles do not use; to remove one: kubectl delete pvc NAME'
+      : '; to remove them and their files: --volumes';
+    process.stdout.write(`kept the volumes ${names.join(', ')}${fix}\n`);
   });
 }

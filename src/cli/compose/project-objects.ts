@@ -1,13 +1,16 @@
 /** What a project has in the cluster: writing, finding and removing it. */
+import { setTimeout as passed } from 'node:timers/promises';
 import type { Converted } from '../../compose/convert.ts';
-import { projectLabel, serviceLabel } from '../../compose/names.ts';
+import { anonymousLabel, directoryAnnotation, projectLabel } from '../../compose/names.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { destroy, type Removal } from '../../lib/removal.ts';
 import type { WriteOptions } from '../../machinery/client/client.ts';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { anonymousVolumesAnnotation } from '../../machinery/pods/anonymous-volumes.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
-import type { KubeObject } from '../../machinery/types.ts';
+import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
 import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 
@@ -31,7 +34,11 @@ export interface Made {
   object: KubeObject;
 }
 
-const keyOf = ({ kind, metadata: { name } }: KubeObject) => `${kind}/${name}`;
+export const keyOf = ({ kind, metadata: { name } }: KubeObject): string => `${kind}/${name}`;
+
+/** Undefined for what is no workload. */
+export const templateOf = (object: KubeObject): PodTemplateSpec | undefined =>
+  (object as { spec?: { template?: PodTemplateSpec } }).spec?.template;
 
 function resourceOf({ kind }: KubeObject): r.Resource {
   const found = kinds.find((resource) => resource.kind === kind);
@@ -40,7 +47,7 @@ function resourceOf({ kind }: KubeObject): r.Resource {
 }
 
 /** The objects with the project's label, also those that other commands than `kontiki compose` have labelled so. */
-async function labelled({ client, namespace }: Api, project: string): Promise<Made[]> {
+export async function labelled({ client, namespace }: Api, project: string): Promise<Made[]> {
   const found = kinds.map(async (resource) => {
     const { items } = await client.list(resource, { namespace, labelSelector: `${projectLabel}=${project}` });
     return items.map((object) => ({ resource, object: { ...object, kind: resource.kind } }));
@@ -48,64 +55,82 @@ async function labelled({ client, namespace }: Api, project: string): Promise<Ma
   return (await Promise.all(found)).flat();
 }
 
-/** Only what `kontiki compose up` has written. */
+/** Only what `kontiki compose up` has written, and the PVCs that its StatefulSets have added for further replicas. */
 export async function madeBefore(api: Api, project: string): Promise<Made[]> {
-  const isOurs = ({ metadata }: KubeObject) =>
+  const isWritten = ({ metadata }: KubeObject) =>
     metadata.managedFields?.some((entry) => (entry as { manager?: string }).manager === fieldManager) === true;
-  return (await labelled(api, project)).filter(({ object }) => isOurs(object));
+  const holderOf = ({ metadata }: KubeObject) => metadata.labels?.[anonymousLabel];
+  const all = await labelled(api, project);
+  const holders = new Set(all.flatMap(({ object }) => (isWritten(object) && holderOf(object)) || []));
+  return all.filter(({ object }) => isWritten(object) || holders.has(holderOf(object) ?? ''));
 }
 
-/** Services that are no longer in the files keep running; what a remaining service no longer has is removed. */
-export function leftOver({ objects }: Pick<Converted, 'objects'>, before: readonly Made[]): { stale: Made[]; orphans: Made[] } {
-  const wanted = new Set(objects.map(keyOf));
-  const services = new Set(objects.map(({ metadata }) => metadata.labels?.[serviceLabel]));
-  const rest = before.filter(({ resource, object }) => !wanted.has(keyOf(object)) && resource !== r.persistentVolumeClaims);
-  const isStale = ({ object: { metadata } }: Made) =>
-    metadata.labels?.[serviceLabel] !== undefined && services.has(metadata.labels[serviceLabel]);
-  return { stale: rest.filter(isStale), orphans: rest.filter((one) => !isStale(one)) };
+function apply({ client, namespace }: Api, object: KubeObject, options: WriteOptions): Promise<KubeObject> {
+  return client.patch(resourceOf(object), object.metadata.name, 'apply', object, { namespace, fieldManager, ...options });
 }
 
-/**
- * Writes all or, if the cluster refuses one of them, nothing. `instead`: what goes before, such as a Deployment that is now a StatefulSet.
- * `force`: also fields that others have changed.
- */
-export async function applyAll(
-  api: Api,
-  { project, objects }: Converted,
-  instead: readonly Made[],
-  force: boolean,
-): Promise<void> {
-  const { client, namespace } = api;
-  const present = await Promise.all(objects.map((object) => find(api, object)));
+/** Returns the object as it would be stored. */
+export const dryRun = (api: Api, object: KubeObject, force: boolean): Promise<KubeObject> =>
+  apply(api, object, { force, dryRun: true });
+
+export interface ApplyOptions {
+  /** What goes first, such as a Deployment that is now a StatefulSet. */
+  stale: readonly Made[];
+  /** Whether to overwrite fields that others have changed. */
+  force: boolean;
+  /** Whether a workload keeps the form of an earlier release. The next `up` knows that by the missing directory annotation. */
+  isEarlier(name: string): boolean;
+}
+
+/** Writes all or, if the cluster refuses one of them, nothing. */
+export async function applyAll(api: Api, converted: Converted, { stale, force, isEarlier }: ApplyOptions): Promise<void> {
+  const { project, directory } = converted;
+  const present = await Promise.all(converted.objects.map((object) => findSettled(api, object)));
   const foreign = present.filter((object) => object && object.metadata.labels?.[projectLabel] !== project);
   if (foreign.length > 0) {
     const names = foreign.map((object) => keyOf(object!)).join(', ');
     const cure = 'choose another namespace with -n';
-    throw new CliError('CommandFailed', `nothing was changed: namespace ${namespace} has ${names} of somebody else; ${cure}`);
+    throw new CliError('CommandFailed', `nothing was changed: namespace ${api.namespace} has ${names} of somebody else; ${cure}`);
   }
-  const changed = objects.filter((object, index) => !isLargeEnough(object, present[index]));
-  const write = (object: KubeObject, options: WriteOptions) =>
-    client.patch(resourceOf(object), object.metadata.name, 'apply', object, { namespace, fieldManager, force, ...options });
+  const changed: KubeObject[] = [];
   const refused: string[] = [];
-  const replaced: KubeObject[] = [];
-  const isFine = (object: KubeObject) =>
-    write(object, { dryRun: true }).then(
-      () => true,
-      () => false,
-    );
-  for (const object of changed) {
+  const replaced: Made[] = [];
+  for (const [index, plain] of converted.objects.entries()) {
+    const before = present[index];
+    if (isLargeEnough(plain, before)) continue;
+    const object = templateOf(plain) && isEarlier(plain.metadata.name) ? plain : withDirectory(plain, before, directory);
+    changed.push(object);
     try {
-      await write(object, { dryRun: true });
+      await dryRun(api, object, force);
     } catch (error) {
-      // The pods of a Job cannot be changed: a new one takes its place, if it would be accepted.
-      const isChangedJob = object.kind === 'Job' && isReason(error, 'Invalid') && present[objects.indexOf(object)];
-      if (isChangedJob && (await isFine(renamed(object)))) replaced.push(object);
+      const isFixed = before && isReason(error, 'Invalid') && isReplaceable(before, object);
+      if (isFixed && (await isAccepted(api, renamed(object)))) replaced.push({ resource: resourceOf(object), object: before });
       else refused.push(`${keyOf(object)}: ${errorMessage(error)}${isReason(error, 'Conflict') ? conflictCure : ''}`);
     }
   }
   if (refused.length > 0) throw new CliError('CommandFailed', `nothing was changed:\n${refused.join('\n')}`);
-  await removeAll(api, [...instead, ...replaced.map((object) => ({ resource: r.jobs, object }))]);
-  for (const object of changed) await write(object, {});
+  await removeAll(api, [...stale, ...replaced]);
+  for (const object of changed) await apply(api, object, { force });
+}
+
+/**
+ * Some changes need a new workload. A Job's pods are immutable, and so are a StatefulSet's PVC templates. A Deployment keeps the defaults of a
+ * rolling update, which `Recreate` does not allow.
+ */
+const isReplaceable = (before: KubeObject, wanted: KubeObject) =>
+  wanted.kind === 'Job' || [before, wanted].some((one) => templateOf(one)?.metadata?.annotations?.[anonymousVolumesAnnotation]);
+
+const isAccepted = (api: Api, object: KubeObject) =>
+  dryRun(api, object, false).then(
+    () => true,
+    () => false,
+  );
+
+/** A volume keeps the directory that created it: another project of the same name must not come to own it by running `up`. */
+function withDirectory(object: KubeObject, before: KubeObject | undefined, directory: string): KubeObject {
+  const first = object.kind === 'PersistentVolumeClaim' ? before?.metadata.annotations?.[directoryAnnotation] : undefined;
+  const annotations = { ...object.metadata.annotations, [directoryAnnotation]: first ?? directory };
+  return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
 const renamed = (object: KubeObject): KubeObject => ({
@@ -115,13 +140,21 @@ const renamed = (object: KubeObject): KubeObject => ({
 
 const conflictCure = '; to overwrite it: --force-conflicts';
 
-async function find({ client, namespace }: Api, object: KubeObject): Promise<KubeObject | undefined> {
-  try {
-    return { ...(await client.get(resourceOf(object), object.metadata.name, { namespace })), kind: object.kind };
-  } catch (error) {
-    if (isReason(error, 'NotFound')) return undefined;
-    throw error;
+/** `up` fails after this time if a deleted PVC is still in use. */
+const deletionMsMax = 120_000;
+const pollMs = 500;
+
+/** Right after `down --volumes` a PVC exists until its pods have ended. It must be created anew, not taken for present. */
+async function findSettled({ client, namespace }: Api, object: KubeObject): Promise<KubeObject | undefined> {
+  const end = performance.now() + deletionMsMax;
+  while (performance.now() < end) {
+    const found = await ifFound(client.get(resourceOf(object), object.metadata.name, { namespace }));
+    if (!found) return undefined;
+    if (object.kind !== 'PersistentVolumeClaim' || !found.metadata.deletionTimestamp) return { ...found, kind: object.kind };
+    await passed(pollMs);
   }
+  const fix = `see which pod still uses it: kubectl describe pvc ${object.metadata.name}`;
+  throw new CliError('CommandFailed', `nothing was changed: ${keyOf(object)} is being deleted; ${fix}`);
 }
 
 /** Volumes grow and never shrink, so one that somebody has made larger stays as it is. */
@@ -140,4 +173,13 @@ export async function removeAll({ client, namespace }: Api, made: readonly Made[
       client.delete(resource, name, { namespace, propagationPolicy: 'Background', ...(uid && { preconditions: { uid } }) }),
     );
   }
+}
+
+/** The only place where `kontiki compose` deletes volumes. */
+export async function removeVolumes(api: Api, volumes: readonly Made[]): Promise<void> {
+  const removal: Removal = {
+    reason: { type: 'command', command: 'kontiki compose down --volumes' },
+    logger: { info: ({ target }) => process.stdout.write(`removing the volume ${target}\n`) },
+  };
+  for (const volume of volumes) await destroy(volume.object.metadata.name, removal, () => removeAll(api, [volume]));
 }

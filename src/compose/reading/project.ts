@@ -23,6 +23,10 @@ export interface Project {
   name: string;
   /** Those of the chosen profiles. */
   services: ReadonlyMap<string, Fields>;
+  /** The services of the other profiles. */
+  inactiveServices: readonly string[];
+  /** The directory of the first file. */
+  directory: string;
   volumes: ReadonlyMap<string, Value>;
   networks: ReadonlyMap<string, Value>;
   secrets: ReadonlyMap<string, Value>;
@@ -140,6 +144,8 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
   return {
     name: projectName(name ?? wordOf(whole.fields.get('name')) ?? variables('COMPOSE_PROJECT_NAME') ?? basename(root)),
     services,
+    inactiveServices: [...of('services').keys()].filter((service) => !services.has(service)),
+    directory: root,
     volumes: of('volumes'),
     networks: of('networks'),
     secrets: of('secrets'),

@@ -4,6 +4,12 @@ import type { Project } from '../reading/project.ts';
 import type { Sources, Tell } from '../sources.ts';
 import { fieldsOf, type Value } from '../value.ts';
 
+/**
+ * What is known of the `VOLUME`s of a service's image. Unless `isComplete`, the service gets a PVC in any case, and the agent mounts what it finds.
+ * `in-container`: no anonymous volumes at all, exactly as earlier releases converted the service, so that its running containers are not replaced.
+ */
+export type ImageVolumes = { paths: readonly string[]; isComplete: boolean } | 'in-container';
+
 export interface Scope {
   /** The service's name in the file. */
   service: string;
@@ -15,6 +21,7 @@ export interface Scope {
   sources: Sources;
   /** The size of volumes whose file names no size. */
   volumeSize: string;
+  imageVolumes: ImageVolumes;
   tell: Tell;
 }
 

@@ -5,6 +5,7 @@ import type { ConfigMap, Secret, Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
 import { bytesOf, fieldsOf, isFields, isTrue, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
+import type { Unnamed } from './anonymous-volumes.ts';
 import { copiedFile, type Mount } from './content.ts';
 import { notCarried, type Scope, tellOf, tellOthers } from './scope.ts';
 
@@ -14,6 +15,7 @@ export interface Volumes {
   objects: (ConfigMap | Secret | PersistentVolumeClaim)[];
   /** It writes to what outlives its pods, so two of them should not run at the same time. */
   keepsData: boolean;
+  unnamed: Unnamed[];
 }
 
 interface Wanted {
@@ -23,10 +25,11 @@ interface Wanted {
   readOnly: boolean;
   subPath?: string | undefined;
   bytes?: number | undefined;
+  noCopy?: boolean;
 }
 
 export function volumesOf(scope: Scope): Volumes {
-  const found: Volumes = { mounts: [], volumes: [], objects: [], keepsData: false };
+  const found: Volumes = { mounts: [], volumes: [], objects: [], keepsData: false, unnamed: [] };
   const add = (volume: Volume, mount: Omit<Mount, 'name'>) => {
     if (!found.volumes.some(({ name }) => name === volume.name)) found.volumes.push(volume);
     found.mounts.push({ name: volume.name, ...mount });
@@ -34,7 +37,7 @@ export function volumesOf(scope: Scope): Volumes {
   const { fields, name } = scope;
   itemsOf(fields.get('volumes')).forEach((item, index) => {
     const wanted = isFields(item) ? longForm(scope, item) : shortForm(item);
-    const { type, source, target, readOnly, subPath, bytes } = wanted;
+    const { type, source, target, readOnly, subPath, bytes, noCopy = false } = wanted;
     const mount = { mountPath: target, ...(readOnly && { readOnly }), ...(subPath && { subPath }) };
     const volumeName = objectName(name, 'volume', String(index + 1));
     if (type === 'tmpfs') add(memory(volumeName, bytes), mount);
@@ -52,9 +55,9 @@ export function volumesOf(scope: Scope): Volumes {
       add(hostPath(scope, item, volumeName, path), mount);
     } else if (type !== 'volume') tellOf(scope, item, 'volumes', notCarried);
     else if (source === undefined) {
-      tellOf(scope, item, 'volumes', `${target} has no name, and is gone with its pod: name a volume to keep it`);
-      // In the container's own layer it has what the image has there.
-      if (isTrue(fields.get('read_only'))) add({ name: volumeName, emptyDir: {} }, mount);
+      found.unnamed.push({ item, target, readOnly, noCopy });
+      if (scope.imageVolumes === 'in-container' && isTrue(fields.get('read_only')))
+        add({ name: volumeName, emptyDir: {} }, mount);
     } else {
       found.keepsData ||= !readOnly;
       const { volume, claim } = namedVolume(scope, item, source);
@@ -96,6 +99,7 @@ function longForm(scope: Scope, item: Value): Wanted {
     target,
     readOnly: isTrue(of.get('read_only')),
     subPath: wordOf(fieldsOf(of.get('volume')).get('subpath')),
+    noCopy: isTrue(fieldsOf(of.get('volume')).get('nocopy')),
     bytes: bytesOf(fieldsOf(of.get('tmpfs')).get('size')),
   };
 }

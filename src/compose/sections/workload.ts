@@ -7,15 +7,33 @@ import { at, type Scope, tellOf, tellOthers } from './scope.ts';
 
 const read = ['mode', 'replicas', 'resources', 'placement', 'restart_policy', 'labels', 'update_config', 'endpoint_mode'];
 
-export function workloadOf(scope: Scope, plain: PodTemplateSpec, keepsData: boolean, hasClaim: boolean): KubeObject {
+export interface Shape {
+  kind: 'Deployment' | 'StatefulSet' | 'DaemonSet' | 'Job';
+  replicas: number;
+}
+
+export function shapeOf(scope: Scope, has: { namedClaim: boolean; anonymousVolumes: boolean }): Shape {
+  const { fields } = scope;
+  if (restartOf(scope) === 'once') return { kind: 'Job', replicas: 1 };
+  if (wordOf(at(fields, 'deploy', 'mode')) === 'global') return { kind: 'DaemonSet', replicas: 1 };
+  const replicas = numberOf(at(fields, 'deploy', 'replicas') ?? fields.get('scale')) ?? 1;
+  // Only a StatefulSet gives each replica a PVC of its own.
+  return { kind: has.namedClaim || (has.anonymousVolumes && replicas > 1) ? 'StatefulSet' : 'Deployment', replicas };
+}
+
+export interface Storage {
+  keepsData: boolean;
+  claimTemplate: object | undefined;
+}
+
+export function workloadOf(scope: Scope, { kind, replicas }: Shape, plain: PodTemplateSpec, storage: Storage): KubeObject {
   const { fields, name, project } = scope;
   const deploy = fields.get('deploy');
   tellOthers(scope, deploy, 'deploy', read);
   const template = withDependencies(scope, plain);
   const matchLabels = { [projectLabel]: project.name, [serviceLabel]: name };
   const metadata: KubeObject['metadata'] = { name };
-  const restart = restartOf(scope);
-  if (restart === 'once') {
+  if (kind === 'Job') {
     const isLast = wordOf(fields.get('restart')) === 'no' && !fields.has('depends_on');
     const spec = { ...template.spec!, restartPolicy: isLast ? 'Never' : 'OnFailure' };
     return {
@@ -28,11 +46,11 @@ export function workloadOf(scope: Scope, plain: PodTemplateSpec, keepsData: bool
   // Nothing in the template shows that a Secret has changed.
   if (template.spec?.volumes?.some(({ secret }) => secret)) metadata.annotations = { 'kontiki.io/restart-on-change': 'true' };
   const common = { selector: { matchLabels }, template };
-  if (wordOf(at(fields, 'deploy', 'mode')) === 'global')
-    return { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata, spec: common } as KubeObject;
-  const replicas = numberOf(at(fields, 'deploy', 'replicas') ?? fields.get('scale')) ?? 1;
-  if (hasClaim) {
-    const spec = { replicas, serviceName: name, podManagementPolicy: 'Parallel', ...common };
+  if (kind === 'DaemonSet') return { apiVersion: 'apps/v1', kind, metadata, spec: common } as KubeObject;
+  const { keepsData, claimTemplate } = storage;
+  if (kind === 'StatefulSet') {
+    const claims = claimTemplate && { volumeClaimTemplates: [claimTemplate] };
+    const spec = { replicas, serviceName: name, podManagementPolicy: 'Parallel', ...common, ...claims };
     return { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata, spec } as KubeObject;
   }
   const order = wordOf(at(fields, 'deploy', 'update_config', 'order'));

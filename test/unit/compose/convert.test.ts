@@ -67,14 +67,14 @@ test('variables come from files, the file itself and whoever runs it', () => {
 });
 
 test('a named volume is a claim of a StatefulSet, and keeps its files', () => {
-  const found = converted('services:\n  db:\n    image: postgres\n    volumes: ["data:/data", "/tmp/x"]\nvolumes:\n  data:\n');
+  const found = converted('services:\n  db:\n    image: postgres\n    volumes: ["data:/data"]\nvolumes:\n  data:\n');
   assert.equal(namesOf(found), ['PersistentVolumeClaim/data', 'Service/db', 'StatefulSet/db']);
   const claim = objectOf<PersistentVolumeClaim>(found, 'PersistentVolumeClaim/data');
   assert.is(claim.spec?.resources?.requests?.storage, '10Gi');
   const { volumes, containers } = objectOf<StatefulSet>(found, 'StatefulSet/db').spec!.template.spec!;
   assert.equal(volumes, [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]);
   assert.equal(containers[0]?.volumeMounts, [{ name: 'data', mountPath: '/data' }]);
-  assert.equal(notesOf(found), ['4 services.db.volumes', '6 volumes.data']);
+  assert.equal(notesOf(found), ['6 volumes.data']);
   assert.throws(() => webOf('volumes: ["data:/data"]'), /compose.yaml:4: the file declares no volume data/);
 });
 

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { removeScratch } from '../../../lib/removal.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
@@ -52,6 +53,7 @@ import type { PodRuntime, SandboxRequest, StartedContainer } from '../../runtime
 import type { PodVolumes } from '../../volumes/pod-volumes.ts';
 import type { CpuManager } from '../admission/cpu-manager.ts';
 import { kernelHostnameOf, podMounts } from '../pod-files.ts';
+import { answerInspection, withAnonymousVolumes } from './anonymous-volumes.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { mountImageVolumes } from './image-volumes.ts';
@@ -124,6 +126,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
   const fieldPath = fieldPathOf(pod, container.name);
   const wanted = { reference: container.image ?? '', policy: container.imagePullPolicy, fieldPath };
   const image = await context.puller.ensure(pod, wanted, signal);
+  answerInspection(pod, image, clock.wallMs());
   const mapping = mappingOf(pod, record, context.paths);
   await mountImageVolumes({ pod, images: parts.images, puller: context.puller, mapping, signal }, container);
   const id = containerId(pod.metadata.uid!, container.name, attempt);
@@ -234,7 +237,7 @@ export async function releaseRun(
 /** Logs are kept for the current and the previous run. */
 async function removeOldRun({ paths }: LaunchContext, container: string, attempt: number): Promise<void> {
   if (attempt < 0) return;
-  await rm(paths.bundle(container, attempt), { recursive: true, force: true });
+  await removeScratch(paths.bundle(container, attempt));
   for (const suffix of ['', '.1']) await rm(paths.log(container, attempt) + suffix, { force: true });
 }
 
@@ -285,14 +288,27 @@ async function describe(
   const user = files ? resolveUser({ ...request, ...files }) : userByNumbers(request);
   const args = containerCommand(container, image.config, variables);
   const bundle = paths.bundle(container.name, attempt);
-  await rm(bundle, { recursive: true, force: true });
+  await removeScratch(bundle);
   await mkdir(bundle, { recursive: true, mode: 0o700 });
   const terminationLog = join(bundle, 'termination-log');
   await writeFile(terminationLog, '');
   // The container's user may be anyone and must be able to write here, whatever the umask.
   await chmod(terminationLog, 0o666);
   if (mapping) await chown(terminationLog, mapping.firstId, mapping.firstId);
-  const own = await context.volumes.containerMounts(pod, container, variables, paths.subPathsOf(container.name, attempt));
+  const mounting = await withAnonymousVolumes(
+    {
+      pod,
+      image,
+      rootfs,
+      firstId: mapping?.firstId ?? 0,
+      directoryOf: (volume) => context.volumes.folderOf(volume),
+      executor: parts.executor,
+      warn: (reason, message) => events.record(pod, 'Warning', reason, message, fieldPathOf(pod, container.name)),
+      signal: context.signal,
+    },
+    container,
+  );
+  const own = await context.volumes.containerMounts(pod, mounting, variables, paths.subPathsOf(container.name, attempt));
   const taken = new Set(own.map(({ destination }) => destination));
   const terminationPath = container.terminationMessagePath ?? defaultTerminationPath;
   const mounts = [

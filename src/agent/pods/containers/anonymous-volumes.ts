@@ -1,0 +1,98 @@
+/**
+ * The agent's part of Compose's anonymous volumes (src/machinery/pods/anonymous-volumes.ts). For all other pods an image's `VOLUME` has no
+ * effect: as with containerd, what a container writes there is gone when it ends.
+ */
+import { lstat } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ignoring } from '../../../lib/errors.ts';
+import {
+  anonymousMount,
+  anonymousVolumesAnnotation,
+  composeServiceLabel,
+  imageInspectedReason,
+  inspectImageAnnotation,
+  noCopyAnnotation,
+  uncoveredPaths,
+  type VolumeMount,
+} from '../../../machinery/pods/anonymous-volumes.ts';
+import type { Container, Pod } from '../../../machinery/types.ts';
+import { AgentError } from '../../errors.ts';
+import { callNumbers } from '../../host/system-calls.ts';
+import type { Executor } from '../../host/types.ts';
+import type { Image } from '../../images/types.ts';
+import { resolveInRoot } from '../../runtime/root-path.ts';
+import { ContainerWaiting } from './container-waiting.ts';
+
+export interface AnonymousVolumesContext {
+  pod: Pod;
+  image: Image;
+  /** The container's root, before its first process. Undefined: a CRI runtime mounts it, and the agent cannot read it. */
+  rootfs: string | undefined;
+  /** The host's ID of the pod's user 0. */
+  firstId: number;
+  /** The directory of a pod volume. */
+  directoryOf(volume: string): string;
+  executor: Executor;
+  /** Records a Warning Event about the container. */
+  warn(reason: string, message: string): void;
+  signal: AbortSignal;
+}
+
+const seedProgram = fileURLToPath(new URL('./volume-seed.pl', import.meta.url));
+/** A longer copy fails, and starts again with the next attempt to start the container. */
+const seedTimeoutMs = 30 * 60_000;
+/** The answer never changes, and whoever asked deletes the pod. */
+const inspectAgainMs = 10 * 60_000;
+const unreadable = "the node cannot read the VOLUME list in the image's configuration";
+
+/** Throws ContainerWaiting, with the image's `VOLUME`s, for a pod that exists only to ask for them. */
+export function answerInspection(pod: Pod, { config: { volumes } }: Image, nowMs: number): void {
+  if (pod.metadata.annotations?.[inspectImageAnnotation] !== 'true') return;
+  const [reason, message] = volumes ? [imageInspectedReason, JSON.stringify(volumes)] : ['ImageInspectError', unreadable];
+  throw new ContainerWaiting(reason, message, nowMs + inspectAgainMs);
+}
+
+/**
+ * Returns the container with a mount for each `VOLUME` that its spec lacks: the tag may point to a newer image than `compose up` saw. Fills
+ * new volumes from the image. AgentError 'ContainerConfig' when that fails.
+ */
+export async function withAnonymousVolumes(context: AnonymousVolumesContext, container: Container): Promise<Container> {
+  const { pod, image, warn } = context;
+  const { labels = {}, annotations = {} } = pod.metadata;
+  if (labels[composeServiceLabel] !== container.name) return container;
+  const volumes = pod.spec?.volumes ?? [];
+  const holder = volumes.find(({ name }) => name === annotations[anonymousVolumesAnnotation]);
+  const declared = container.volumeMounts ?? [];
+  if (!image.config.volumes) warn('ImageVolumeNotKept', `${unreadable}; data there may be lost when the container ends`);
+  const missing = uncoveredPaths(image.config.volumes ?? [], declared, volumes, holder?.name);
+  if (!holder?.persistentVolumeClaim && !holder?.emptyDir) {
+    const message = `data in ${missing.join(', ')} is lost when the container ends; run kontiki compose up to give it a volume`;
+    if (missing.length > 0) warn('ImageVolumeNotKept', message);
+    return container;
+  }
+  const volumeMounts = [...declared, ...missing.map((path) => anonymousMount(holder.name, path))];
+  const noCopy = annotations[noCopyAnnotation]?.split(',') ?? [];
+  for (const { name, mountPath } of volumeMounts) {
+    if (name !== holder.name) continue;
+    const mount = anonymousMount(name, mountPath);
+    if (!noCopy.includes(mount.subPath!)) await seed(context, mount);
+  }
+  return { ...container, volumeMounts };
+}
+
+async function seed(context: AnonymousVolumesContext, { name, mountPath, subPath = '' }: VolumeMount): Promise<void> {
+  const { rootfs, executor, signal } = context;
+  const volume = context.directoryOf(name);
+  if (await lstat(join(volume, subPath)).catch(ignoring('ENOENT'))) return;
+  if (rootfs === undefined) {
+    return context.warn('VolumeNotPopulated', `${mountPath} starts empty: a CRI runtime gives no access to the image's files`);
+  }
+  const path = await resolveInRoot(rootfs, mountPath);
+  const source = (await lstat(path).catch(ignoring('ENOENT', 'ENOTDIR'))) ? `./${relative(rootfs, path)}` : '';
+  const { fchownat, syncfs } = callNumbers();
+  const args = [seedProgram, volume, subPath, rootfs, source, ...[context.firstId, fchownat, syncfs].map(String)];
+  const { exitCode, stderr } = await executor.run('perl', args, { timeoutMs: seedTimeoutMs, signal });
+  if (exitCode === 0) return;
+  throw new AgentError('ContainerConfig', `failed to copy the image's files to the volume at ${mountPath}: ${stderr.trim()}`);
+}

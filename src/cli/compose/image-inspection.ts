@@ -1,0 +1,117 @@
+/**
+ * Asks the cluster for an image's `VOLUME`s, with a pod that never starts a container. So the answer is about the image that the service
+ * would get, with the nodes' mirrors, pull secrets and imported images, and needs no rights outside the namespace.
+ */
+import { setTimeout as passed } from 'node:timers/promises';
+import { errorMessage } from '../../lib/errors.ts';
+import { Slots } from '../../lib/slots.ts';
+import type { NewObject } from '../../machinery/client/client.ts';
+import { imageInspectedReason, inspectImageAnnotation } from '../../machinery/pods/anonymous-volumes.ts';
+import * as r from '../../machinery/resources.ts';
+import { ifFound, isReason } from '../../machinery/status.ts';
+import type { Pod, PodSpec } from '../../machinery/types.ts';
+import type { Api } from '../client/api-access.ts';
+
+export type Inspection = { paths: string[] } | { failure: string };
+
+const inspectionLabel = 'kontiki.io/compose-inspection';
+const podsAtOnce = 8;
+const pollMs = 200;
+/** A node that has just started, or a pod that is ending, may still make the pod schedulable. */
+const unschedulableMsMax = 10_000;
+
+/** Returns a result for each of `specs`, which are the pods of services. Images that are not read within `limitMs` count as failures. */
+export async function inspectImages(api: Api, specs: readonly PodSpec[], limitMs: number): Promise<Inspection[]> {
+  const slots = new Slots(podsAtOnce);
+  const never = new AbortController().signal;
+  const end = performance.now() + limitMs;
+  const started = new Map<string, Promise<Inspection>>();
+  const results = specs.map((spec) => {
+    const pod = inspectionPod(spec, limitMs);
+    const key = JSON.stringify(pod);
+    if (!started.has(key))
+      started.set(
+        key,
+        slots.run(never, () => inspect(api, pod, end)),
+      );
+    return started.get(key)!;
+  });
+  return Promise.all(results);
+}
+
+/** Removes the pods of interrupted runs, which have passed their deadline. */
+export async function removeExpiredInspections({ client, namespace }: Api): Promise<void> {
+  const { items } = await client.list(r.pods, {
+    namespace,
+    labelSelector: inspectionLabel,
+    fieldSelector: 'status.phase=Failed',
+  });
+  for (const { metadata } of items) await ifFound(client.delete(r.pods, metadata.name, { namespace }));
+}
+
+function inspectionPod({ containers: [container], nodeSelector }: PodSpec, limitMs: number): NewObject<Pod> {
+  const { image = '', imagePullPolicy, resources } = container!;
+  // A ResourceQuota may demand limits. Without requests the pod also fits on a full node.
+  const limits = resources?.limits ?? {};
+  const requests = Object.fromEntries(Object.keys(limits).map((name) => [name, '0']));
+  return {
+    metadata: {
+      generateName: 'compose-inspect-',
+      labels: { [inspectionLabel]: 'true' },
+      annotations: { [inspectImageAnnotation]: 'true' },
+    },
+    spec: {
+      restartPolicy: 'Never',
+      activeDeadlineSeconds: Math.ceil(limitMs / 1_000),
+      terminationGracePeriodSeconds: 0,
+      automountServiceAccountToken: false,
+      ...(nodeSelector && { nodeSelector }),
+      securityContext: { runAsNonRoot: true, runAsUser: 65_534, seccompProfile: { type: 'RuntimeDefault' } },
+      containers: [
+        {
+          name: 'image',
+          image,
+          ...(imagePullPolicy && { imagePullPolicy }),
+          // A node of an earlier release ignores the annotation. It must not run the image's program.
+          command: ['/nonexistent/kontiki-inspect-image'],
+          resources: { limits, requests },
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+        },
+      ],
+    },
+  };
+}
+
+async function inspect({ client, namespace }: Api, wanted: NewObject<Pod>, end: number): Promise<Inspection> {
+  let pod: Pod;
+  try {
+    pod = await client.create(r.pods, wanted, { namespace });
+  } catch (error) {
+    if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
+    return { failure: errorMessage(error) };
+  }
+  const { name } = pod.metadata;
+  const createdAt = performance.now();
+  try {
+    while (performance.now() < end) {
+      await passed(pollMs);
+      const now = await ifFound(client.get(r.pods, name, { namespace }));
+      const result = now ? resultOf(now, performance.now() - createdAt) : { failure: `the pod ${name} was deleted` };
+      if (result) return result;
+    }
+    return { failure: 'it was not pulled within --timeout' };
+  } finally {
+    await ifFound(client.delete(r.pods, name, { namespace }));
+  }
+}
+
+/** Undefined: not known yet. Pure. */
+export function resultOf({ spec, status }: Pod, ageMs: number): Inspection | undefined {
+  const { waiting, running, terminated } = status?.containerStatuses?.[0]?.state ?? {};
+  if (waiting?.reason === imageInspectedReason) return { paths: JSON.parse(waiting.message ?? '') as string[] };
+  if (status?.phase === 'Failed' && status.message) return { failure: status.message };
+  if (running || terminated) return { failure: `node ${spec?.nodeName} runs an earlier release, which cannot report it` };
+  if (waiting?.reason && waiting.reason !== 'ContainerCreating') return { failure: waiting.message ?? waiting.reason };
+  const unschedulable = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
+  return unschedulable && ageMs >= unschedulableMsMax ? { failure: unschedulable.message ?? 'no node can run it' } : undefined;
+}

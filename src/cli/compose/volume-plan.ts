@@ -1,0 +1,156 @@
+/** Decides for each service what `up` takes to be its image's `VOLUME`s, from the inspection and from what already runs. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Converted } from '../../compose/convert.ts';
+import { directoryAnnotation, projectLabel, serviceLabel } from '../../compose/names.ts';
+import type { ImageVolumes } from '../../compose/sections/scope.ts';
+import { anonymousVolumesAnnotation, uncoveredPaths } from '../../machinery/pods/anonymous-volumes.ts';
+import * as r from '../../machinery/resources.ts';
+import { isReason } from '../../machinery/status.ts';
+import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/types.ts';
+import type { Api } from '../client/api-access.ts';
+import { CliError } from '../terminal/errors.ts';
+import { type Inspection, inspectImages, removeExpiredInspections } from './image-inspection.ts';
+import { dryRun, keyOf, labelled, type Made, templateOf } from './project-objects.ts';
+
+export interface ServiceFacts {
+  /** The workload that the files give without knowledge of the image. */
+  wanted: KubeObject;
+  inspection: Inspection;
+  present?: KubeObject | undefined;
+  /** Only if an earlier release has deployed it, which kept anonymous volumes in the container's writable layer. */
+  earlier?: { isUnchanged: boolean; isRunning: boolean } | undefined;
+}
+
+export type Decision = { volumes: ImageVolumes; warning?: string } | { refusal: string };
+
+export interface VolumePlan {
+  imageVolumes: Map<string, ImageVolumes>;
+  warnings: string[];
+}
+
+const imageOf = (workload: KubeObject) => templateOf(workload)?.spec?.containers[0]?.image;
+
+/** Undefined: it has no storage for anonymous volumes. */
+function anonymousPaths(workload: KubeObject): string[] | undefined {
+  const { metadata, spec } = templateOf(workload) ?? {};
+  const holder = metadata?.annotations?.[anonymousVolumesAnnotation];
+  if (holder === undefined) return undefined;
+  return (spec?.containers[0]?.volumeMounts ?? []).filter(({ name }) => name === holder).map(({ mountPath }) => mountPath);
+}
+
+/** Pure. */
+export function decide(facts: ServiceFacts): Decision {
+  const { wanted, inspection, present, earlier } = facts;
+  const forEarlier = present && earlier && decideForEarlier(facts, present, earlier);
+  if (forEarlier) return forEarlier;
+  if ('paths' in inspection) return { volumes: { paths: inspection.paths, isComplete: true } };
+  const unread = unreadText(wanted, inspection.failure);
+  // A misspelt image must not stop a service that runs.
+  if (present && imageOf(present) !== imageOf(wanted)) return { refusal: unread };
+  const paths = present && anonymousPaths(present);
+  const warning = `${unread}; the service gets a PVC in case the image has a VOLUME`;
+  if (present && !earlier && !paths && mountsMatch(present, wanted))
+    return { volumes: { paths: [], isComplete: true }, warning: `${unread}; the service stays without a PVC, as it was` };
+  return { volumes: { paths: paths ?? [], isComplete: false }, warning };
+}
+
+const unreadText = (workload: KubeObject, failure: string) => `the image ${imageOf(workload)} cannot be inspected: ${failure}`;
+
+/** A mount that has left the file may have covered a `VOLUME`. */
+function mountsMatch(present: KubeObject, wanted: KubeObject): boolean {
+  const [before, now] = [present, wanted].map((workload) =>
+    templateOf(workload)?.spec?.containers[0]?.volumeMounts?.map(({ mountPath }) => mountPath),
+  );
+  return isDeepStrictEqual(before, now);
+}
+
+/** Undefined: replacing its pods destroys nothing that Docker would keep. */
+function decideForEarlier(
+  { wanted, inspection }: ServiceFacts,
+  present: KubeObject,
+  { isUnchanged, isRunning }: NonNullable<ServiceFacts['earlier']>,
+): Decision | undefined {
+  // A new Job would do its work again.
+  if (isUnchanged && present.kind === 'Job') return { volumes: 'in-container' };
+  if (!isRunning) return undefined;
+  if ('failure' in inspection) {
+    const unread = unreadText(wanted, inspection.failure);
+    return isUnchanged ? { volumes: 'in-container', warning: `${unread}; the service stays as it was` } : { refusal: unread };
+  }
+  const { containers, volumes = [] } = templateOf(present)!.spec!;
+  const mounts = containers[0]?.volumeMounts ?? [];
+  // With `read_only`, earlier releases mounted an emptyDir for a volume without a name.
+  const isKept = (path: string) =>
+    mounts.some(({ name, mountPath }) => mountPath === path && !volumes.find((volume) => volume.name === name)?.emptyDir);
+  const listed = (anonymousPaths(wanted) ?? []).filter((path) => !isKept(path));
+  const unkept = [...new Set([...listed, ...uncoveredPaths(inspection.paths, mounts, volumes, undefined)])];
+  if (unkept.length === 0) return undefined;
+  const text =
+    `an earlier release has started it without a volume at ${unkept.join(', ')}, so a new pod would not have the data there; ` +
+    `save that data (kubectl cp), then run kubectl delete ${keyOf(present).toLowerCase()} and kontiki compose up`;
+  return isUnchanged ? { volumes: 'in-container', warning: text } : { refusal: text };
+}
+
+export interface PlanInput {
+  /** The conversion without knowledge of images. */
+  offline: Converted;
+  /** The conversion as earlier releases did it. */
+  inContainer: Converted;
+  limitMs: number;
+}
+
+/** CliError when a service must not be changed. Changes nothing of the project. */
+export async function planVolumes(api: Api, { offline, inContainer, limitMs }: PlanInput): Promise<VolumePlan> {
+  await removeExpiredInspections(api);
+  const before = await labelled(api, offline.project);
+  const workloads = offline.objects.filter(templateOf);
+  const specs = workloads.map((workload) => templateOf(workload)!.spec!);
+  const inspections = await inspectImages(api, specs, limitMs);
+  const plan: VolumePlan = { imageVolumes: new Map(), warnings: [] };
+  const refusals: string[] = [];
+  for (const [index, wanted] of workloads.entries()) {
+    const { name } = wanted.metadata;
+    const present = before.find(({ object }) => templateOf(object) && object.metadata.name === name)?.object;
+    const isEarlier = present && present.metadata.annotations?.[directoryAnnotation] === undefined;
+    const earlier = isEarlier
+      ? { isUnchanged: await isUnchanged(api, present, inContainer, before), isRunning: await isRunning(api, offline, name) }
+      : undefined;
+    const decision = decide({ wanted, inspection: inspections[index]!, present, earlier });
+    if ('refusal' in decision) refusals.push(`${name}: ${decision.refusal}`);
+    else {
+      plan.imageVolumes.set(name, decision.volumes);
+      if (decision.warning) plan.warnings.push(`${name}: ${decision.warning}`);
+    }
+  }
+  if (refusals.length > 0) throw new CliError('CommandFailed', `nothing was changed:\n${refusals.join('\n')}`);
+  return plan;
+}
+
+/** Whether applying `objects` leaves the workload's pods alone. */
+async function isUnchanged(api: Api, present: KubeObject, { objects }: Converted, before: readonly Made[]): Promise<boolean> {
+  const wanted = objects.find((object) => keyOf(object) === keyOf(present));
+  if (!wanted) return false;
+  let applied: PodTemplateSpec | undefined;
+  try {
+    applied = templateOf(await dryRun(api, wanted, true));
+  } catch (error) {
+    if (isReason(error, 'Invalid')) return false;
+    throw error;
+  }
+  // A changed Secret replaces the pods, too.
+  const former = before.map(({ object }) => object);
+  const hasSameSecrets = (applied?.spec?.volumes ?? []).every(({ secret }) => {
+    const dataIn = (all: readonly KubeObject[]) =>
+      all.find((object): object is Secret => keyOf(object) === `Secret/${secret?.secretName}`)?.data;
+    return isDeepStrictEqual(dataIn(objects), dataIn(former));
+  });
+  return hasSameSecrets && isDeepStrictEqual(applied, templateOf(present));
+}
+
+async function isRunning({ client, namespace }: Api, { project }: Converted, service: string): Promise<boolean> {
+  const { items } = await client.list(r.pods, {
+    namespace,
+    labelSelector: `${projectLabel}=${project},${serviceLabel}=${service}`,
+  });
+  return items.some(({ status }) => status?.containerStatuses?.some(({ state }) => state?.running));
+}

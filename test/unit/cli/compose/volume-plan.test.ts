@@ -1,0 +1,64 @@
+/** What `kontiki compose up` does when an image cannot be read, and with containers that an earlier release has started. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { resultOf } from '../../../../src/cli/compose/image-inspection.ts';
+import { decide, type ServiceFacts } from '../../../../src/cli/compose/volume-plan.ts';
+import type { ImageVolumes } from '../../../../src/compose/sections/scope.ts';
+import type { Pod } from '../../../../src/machinery/types.ts';
+import { converted } from '../../compose/project-of.ts';
+
+const workload = (fields: string, volumes: ImageVolumes = { paths: [], isComplete: true }) =>
+  converted(`services: {db: {${fields}}}\nvolumes: {data: {}}`, { imageVolumesOf: () => volumes }).objects.at(-1)!;
+const outcome = (facts: ServiceFacts) => {
+  const decision = decide(facts);
+  return 'refusal' in decision ? 'refused' : [decision.volumes, decision.warning ? 'warned' : 'silent'];
+};
+const failure = { failure: 'no registry' };
+
+test('an unreadable image never means that it has no VOLUME', () => {
+  const wanted = workload('image: a');
+  const unknown = (paths: string[]) => [{ paths, isComplete: false }, 'warned'];
+  const of = (present?: ServiceFacts['present']) => outcome({ wanted, inspection: failure, present });
+  assert.equal(of(), unknown([]));
+  assert.equal(of(workload('image: a', { paths: ['/db'], isComplete: true })), unknown(['/db']));
+  assert.equal(of(workload('image: a, volumes: ["data:/db"]')), unknown([]));
+  assert.equal(of(wanted), [{ paths: [], isComplete: true }, 'warned']);
+  assert.is(of(workload('image: b')), 'refused');
+});
+
+test('a running container of an earlier release is not replaced while it may have data outside volumes', () => {
+  for (const [fields, inspection] of [
+    ['image: a', { paths: ['/db'] }],
+    ['image: a', failure],
+    ['image: a, volumes: [/db]', { paths: [] }],
+    ['image: a, volumes: [/db], read_only: true', { paths: [] }],
+    ['image: a, volumes: ["data:/db", /db/part]', { paths: [] }],
+  ] as [string, ServiceFacts['inspection']][]) {
+    const facts = { wanted: workload(fields), present: workload(fields, 'in-container'), inspection };
+    assert.equal(outcome({ ...facts, earlier: { isUnchanged: true, isRunning: true } }), ['in-container', 'warned'], fields);
+    assert.is(outcome({ ...facts, earlier: { isUnchanged: false, isRunning: true } }), 'refused', fields);
+    assert.type(outcome({ ...facts, earlier: { isUnchanged: false, isRunning: false } })[0], 'object', fields);
+  }
+});
+
+test('a service of an earlier release whose data is in named volumes changes as ever, and its Jobs do not run again', () => {
+  const of = (fields: string, isUnchanged: boolean, isRunning: boolean) =>
+    outcome({
+      wanted: workload(fields),
+      present: workload(fields, 'in-container'),
+      inspection: { paths: ['/db'] },
+      earlier: { isUnchanged, isRunning },
+    });
+  assert.equal(of('image: a, volumes: ["data:/db"]', false, true), [{ paths: ['/db'], isComplete: true }, 'silent']);
+  assert.equal(of('image: a, restart: "no"', true, false), ['in-container', 'silent']);
+});
+
+test('only the report of a node counts as an answer', () => {
+  const of = (state: object) => resultOf({ status: { containerStatuses: [{ state }] } } as Pod, 0);
+  assert.equal(of({ waiting: { reason: 'ImageInspected', message: '["/db"]' } }), { paths: ['/db'] });
+  assert.is(of({ waiting: { reason: 'ContainerCreating' } }), undefined);
+  for (const state of [{ waiting: { reason: 'ErrImagePull' } }, { terminated: { reason: 'StartError' } }])
+    assert.ok('failure' in of(state)!);
+});
+
+test.run();
