@@ -2,10 +2,14 @@
  * The one place that destroys data. User data goes only for a `RemovalReason`: a positive statement of intent, read in full from a source that
  * is known to be current. "Missing", "empty", "unreadable", "unknown" and "older" are not reasons, so the type has no case for them.
  * docs/contributing/data-removal.md lists every caller with what authorizes it.
+ *
+ * No function here deletes through a mount point or follows a symlink: what is behind them belongs to somebody else.
  */
-import { rmSync } from 'node:fs';
+import { lstatSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { KontikiError } from './errors.ts';
 import type { Logger } from './logger.ts';
+import { mountsAt } from './mount-table.ts';
 
 export type RemovalReason =
   /** A person ran this command, such as `kontiki volume purge`. */
@@ -33,7 +37,7 @@ export function destroy<T>(target: string, { reason, logger }: Removal, action: 
   return action();
 }
 
-/** Deletes a file or directory tree with user data. A missing path is no error. */
+/** Deletes a file or directory tree with user data. A missing path is no error. Fails like `removeScratch`. */
 export function removeData(path: string, removal: Removal): Promise<void> {
   return destroy(path, removal, () => removeScratch(path));
 }
@@ -42,11 +46,30 @@ export function removeDataSync(path: string, removal: Removal): void {
   destroy(path, removal, () => removeScratchSync(path));
 }
 
-/** Deletes a file or directory tree that Kontiki created and can create again: bundles, caches, unfinished copies. Never user data. */
-export function removeScratch(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true });
+/**
+ * Deletes a file or directory tree that Kontiki created and can create again: bundles, caches, unfinished copies. Never user data. Fails
+ * with the code 'StillMounted', and deletes nothing, while something is mounted at or below a directory.
+ */
+export async function removeScratch(path: string, { maxRetries = 0 } = {}): Promise<void> {
+  refuseMounted(path);
+  await rm(path, { recursive: true, force: true, maxRetries });
 }
 
 export function removeScratchSync(path: string): void {
+  refuseMounted(path);
   rmSync(path, { recursive: true, force: true });
+}
+
+/** The command that does the work of `removeScratch` in another process, for large trees. For user data, run it inside `destroy`. */
+export function removalCommand(path: string): [command: string, args: string[]] {
+  refuseMounted(path);
+  return ['rm', ['-rf', '--one-file-system', '--', path]];
+}
+
+/** A bind mount from the same file system looks like any other directory, also to `rm --one-file-system`. Only the mount table shows it. */
+function refuseMounted(path: string): void {
+  if (!lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) return;
+  const mounts = mountsAt(path).map(({ point }) => point);
+  if (mounts.length === 0) return;
+  throw new KontikiError('StillMounted', `${path} was not removed: unmount ${mounts.join(', ')} first`, { mounts });
 }

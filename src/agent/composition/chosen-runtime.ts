@@ -2,12 +2,14 @@
  * Which container runtime runs this machine's pods, and its images. When the configuration names another one than before, the former goes on
  * until the machine was drained. What a drain leaves, pods of DaemonSets and static ones, then ends and starts anew.
  */
-import { readdir, rm } from 'node:fs/promises';
+
+import { readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
+import { removeScratch } from '../../lib/removal.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { imageNodesReader, tagReader } from '../api-questions.ts';
 import { endpointFile, leaveRuntime } from '../cri/leave-runtime.ts';
@@ -112,7 +114,7 @@ async function retire(place: RuntimePlace, endpoint: string, pods: readonly PodR
   for (const { netns, shm } of all) {
     for (const folder of [dirname(netns), shm]) {
       await unmountBelow(folder, executor);
-      await rm(folder, { recursive: true, force: true });
+      await removeScratch(folder);
     }
   }
 }

@@ -1,7 +1,8 @@
 /** Deletes folders of the agent: small ones at once, since to start `rm` takes many times as long. */
+
 import { lstatSync, readdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { removalCommand, removeScratch } from '../../lib/removal.ts';
 import type { Executor } from './types.ts';
 
 const entriesMax = 100;
@@ -9,12 +10,12 @@ const entriesMax = 100;
 const bytesMax = 64 * 1024;
 const timeoutMs = 10 * 60_000;
 
-/** Nothing may be mounted below `path`: of another file system there nothing is deleted, and this fails. AgentError 'CommandFailed'. */
+/** Fails with 'StillMounted' while something is mounted below `path`, or with AgentError 'CommandFailed'. */
 export async function deleteAll(executor: Pick<Executor, 'check'>, path: string): Promise<void> {
   // The removal is not synchronous: what was mounted on a folder, and still is for other processes, ends with it. A mirrored volume then writes
   // its last changes, and may need this process for that.
-  if (isSmall(path)) await rm(path, { recursive: true, force: true });
-  else await executor.check('rm', ['-rf', '--one-file-system', path], { timeoutMs });
+  if (isSmall(path)) await removeScratch(path);
+  else await executor.check(...removalCommand(path), { timeoutMs });
 }
 
 function isSmall(path: string): boolean {

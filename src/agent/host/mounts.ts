@@ -2,8 +2,10 @@
  * Finds mount points below a folder in the kernel's table and unmounts them, deepest first. A folder is deleted only when nothing below it
  * is mounted, since deleting through a bind mount would delete the user's files.
  */
-import { existsSync, readFileSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { mountsAt, unescaped } from '../../lib/mount-table.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import { deleteAll } from './deletion.ts';
 import { callNumbers } from './system-calls.ts';
@@ -13,30 +15,7 @@ import type { Executor } from './types.ts';
 export async function mountsBelow(...dirs: string[]): Promise<string[]> {
   // With many pods the table is long, and a new pod has no mounts.
   const present = dirs.filter((dir) => existsSync(dir));
-  if (present.length === 0) return [];
-  const table = readTable();
-  return present.flatMap((dir) => mountPointsBelow(table, dir));
-}
-
-/** Synchronous, since it comes from memory and another thread would take longer. */
-const readTable = () => readFileSync('/proc/self/mountinfo', 'utf8');
-
-/** Parses /proc/PID/mountinfo (proc(5)). */
-export function mountPointsBelow(mountinfo: string, dir: string): string[] {
-  return mountsIn(mountinfo, dir).map(({ point }) => point);
-}
-
-function mountsIn(mountinfo: string, dir: string): { point: string; type: string }[] {
-  const found: { point: string; type: string }[] = [];
-  // The path up to the first character that the table may write in another way. Most lines are of other pods.
-  const literal = /^[^\s\\]*/.exec(dir)![0];
-  for (const line of mountinfo.split('\n')) {
-    if (!line.includes(literal)) continue;
-    const [front = '', back = ''] = line.split(' - ');
-    const point = unescaped(front.split(' ')[4] ?? '');
-    if (point === dir || point.startsWith(`${dir}/`)) found.push({ point, type: back.split(' ')[0]! });
-  }
-  return found.reverse().sort((a, b) => b.point.split('/').length - a.point.split('/').length);
+  return present.length === 0 ? [] : mountsAt(...present).map(({ point }) => point);
 }
 
 const networkTypes = new Set(['nfs', 'nfs4', 'cifs', 'ceph', '9p']);
@@ -72,10 +51,6 @@ export function boundLoops(mountinfo: string): Set<string> {
   return new Set(mountinfo.split('\n').flatMap((line) => /^\S+ \S+ \S+ \S*\/(loop\d+) /.exec(line)?.[1] ?? []));
 }
 
-function unescaped(point: string): string {
-  return point.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
-}
-
 const lockedFlags = ['ro', 'nosuid', 'nodev', 'noexec'];
 
 /**
@@ -101,7 +76,7 @@ const umountMsMax = 20_000;
 
 /** AgentError 'StillMounted' when something below `dir` cannot be unmounted. */
 export async function unmountBelow(dir: string, executor: Executor): Promise<void> {
-  const found = existsSync(dir) ? mountsIn(readTable(), dir) : [];
+  const found = existsSync(dir) ? mountsAt(dir) : [];
   if (found.length === 0) return;
   const points = found.map(({ point }) => point);
   const isPlain = found.every(({ type }) => plainTypes.has(type));

@@ -2,10 +2,13 @@
  * Checkpoints a running container into an archive (KEP-2008): its processes, changed files, and description. The parts have the names that
  * CRI-O uses.
  */
-import { chmod, copyFile, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
+
+import { chmod, copyFile, mkdir, mkdtemp, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { removeScratch } from '../../lib/removal.ts';
+import { sync } from '../../lib/sync.ts';
 import { failure, internalError } from '../../machinery/status.ts';
 import type { Executor } from '../host/types.ts';
 import type { ImageStore } from '../images/types.ts';
@@ -67,10 +70,12 @@ async function write(options: CheckpointOptions, address: ContainerAddress, time
     await executor.check('tar', ['--create', '--file', 'whole.tar', ...parts], { cwd: folder, timeoutMs });
     await chmod(join(folder, 'whole.tar'), 0o600);
     const name = `checkpoint-${address.pod}_${address.namespace}-${container.name}-${checkpointedTime}.tar`;
+    await sync(join(folder, 'whole.tar'));
     await rename(join(folder, 'whole.tar'), join(archives, name));
+    await sync(archives);
     return join(archives, name);
   } finally {
     // An abandoned checkpoint may still be writing, until it finds its folder gone.
-    await rm(folder, { recursive: true, force: true, maxRetries: 5 });
+    await removeScratch(folder, { maxRetries: 5 });
   }
 }

@@ -3,9 +3,11 @@
  * each visible name is a link through `..data`. So readers see either the old files or the new ones. Programs in containers rely on this
  * layout.
  */
+
 import { chmod, chown, mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
+import { removeScratch } from '../../lib/removal.ts';
 
 export interface VolumeFile {
   data: Buffer;
@@ -60,7 +62,7 @@ export async function writeVolume({ dir, files, group, nowMs }: WriteVolumeOptio
   await symlink(folder, join(dir, '..data_new'));
   await rename(join(dir, '..data_new'), join(dir, dataLink));
   await linkNames(dir, files);
-  if (current) await rm(join(dir, current), { recursive: true, force: true });
+  if (current) await removeScratch(join(dir, current));
   return true;
 }
 
@@ -92,6 +94,6 @@ async function linkNames(dir: string, files: VolumeFiles): Promise<void> {
   const present = new Set(await readdir(dir));
   for (const name of wanted) if (!present.has(name)) await symlink(join(dataLink, name), join(dir, name));
   for (const name of present) {
-    if (!name.startsWith('..') && !wanted.has(name)) await rm(join(dir, name), { recursive: true, force: true });
+    if (!name.startsWith('..') && !wanted.has(name)) await removeScratch(join(dir, name));
   }
 }

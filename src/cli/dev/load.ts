@@ -1,8 +1,10 @@
 /** `kontiki dev load`: gives the local cluster an image that Docker or Podman has, or an archive. */
+
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { removeScratchSync } from '../../lib/removal.ts';
 import { pathsOf } from '../../node/config/config.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { importImage } from '../images/image-commands.ts';
@@ -22,7 +24,7 @@ export async function loadImage(image: string, dir: string): Promise<string[]> {
     // Podman says localhost/web:1 of its own web:1, which pods would not find.
     return await give(file, dir, image);
   } finally {
-    rmSync(folder, { recursive: true });
+    removeScratchSync(folder);
   }
 }
 

@@ -1,7 +1,8 @@
 /** Recovers a cluster whose other machines were lost: one machine goes on alone from the best log. */
-import { rmSync } from 'node:fs';
+
 import { join, resolve } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { removeScratchSync } from '../../lib/removal.ts';
 import { readImage, Store, type StoreImage } from '../../store/index.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
 import { readIfExists } from '../disk/durable-file.ts';
@@ -72,7 +73,7 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Lone
   const encrypted = { keyFiles: [...keyFiles, ...from.map((folder) => pathsOf(resolve(folder)).clusterKey)], discard };
   const goOn = async () => {
     const image = await imageOf(plan);
-    rmSync(scratch, { recursive: true });
+    removeScratchSync(scratch);
     return becomeLonePeer({ config, identity, image, term: plan.term, staging, clock, encrypted });
   };
   return progress('creating a cluster from this log', goOn());

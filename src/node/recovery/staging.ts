@@ -3,8 +3,10 @@
  * before it nothing has changed, and after it the remaining steps are carried out here or at the daemon's next start. The
  * replaced files are kept in another folder and never deleted.
  */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { removeScratchSync } from '../../lib/removal.ts';
 import { syncNow } from '../../lib/sync.ts';
 import { writeDurably } from '../disk/durable-file.ts';
 import { RecoveryError } from './errors.ts';
@@ -27,7 +29,7 @@ export function beginStaging(dataDir: string): string {
 }
 
 export function abandonStaging(dataDir: string): void {
-  rmSync(building(dataDir), { recursive: true, force: true });
+  removeScratchSync(building(dataDir));
 }
 
 /**
@@ -55,7 +57,7 @@ export function finishStaging(dataDir: string): string | undefined {
   const from = ready(dataDir);
   if (!existsSync(planFile(dataDir))) {
     // Everything was moved; only the empty folder is left.
-    rmSync(from, { recursive: true, force: true });
+    removeScratchSync(from);
     return undefined;
   }
   const { replaced } = JSON.parse(readFileSync(planFile(dataDir), 'utf8')) as { replaced: string };
@@ -78,7 +80,7 @@ export function finishStaging(dataDir: string): string | undefined {
     syncNow(dataDir);
   }
   rmSync(planFile(dataDir));
-  rmSync(from, { recursive: true });
+  removeScratchSync(from);
   syncNow(dataDir);
   return existsSync(kept) ? kept : undefined;
 }

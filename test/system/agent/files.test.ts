@@ -1,4 +1,5 @@
 /** Files the agent reads and writes: logs, volumes, mount tables, paths inside roots. */
+
 import {
   appendFileSync,
   lstatSync,
@@ -19,7 +20,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { mountPointsBelow, unmountBelow } from '../../../src/agent/host/mounts.ts';
+import { unmountBelow } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import type { FieldValues } from '../../../src/agent/pod-facts/pod-fields.ts';
 import { podPaths, readRecord } from '../../../src/agent/pod-facts/record.ts';
@@ -31,6 +32,7 @@ import { giveToGroup } from '../../../src/agent/volumes/ownership.ts';
 import { volumeFiles } from '../../../src/agent/volumes/payload.ts';
 import { bindSubPath } from '../../../src/agent/volumes/sub-path.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { mountsIn } from '../../../src/lib/mount-table.ts';
 import { withMethods } from '../../../src/lib/with-methods.ts';
 import type { ConfigMap, Pod } from '../../../src/machinery/types.ts';
 
@@ -200,7 +202,10 @@ test('mount points below a folder are found deepest first', () => {
   const table = ['/a', '/a/b', '/a/b/c', '/ab', '/a/with\\040space']
     .map((point, index) => `${index} 1 0:1 / ${point} rw - tmpfs x rw`)
     .join('\n');
-  assert.equal(mountPointsBelow(table, '/a'), ['/a/b/c', '/a/with space', '/a/b', '/a']);
+  assert.equal(
+    mountsIn(table, '/a').map(({ point }) => point),
+    ['/a/b/c', '/a/with space', '/a/b', '/a'],
+  );
 });
 
 test('links inside a root never lead out of it', async () => {

@@ -1,14 +1,14 @@
 /** What the executor process does itself, in place of a command. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { deleteAll } from '../../../src/agent/host/deletion.ts';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { mountsBelow, unmountBelow } from '../../../src/agent/host/mounts.ts';
+import { mountsBelow, removeTree, unmountBelow } from '../../../src/agent/host/mounts.ts';
 import { changeNetwork, makeNamespaces, mountFileSystem } from '../../../src/agent/host/system-calls.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { insideMessages } from '../../../src/agent/network/netlink.ts';
@@ -105,6 +105,41 @@ test('folders are deleted whatever they hold, but not what is mounted in them', 
     await unmountBelow(doomed, executor);
   }
 });
+
+/** A pod directory behind a symlink, with a bind mount of a user's directory from the same file system, as a subPath of a hostPath is. */
+async function withBoundPod(work: (pod: string) => Promise<void>): Promise<void> {
+  const base = mkdtempSync(join(folder, 'bound-'));
+  const script = 'mkdir -p disk/pod/sub user && touch user/kept && ln -s disk pods && mount --bind user disk/pod/sub';
+  execFileSync('sh', ['-c', script], { cwd: base });
+  try {
+    await work(join(base, 'pods/pod'));
+  } finally {
+    await unmountBelow(base, executor);
+  }
+  assert.ok(existsSync(join(base, 'user/kept')));
+}
+
+test('nothing is deleted through a bind mount from the same file system', () =>
+  withBoundPod(async (pod) => {
+    assert.match(await refusal(deleteAll(executor, pod)), join(pod, 'sub'));
+    execFileSync('sh', ['-c', 'seq 200 | xargs touch'], { cwd: pod });
+    assert.match(await refusal(deleteAll(executor, pod)), join(pod, 'sub'));
+  }));
+
+test('mounts are found and unmounted behind a symlinked parent directory', () =>
+  withBoundPod(async (pod) => {
+    assert.equal(await mountsBelow(pod), [join(pod, 'sub')]);
+    await removeTree(pod, executor);
+    assert.not.ok(existsSync(pod));
+  }));
+
+test('a symlink is removed, and what is mounted behind it stays', () =>
+  withBoundPod(async (pod) => {
+    const link = join(folder, 'link');
+    symlinkSync(pod, link);
+    await removeTree(link, executor);
+    assert.equal([existsSync(link), existsSync(join(pod, 'sub/kept'))], [false, true]);
+  }));
 
 test('the first message that the kernel refuses is told, and ends the change', async () => {
   const net = file('net');
