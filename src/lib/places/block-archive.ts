@@ -5,9 +5,11 @@
  * Encrypted ones are made by machines that cannot read them (docs/adr/0032-encrypted-backups.md). So that these still know which blocks are there,
  * and which no backup needs, the list names the files of its blocks openly, by names that tell nothing of their content.
  */
+
 import { createHash, createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
 import { zstdCompress, zstdDecompress } from 'node:zlib';
+import { systemClock } from '../clock.ts';
 import { errorMessage } from '../errors.ts';
 import { encrypted, noSecrets, readable, type Secrets } from './encryption.ts';
 import { type BackupPlace, PlaceError } from './place.ts';
@@ -53,6 +55,8 @@ const atOnce = 4;
 
 const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)];
 const sha256 = (content: Uint8Array) => createHash('sha256').update(content).digest('hex');
+/** Other files among the blocks are not Kontiki's. */
+const blockName = /^[0-9a-f]{64}$/;
 const listMax = 256 << 20;
 
 /** `blocks` gives the whole file in blocks of `blockBytes`, the last one shorter. Resolves with the backup's name, and what was new in it. */
@@ -142,7 +146,7 @@ async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
 /** Removes all but the latest `keep` backups, then the blocks that no other needs. */
 export async function removeOldArchives({ place, folder, id }: Archive, keep: number): Promise<void> {
   const names = (await place.list(folder)).map(({ name }) => name);
-  const old = superfluous(names, id, archiveKind, keep);
+  const old = superfluous(names, id, archiveKind, keep, systemClock.wallMs());
   if (old.length === 0) return;
   const needed = new Set<string | null>();
   for (const name of names) {
@@ -152,7 +156,7 @@ export async function removeOldArchives({ place, folder, id }: Archive, keep: nu
   // In this order a backup that is there is always whole.
   for (const name of old) await place.remove(`${folder}/${name}`);
   for (const { name } of await place.list(`${folder}/${id}`)) {
-    if (!needed.has(name)) await place.remove(`${folder}/${id}/${name}`);
+    if (blockName.test(name) && !needed.has(name)) await place.remove(`${folder}/${id}/${name}`);
   }
 }
 

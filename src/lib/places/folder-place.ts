@@ -1,9 +1,11 @@
 /** Backups in a folder of this machine, on whatever is mounted there. */
+
 import { createReadStream } from 'node:fs';
 import { access, constants, mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCode } from '../errors.ts';
 import { replaceFile } from '../output.ts';
+import { sync } from '../sync.ts';
 import { type BackupPlace, PlaceError, type Stored } from './place.ts';
 
 const readBytes = 1 << 20;
@@ -81,7 +83,7 @@ export class FolderPlace implements BackupPlace {
   ): Promise<T> {
     const file = this.#path(name);
     const folder = dirname(file);
-    if (folder !== this.#options.folder) await mkdir(folder, { recursive: true, mode: 0o700 });
+    if (folder !== this.#options.folder) await makeDurably(folder);
     try {
       return await replaceFile(file, bytes, (written) =>
         check(createReadStream(written, { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>),
@@ -119,6 +121,13 @@ export class FolderPlace implements BackupPlace {
     const what = found ? `${folder} is no folder` : `there is no folder ${folder}`;
     throw new PlaceError('NoPlace', `${what}: mount its disk, or make it there with mkdir`);
   }
+}
+
+/** A new directory's name is in its parent, so syncing a backup and its directory is not enough. */
+async function makeDurably(folder: string): Promise<void> {
+  const first = await mkdir(folder, { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let made = folder; made.startsWith(first); made = dirname(made)) await sync(dirname(made));
 }
 
 const ifMissing =

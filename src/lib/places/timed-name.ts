@@ -12,8 +12,13 @@ export function readTimedName(name: string, kind: string): { savedAt: string; id
   return id === undefined || found !== kind ? undefined : { savedAt: `${day}T${hours}:${minutes}:${seconds}Z`, id };
 }
 
-/** The backups of one maker beyond its latest `keep`; never the last one. */
-export function superfluous(names: readonly string[], id: string, kind: string, keep: number): string[] {
-  const own = names.filter((name) => readTimedName(name, kind)?.id === id);
-  return own.sort().slice(0, -Math.max(1, keep));
+/**
+ * The backups of one maker beyond its latest `keep`; never the last one. A backup dated after `nowMs` means that a clock is or was wrong, and
+ * then the names do not show which is newer. So `keep` backups stay on each side of now.
+ */
+export function superfluous(names: readonly string[], id: string, kind: string, keep: number, nowMs: number): string[] {
+  const own = names.filter((name) => readTimedName(name, kind)?.id === id).sort();
+  const now = timedName(nowMs, id, kind);
+  const sides = [own.filter((name) => name <= now), own.filter((name) => name > now)];
+  return sides.flatMap((side) => side.slice(0, -Math.max(1, keep)));
 }

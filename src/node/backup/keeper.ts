@@ -1,10 +1,12 @@
 /** Makes a backup of the cluster's state whenever one is due and no other machine does. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { attempts } from '../../lib/attempts.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { BackupSettings } from '../../lib/places/index.ts';
+import { destroy } from '../../lib/removal.ts';
 import { NodeError } from '../errors.ts';
 import type { BackupBook, BackupNews, LastBackup, Maker } from './book.ts';
 import { backupName } from './names.ts';
@@ -182,7 +184,9 @@ export class BackupKeeper {
       };
       await steps.attempt(save());
       // Old backups go even after a failure: the disk may be full, and `keep` lower than before. Only who surely has the turn may remove anything.
-      await steps.attempt(confirm().then(() => run({ place, clusterId, keep }, undefined, limited)));
+      const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
+      const removeOld = () => run({ place, clusterId, keep }, undefined, limited);
+      await steps.attempt(confirm().then(() => destroy(`backups in ${place.to} beyond the latest ${keep}`, removal, removeOld)));
       steps.end();
       await this.#tell(undefined, signal);
       return saved!;

@@ -11,5 +11,5 @@ export const backupOf = (name: string) => readTimedName(name, kind);
 
 export const isOfCluster = (clusterId: string) => (name: string) => backupOf(name)?.id === shortId(clusterId);
 
-export const oldBackups = (names: readonly string[], clusterId: string, keep: number) =>
-  superfluous(names, shortId(clusterId), kind, keep);
+export const oldBackups = (names: readonly string[], clusterId: string, keep: number, nowMs: number) =>
+  superfluous(names, shortId(clusterId), kind, keep, nowMs);

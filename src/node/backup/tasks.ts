@@ -47,7 +47,7 @@ export async function saveBackup(place: BackupPlace, name: string, content: Asyn
 export async function removeOld(place: BackupPlace, clusterId: string, keep: number): Promise<{ removed: string[] }> {
   await place.tidy('', isOfCluster(clusterId));
   const names = (await place.list('')).map(({ name }) => name);
-  const removed = oldBackups(names, clusterId, keep);
+  const removed = oldBackups(names, clusterId, keep, systemClock.wallMs());
   for (const name of removed) await place.remove(name);
   return { removed };
 }

@@ -127,4 +127,17 @@ test('a file that breaks off makes no backup; a block that has changed is told',
   });
 });
 
+test("retention keeps a new backup beside one dated in the future, and a user's file among the blocks", async () => {
+  await withArchive(async (folder, archive) => {
+    await archiveFile(archive, Date.UTC(2999, 0), blocks('aaaa'), {}, 4);
+    const old = await archiveFile(archive, 0, blocks('bbbb'), {}, 4);
+    const { name } = await archiveFile(archive, day, blocks('cccc'), {}, 4);
+    writeFileSync(join(folder, archive.id, 'notes.txt'), 'mine');
+    await removeOldArchives(archive, 1);
+    assert.is(readFileSync(join(folder, archive.id, 'notes.txt'), 'utf8'), 'mine');
+    assert.is(await contentOf(archive, name), 'cccc');
+    assert.not.ok(readdirSync(folder).includes(old.name));
+  });
+});
+
 test.run();
