@@ -2,14 +2,16 @@
  * The audit log file: one line of JSON for each event, written in the background. A full file is renamed to the current time; old
  * and surplus files are deleted. When the disk is too slow or fails, events are lost and counted.
  */
+
 import { mkdirSync, readdirSync } from 'node:fs';
-import { appendFile, rename, rm, stat } from 'node:fs/promises';
+import { appendFile, rename, stat } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
 import type { AuditEvent, AuditSink } from '../../api/audit/audit.ts';
 import { BoundedQueue } from '../../lib/bounded-queue.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { removeData } from '../../lib/removal.ts';
 import { SettledClock } from '../../lib/settled-clock.ts';
 import { apiMetrics } from '../../machinery/metrics/declarations.ts';
 import { daemonMeters } from '../../machinery/metrics/meters.ts';
@@ -118,18 +120,17 @@ export class AuditLog implements AuditSink {
   }
 
   async #setAside(): Promise<void> {
-    const { file, maxBackups, maxAgeDays, clock } = this.#options;
+    const { file, maxBackups, maxAgeDays, clock, logger } = this.#options;
     const [folder, extension] = [dirname(file), extname(file)];
     const stem = `${basename(file, extension)}-`;
     let stampMs = clock.wallMs();
     const nameOf = () => `${stem}${nameOfTime(stampMs)}${extension}`;
     // Files of this moment have names up to here.
     const latest = `${stem}${nameOfTime(stampMs + sameTimeMax - 1)}${extension}`;
-    const others = () =>
-      byAge(
-        readdirSync(folder).filter((name) => name.startsWith(stem) && name.endsWith(extension)),
-        latest,
-      );
+    // The directory may hold other logs whose names begin alike.
+    const isRotated = (name: string) =>
+      name.startsWith(stem) && name.endsWith(extension) && timeName.test(name.slice(stem.length, name.length - extension.length));
+    const others = () => byAge(readdirSync(folder).filter(isRotated), latest);
     const last = others().findLast((name) => name <= latest) ?? '';
     // Names must sort by age, even when several files are rotated at once.
     for (let step = 0; nameOf() <= last && step < sameTimeMax; step++) stampMs++;
@@ -139,7 +140,10 @@ export class AuditLog implements AuditSink {
     const backups = others();
     const tooMany = maxBackups > 0 ? backups.slice(0, -maxBackups) : [];
     const tooOld = maxAgeDays > 0 ? backups.filter((name) => name.slice(stem.length) < nameOfTime(sinceMs)) : [];
-    for (const name of new Set([...tooMany, ...tooOld])) await rm(join(folder, name), { force: true });
+    for (const name of new Set([...tooMany, ...tooOld])) {
+      const setting = tooMany.includes(name) ? 'audit.maxBackups' : 'audit.maxAgeDays';
+      await removeData(join(folder, name), { reason: { type: 'retention', setting }, logger });
+    }
   }
 
   #lose(count: number): void {
@@ -159,6 +163,7 @@ function byAge(names: string[], latest: string): string[] {
   return [...ahead, ...sorted.slice(0, sorted.length - ahead.length)];
 }
 
+const timeName = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/;
 const nameOfTime = (ms: number) => new Date(ms).toISOString().slice(0, -1).replaceAll(':', '-');
 
 const sizeOf = async (file: string): Promise<number> => (await stat(file).catch(ignoring('ENOENT')))?.size ?? 0;

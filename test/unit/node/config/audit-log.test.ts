@@ -1,5 +1,5 @@
 /** The audit log's file: whole lines, set aside when full, what is too much is deleted, what is lost is counted. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -123,6 +123,16 @@ test('what does not fit in the queue, and what the disk refuses, is counted', as
   refused.record(event(1));
   await refused.flush();
   assert.is(refused.lost, 1);
+});
+
+test('retention deletes rotated files only, not other logs whose names begin alike', async () => {
+  const others = ['audit-2019.log', 'audit-node2.log', 'audit-node2-2020-01-01T00-00-00.000.log'];
+  for (const name of others) writeFileSync(join(folder, name), 'mine');
+  const { log } = logIn(join(folder, 'audit.log'));
+  for (let number = 0; number < 5; number++) log.record(event(number, 'x'.repeat(600_000)));
+  await log.flush();
+  const names = readdirSync(folder);
+  assert.equal([others.filter((name) => names.includes(name)), names.length], [others, others.length + 3]);
 });
 
 test.run();
