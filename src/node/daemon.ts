@@ -181,7 +181,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
     const self = await membership.ownRecord();
     if ((await membership.enter(self, join)) === 'replaced') {
       await started.disposeAsync();
-      finishReplacement(config.dataDir, paths, identity);
+      finishReplacement(config.dataDir, paths, identity, logger);
       return await startControlPlane(options);
     }
     const diskWatch = watchDiskSpace(disk, { peer, clock: aligned, logger });

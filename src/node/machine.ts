@@ -2,20 +2,22 @@
  * Runs the daemon that fits this machine's role, control-plane member or worker, and switches when the leader changes the role. A
  * switch restarts everything but the process: containers run on, and the other machines are told beforehand.
  */
-import { rmSync } from 'node:fs';
+
+import { existsSync, rmSync } from 'node:fs';
 import { readTerm } from '../consensus/index.ts';
 import { daemonClock } from '../lib/aligned-clock.ts';
 import { assert } from '../lib/assert.ts';
 import { systemClock } from '../lib/clock.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
+import { removeDataSync } from '../lib/removal.ts';
 import { AddressWatch } from './config/address-watch.ts';
 import { ownAddresses } from './config/addresses.ts';
 import { type NodePaths, pathsOf, setNodeIp } from './config/config.ts';
 import { type Daemon, type DaemonOptions, startControlPlane } from './daemon.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { readIfExists } from './disk/durable-file.ts';
-import { makePrivate } from './disk/private-folder.ts';
+import { makePrivate, refuseTakenNames } from './disk/private-folder.ts';
 import { NodeError } from './errors.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from './identity.ts';
 import { firstAddress } from './late-network.ts';
@@ -26,7 +28,7 @@ import { demandDisk, foundOrReturn } from './members/entering/founding-check.ts'
 import { isOfCluster, type MembershipNote, readNote, returnBy } from './members/membership-note.ts';
 import { ClusterRelay } from './members/workers/cluster-relay.ts';
 import type { Member } from './peer/peer-protocol.ts';
-import { finishStaging } from './recovery/staging.ts';
+import { finishStaging, isStaged } from './recovery/staging.ts';
 import { checkStart } from './start-checks.ts';
 import { startWorker } from './worker-daemon.ts';
 
@@ -75,6 +77,7 @@ class Machine implements Daemon {
     for (const warning of warnings) this.#logger.warn({}, warning);
     const note = readNote(config);
     if (!newCluster) demandDisk(config, note, readIdentity(this.#paths));
+    if (!note && !readIdentity(this.#paths) && !isStaged(dataDir)) refuseTakenNames(dataDir);
     try {
       const foreign = makePrivate(dataDir);
       if (foreign.length > 0) {
@@ -255,6 +258,7 @@ class Machine implements Daemon {
   /** Runs at each start of a worker, because a crash may have interrupted it. What a thief could use goes, too. */
   #dropState(): void {
     const { raft, store, past, clusterKey, kubeconfig } = this.#paths;
-    for (const piece of [raft, store, past, clusterKey, kubeconfig]) rmSync(piece, { recursive: true, force: true });
+    const removal = { reason: { type: 'superseded', by: 'the control-plane nodes' }, logger: this.#logger } as const;
+    for (const piece of [raft, store, past, clusterKey, kubeconfig]) if (existsSync(piece)) removeDataSync(piece, removal);
   }
 }

@@ -2,10 +2,12 @@
  * Closes a data folder to other users of the machine. It holds keys, Secrets of pods, and sockets that ask nobody for a name. Earlier releases
  * did so only when they made it themselves.
  */
-import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+
+import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { errorCode } from '../../lib/errors.ts';
 import { pathsOf } from '../config/config.ts';
+import { NodeError } from '../errors.ts';
 
 /** What is there beside the names of `pathsOf`: the reserve, snapshots that come in, what recoveries and repairs keep, and a disk's own. */
 const others = /^(reserve|incoming|recovery|replaced|damaged|lost\+found)/;
@@ -23,6 +25,21 @@ export function makePrivate(dataDir: string): string[] {
   if (foreign.length === 0) close(dataDir);
   return foreign;
 }
+
+/**
+ * Checks a data directory before its first use. Kontiki later empties or deletes these directories, so what is in them must be its own. Throws
+ * NodeError 'InvalidConfig'.
+ */
+export function refuseTakenNames(dataDir: string): void {
+  const { raft, store, past, repositories, upgrade } = pathsOf(dataDir);
+  const taken = [raft, store, past, repositories, upgrade].filter(holdsData);
+  if (taken.length === 0) return;
+  const cause = `dataDir ${dataDir} belongs to no node, but has files in ${taken.join(', ')}, which Kontiki would delete`;
+  throw new NodeError('InvalidConfig', `${cause}: set dataDir to a directory of its own, or move them away`, { dataDir, taken });
+}
+
+const holdsData = (path: string): boolean =>
+  existsSync(path) && (!statSync(path).isDirectory() || readdirSync(path).some((name) => name !== 'lost+found'));
 
 function close(path: string): void {
   try {

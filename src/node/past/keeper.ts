@@ -2,10 +2,12 @@
  * Keeps the history of the cluster's state on this machine: writes what the recorder gathers, drops what is beyond the limits, and copies from
  * other machines what is missing here, after this one joined or got a new copy of the state.
  */
+
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import { SettledClock } from '../../lib/settled-clock.ts';
 import type { Archive, PastFile } from '../../store/past/archive.ts';
@@ -150,7 +152,12 @@ export class PastKeeper {
     this.#flushing = false;
     const limits = this.#limits();
     const dropped = limits ? surplus(archive.files, limits) : [];
-    for (const file of dropped) await archive.remove(file);
+    const reason: RemovalReason = low ? { type: 'disk-pressure' } : { type: 'retention', setting: 'history' };
+    if (dropped.length > 0) {
+      await destroy(`${dropped.length} files of the history`, { reason, logger }, async () => {
+        for (const file of dropped) await archive.remove(file);
+      });
+    }
     if (low && dropped.length > 0)
       logger.warn({ files: dropped.length }, 'the disk is full: the history of the state was dropped');
     if (!low) await this.#complete(signal);

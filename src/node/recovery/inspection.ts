@@ -68,7 +68,8 @@ export async function inspectFolder(folder: string, scratch: string): Promise<In
 async function copyOf(folder: string, scratch: string, name: string): Promise<string> {
   const copy = join(scratch, name);
   await mkdir(scratch, { recursive: true, mode: 0o700 });
-  await cp(folder, copy, { recursive: true });
+  // A copied symlink would lead the recovery's writes to the original.
+  await cp(folder, copy, { recursive: true, dereference: true });
   return copy;
 }
 

@@ -20,6 +20,9 @@ const building = (dataDir: string) => join(dataDir, 'recovery.new');
 const ready = (dataDir: string) => join(dataDir, 'recovery.ready');
 const planFile = (dataDir: string) => join(ready(dataDir), 'plan.json');
 
+/** Whether a committed replacement is still to be finished. */
+export const isStaged = (dataDir: string): boolean => existsSync(planFile(dataDir));
+
 /** Returns an empty folder for the new pieces. Removes the rest of an interrupted attempt. */
 export function beginStaging(dataDir: string): string {
   const folder = building(dataDir);

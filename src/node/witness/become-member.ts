@@ -53,7 +53,7 @@ export async function becomeMember({ config, paths, identity, members, reason, j
     };
     if (reason !== undefined) {
       await askForReplacement({ paths, identity, self, members, reason, ask, clock: systemClock, logger });
-      finishReplacement(config.dataDir, paths, identity);
+      finishReplacement(config.dataDir, paths, identity, logger);
       return members;
     }
     if (!join) return members;

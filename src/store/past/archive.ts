@@ -151,15 +151,17 @@ export class Archive {
       const isGone = errorCode(error) === 'ENOENT';
       if (!isGone && !isDamage(error)) throw error;
       // Whoever meets the damage at the same time waits as well.
-      if (!isGone) this.#mending ??= this.#mend(file);
+      if (!isGone) this.#mending ??= this.#mend(file, errorCode(error) === 'EIO');
       await this.#mending;
       throw new StoreError('PastFileGone', 'a file of the history on this machine is gone', { file: file.name }, error);
     }
   }
 
-  async #mend(file: PastFile): Promise<void> {
+  /** An I/O error may pass, so such a file stays on disk and is tried again after the next start. */
+  async #mend(file: PastFile, isUnreadable: boolean): Promise<void> {
     try {
-      await this.remove(file);
+      if (isUnreadable) this.#files = this.#files.filter((other) => other !== file);
+      else await this.remove(file);
       await this.onDamaged?.(file);
     } finally {
       this.#mending = undefined;

@@ -4,12 +4,15 @@
  * the old one by it, sets the damaged files aside, and returns as a newcomer that the leader makes a voter when it has caught up.
  * docs/adr/0006-damaged-log.md explains why this is safe.
  */
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+
+import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { isCorruption } from '../../../lib/corruption.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { removeDataSync } from '../../../lib/removal.ts';
+import { syncNow } from '../../../lib/sync.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
 import type { NodePaths } from '../../config/config.ts';
 import { writeDurably } from '../../disk/durable-file.ts';
@@ -27,6 +30,8 @@ const roundMs = 1_000;
 const addressesMax = 4;
 /** How many folders of damaged files are kept; older ones are deleted. */
 const keptMax = 3;
+/** The data directory may also hold a user's files, and a directory that was renamed is meant to stay. */
+const damagedName = /^damaged-\d{8}T\d{9}Z$/;
 
 /**
  * Opens the state. An unreadable state is set aside and replaced by an empty one. The log then fills it; if the log does not
@@ -127,7 +132,7 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
  * Sets the damaged files aside and takes the new identity. Log and state must be closed. Can be repeated after a crash at any
  * point, because the identity is written last.
  */
-export function finishReplacement(dataDir: string, paths: NodePaths, identity: Identity): void {
+export function finishReplacement(dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
   const { replacement: next } = identity;
   if (!next) throw new TypeError('no replacement was begun');
   setAside(dataDir, next.folder, [paths.raft, paths.store]);
@@ -135,7 +140,7 @@ export function finishReplacement(dataDir: string, paths: NodePaths, identity: I
   const { incarnation, nodeName, witness } = identity;
   const { id, privateKey } = next;
   saveIdentity(paths, { id, privateKey, incarnation, nodeName, member: true, founder: false, ...(witness && { witness }) });
-  dropOldest(dataDir);
+  dropOldest(dataDir, next.folder, logger);
 }
 
 /** Moves existing pieces into a folder below `dataDir`. */
@@ -145,13 +150,18 @@ function setAside(dataDir: string, folder: string, pieces: readonly string[]): v
   for (const piece of pieces) {
     const target = join(kept, piece.slice(dataDir.length + 1));
     if (!existsSync(piece)) continue;
-    // An interrupted attempt has moved the damaged piece already. This one was made since and is empty.
-    if (existsSync(target)) rmSync(piece, { recursive: true });
-    else renameSync(piece, target);
+    // An interrupted attempt may have moved the damaged piece already. What was made since is kept beside it.
+    let free = target;
+    for (let number = 2; existsSync(free); number++) free = `${target}.${number}`;
+    renameSync(piece, free);
   }
+  syncNow(kept);
+  syncNow(dataDir);
 }
 
-function dropOldest(dataDir: string): void {
-  const folders = readdirSync(dataDir).filter((name) => name.startsWith('damaged-'));
-  for (const name of folders.sort().slice(0, -keptMax)) rmSync(join(dataDir, name), { recursive: true });
+/** `latest` stays even if a wrong clock gave it the oldest name. */
+function dropOldest(dataDir: string, latest: string, logger: Logger): void {
+  const earlier = readdirSync(dataDir).filter((name) => damagedName.test(name) && name !== latest);
+  const reason = { type: 'retention', setting: `the latest ${keptMax} damaged-… directories` } as const;
+  for (const name of earlier.sort().slice(0, 1 - keptMax)) removeDataSync(join(dataDir, name), { reason, logger });
 }

@@ -1,8 +1,10 @@
 /** Every file that a daemon keeps about itself: killed or without power at any moment, it finds the old content or the new one. */
+
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { silentLogger } from '../../../../src/lib/logger.ts';
 import { pathsOf } from '../../../../src/node/config/config.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../src/node/disk/cluster-key-file.ts';
 import { writeDurably } from '../../../../src/node/disk/durable-file.ts';
@@ -97,12 +99,12 @@ test('a damaged machine never speaks for its old identity with an empty log, kil
         fill(folder, 'old');
         saveIdentity(paths, spent);
       },
-      () => finishReplacement(folder, paths, spent),
+      () => finishReplacement(folder, paths, spent, silentLogger),
       () => {
         const found = readIdentity(paths)!;
         if (found.id === 'old') {
           assert.equal(found.replacement, next);
-          finishReplacement(folder, paths, found);
+          finishReplacement(folder, paths, found, silentLogger);
         }
         assert.is(readIdentity(paths)?.id, 'next');
         assert.not.ok(existsSync(paths.raft) || existsSync(paths.store));
@@ -112,7 +114,7 @@ test('a damaged machine never speaks for its old identity with an empty log, kil
     fill(folder, 'old');
     rmSync(join(folder, 'damaged-1'), { recursive: true });
     assert.equal(
-      notDurable(() => finishReplacement(folder, paths, spent)),
+      notDurable(() => finishReplacement(folder, paths, spent, silentLogger)),
       [],
     );
   });

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { makePrivate } from '../../../../src/node/disk/private-folder.ts';
+import { makePrivate, refuseTakenNames } from '../../../../src/node/disk/private-folder.ts';
+import type { NodeError } from '../../../../src/node/errors.ts';
 
 let dataDir: string;
 test.before.each(() => {
@@ -25,6 +26,16 @@ test('a folder that others use, too, stays open, but not ours in it', () => {
   mkdirSync(join(dataDir, 'music'), { mode: 0o755 });
   assert.equal(makePrivate(dataDir), ['music']);
   assert.equal([modeOf(), modeOf('music'), modeOf('run'), modeOf('agent')], ['755', '755', '700', '700']);
+});
+
+test('a data directory is refused when its user has files under a name that Kontiki deletes', () => {
+  mkdirSync(join(dataDir, 'store'));
+  refuseTakenNames(dataDir);
+  writeFileSync(join(dataDir, 'store', 'orders.csv'), 'mine');
+  assert.throws(
+    () => refuseTakenNames(dataDir),
+    ({ code, fields }: NodeError) => code === 'InvalidConfig' && String(fields.taken) === join(dataDir, 'store'),
+  );
 });
 
 test.run();

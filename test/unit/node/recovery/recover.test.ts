@@ -1,6 +1,6 @@
 /** Restoring and recovering with data folders made without daemons: what is chosen, what is kept, what is shut out. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -338,6 +338,18 @@ test("restore: encrypted secrets need the cluster key, which is then the new mac
       assert.match(made.key, /PRIVATE KEY/, 'nobody knows the former authority any more: there is a new one');
       assert.is(store.list('/registry/core/configmaps/').records.length, 5);
     });
+  });
+});
+
+test('recover: the state in a directory of --from is only read, also behind a symlink', async () => {
+  await withFolder(async (dir) => {
+    const [own, other, disk] = [join(dir, 'one'), join(dir, 'two'), join(dir, 'disk')];
+    await writePeer(own, peer('one', 3));
+    await writePeer(other, peer('two', 6, { applied: 4 }));
+    renameSync(join(other, 'store'), disk);
+    symlinkSync(disk, join(other, 'store'));
+    await recoverIn(own, [other]);
+    assert.is(await readStore(other, ({ applied }) => applied.index), 4);
   });
 });
 

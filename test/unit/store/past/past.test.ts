@@ -276,4 +276,13 @@ test('old parts go with their state; changes whose state was damaged stay as lon
   assert.equal([gone([files[1]!], 50), gone([files[1]!], 50, 0)], [[], ['changes-1']]);
 });
 
+test('a file that the disk cannot read now is not deleted', async () => {
+  const folder = new MemoryFolder();
+  const archive = await Archive.open(folder);
+  const file = await archive.add('changes-1-2-0-0', [Buffer.from('content')]);
+  folder.read = () => Promise.reject(Object.assign(new Error('i/o error'), { code: 'EIO' }));
+  assert.is(await archive.changesIn(file).catch(({ code }) => code), 'PastFileGone');
+  assert.equal([archive.files, [...folder.files.keys()]], [[], [file.name]]);
+});
+
 test.run();

@@ -98,7 +98,7 @@ test('the new identity gets the name and the place, the old one is to leave, and
     addresses: record('old', 'one').addresses,
   });
   assert.is(Buffer.from(store.get(nodeNameKey('one'))!.value).toString(), JSON.stringify(id));
-  finishReplacement(dataDir, paths, identity);
+  finishReplacement(dataDir, paths, identity, logger);
   assert.equal([existsSync(paths.raft), existsSync(paths.store)], [false, false]);
   assert.equal(readdirSync(join(dataDir, folder)).sort(), ['damage.json', 'raft', 'store']);
   const next = readIdentity(paths)!;
@@ -115,11 +115,11 @@ test('a crash at any point leaves the old identity spent, and the rest is done a
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('old') }] });
   await replace();
   assert.is(recordIn(store, again.replacement!.id)?.nodeName, 'one');
-  finishReplacement(dataDir, paths, again);
+  finishReplacement(dataDir, paths, again, logger);
   // The crash came before the new identity was on disk, and the next start has opened an empty state meanwhile.
   saveIdentity(paths, again);
   mkdirSync(paths.store);
-  finishReplacement(dataDir, paths, again);
+  finishReplacement(dataDir, paths, again, logger);
   assert.is(readFileSync(join(dataDir, again.replacement!.folder, 'store', 'content'), 'utf8'), paths.store);
   assert.is(existsSync(paths.store), false);
   assert.is(readIdentity(paths)?.id, again.replacement!.id);
@@ -204,12 +204,14 @@ test('a state that cannot be read is set aside; at most three such folders are k
   await opened.close();
   const aside = () => readdirSync(dataDir).filter((name) => name.startsWith('damaged-'));
   assert.is(aside().length, 1);
-  for (const year of ['1999', '2000', '2001']) mkdirSync(join(dataDir, `damaged-${year}`));
+  const named = (year: number) => `damaged-${year}0101T000000000Z`;
+  const [first = ''] = aside();
+  for (const name of [named(1999), named(2000), named(2001), 'damaged-0-photos']) mkdirSync(join(dataDir, name));
   const identity = readIdentity(paths)!;
-  identity.replacement = { id: 'new', privateKey: 'k', folder: 'damaged-2002', reason: 'rot' };
-  finishReplacement(dataDir, paths, identity);
-  assert.equal(aside().length, 3);
-  assert.ok(aside().includes('damaged-2002') && !aside().includes('damaged-1999'));
+  // The clock is behind.
+  identity.replacement = { id: 'new', privateKey: 'k', folder: named(1970), reason: 'rot' };
+  finishReplacement(dataDir, paths, identity, logger);
+  assert.equal(aside().sort(), ['damaged-0-photos', named(1970), named(2001), first]);
 });
 
 test.run();
