@@ -1,4 +1,5 @@
 /** The local cluster for people who are not root but may use Docker or Podman: each peer is a container of Kontiki's image. */
+
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,6 +7,7 @@ import { delay, systemClock } from '../../lib/clock.ts';
 import * as r from '../../machinery/resources.ts';
 import { readIfExists } from '../../node/disk/durable-file.ts';
 import { withApi } from '../client/api-access.ts';
+import { refuseExisting } from '../lab-state/ownership.ts';
 import { CliError } from '../terminal/errors.ts';
 
 const image = 'kontiki';
@@ -63,6 +65,7 @@ export class ContainerCluster {
     const there = this.peers();
     if (there.length > 0)
       throw new CliError('LabExists', `${there.join(', ')} are there already; remove them with: kontiki dev down`);
+    if (!ContainerCluster.in(this.#dir)) refuseExisting(this.#dir, ['kubeconfig']);
     try {
       mkdirSync(this.#dir, { recursive: true });
       writeFileSync(noteIn(this.#dir), this.#engine);

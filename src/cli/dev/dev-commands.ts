@@ -13,6 +13,7 @@ import { LabNetwork } from '../lab/network.ts';
 import { movePeer, onPeer, signalPeer, startPeer, statusOf, statusWhenReady, stopPeer, trySignal } from '../lab/peers.ts';
 import { healDisk, slowDisk, slowDiskMsMax } from '../lab/slow-disk.ts';
 import { run } from '../lab-state/commands.ts';
+import { readOwnLab } from '../lab-state/ownership.ts';
 import { readPorts } from '../lab-state/ports.ts';
 import { isAlive, type LabPeer, type LabState, labDirDefault, labExists, peerOf, pidOf, readLab } from '../lab-state/state.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
@@ -60,7 +61,7 @@ export function addDevCommands(program: Command): void {
     const [{ alone }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../lab/lab.ts')]);
     await withProgress(
       'stopping the local cluster',
-      alone(dir, () => destroyLab(readLab(dir))),
+      alone(dir, () => destroyLab(readOwnLab(dir))),
     );
     say('removed');
   });

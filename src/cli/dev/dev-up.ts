@@ -14,7 +14,8 @@ import { diskMiBMax, diskMiBMin } from '../lab/disk.ts';
 import { startForwarder } from '../lab/forwarder.ts';
 import { createLab, destroyLab, mendLab } from '../lab/lab.ts';
 import { areSet, readSettings } from '../lab/settings.ts';
-import { kubeconfigOf, type LabPeer, type LabState, labExists, readLab } from '../lab-state/state.ts';
+import { readOwnLab } from '../lab-state/ownership.ts';
+import { kubeconfigOf, type LabPeer, type LabState, labExists } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { peersOf } from './peer-count.ts';
@@ -44,7 +45,7 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
   const startedMs = systemClock.monotonicMs();
   const report = (line: string) => say(`${((systemClock.monotonicMs() - startedMs) / 1000).toFixed(1).padStart(5)} s  ${line}`);
   const state = await alone(dir, async () => {
-    const found = labExists(dir) ? readLab(dir) : undefined;
+    const found = labExists(dir) ? readOwnLab(dir) : undefined;
     if (found && !found.unfinished) {
       if ((options.peers !== undefined && count !== found.peers.length) || (diskMiB !== undefined && !found.peers[0]?.disk)) {
         const cure = 'remove it with: kontiki dev down';

@@ -1,7 +1,10 @@
 /** Makes, mends and removes a local cluster of several peers. Each is a real daemon in its own network namespace. */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { removeDataSync } from '../../lib/removal.ts';
 import { namespaces } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import { loadConfig, pathsOf } from '../../node/config/config.ts';
@@ -9,6 +12,7 @@ import { readIfExists, writeDurably } from '../../node/disk/durable-file.ts';
 import { readIdentity } from '../../node/identity.ts';
 import { resetMachine } from '../../node/members/leaving/machine-reset.ts';
 import { callDaemon } from '../client/control-client.ts';
+import { refuseExisting } from '../lab-state/ownership.ts';
 import { isAlive, kubeconfigOf, type LabPeer, type LabState, labId, peerPort, saveLab } from '../lab-state/state.ts';
 import { allowStrays, refuseStrays } from '../lab-state/strays.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -22,6 +26,9 @@ import type { Setting } from './settings.ts';
 import { healDisk } from './slow-disk.ts';
 
 type Report = (line: string) => void;
+
+/** The description comes last: until it is removed, `dev down` can be repeated. */
+const ownFiles = ['kubeconfig', 'ports.json', 'balancer.log', 'lab.json'];
 
 /**
  * Creates everything and starts the peers. Resolves when all are members. Progress goes to `report`. With `diskMiB`, each peer
@@ -41,6 +48,7 @@ export async function createLab(
   const state: LabState = { id, dir: folder, port: 0, unfinished: true, peers: [] };
   for (let number = 1; number <= peerCount; number++) state.peers.push(newPeer(state, number, diskMiB !== undefined));
   if (hasWitness) Object.assign(state.peers.at(-1)!, { isWitness: true });
+  refuseExisting(folder, [...ownFiles, ...state.peers.map(({ name }) => name)]);
   saveLab(state);
 
   await makeNetwork(state, report);
@@ -185,9 +193,9 @@ export async function destroyLab(state: LabState): Promise<void> {
   await attempt(allowStrays);
   await attempt(() => removeEmptyCgroups(`kontiki-${state.id}`));
   if (failures.length > 0) throw new CliError('CommandFailed', `not everything could be removed: ${failures.join('; ')}`);
-  for (const peer of state.peers) rmSync(`${state.dir}/peer-${peer.number}`, { recursive: true, force: true });
-  // The description goes last: until then the command can be repeated.
-  for (const file of ['kubeconfig', 'ports.json', 'balancer.log', 'lab.json']) rmSync(`${state.dir}/${file}`, { force: true });
+  const removal = { reason: { type: 'command', command: 'kontiki dev down' }, logger: silentLogger } as const;
+  for (const peer of state.peers) removeDataSync(`${state.dir}/peer-${peer.number}`, removal);
+  for (const file of ownFiles) rmSync(`${state.dir}/${file}`, { force: true });
 }
 
 /** Removes the parent of the peers' cgroups from each hierarchy. */
