@@ -31,6 +31,11 @@ export interface Removal {
   logger: Pick<Logger, 'info'>;
 }
 
+/** The logger for removals that come with every pod, which would flood the log at the level info. */
+export const routinely = (logger: Pick<Logger, 'debug'>): Removal['logger'] => ({
+  info: (fields, message) => logger.debug(fields, message),
+});
+
 /** Runs `action`, which deletes or overwrites the user data that `target` names: an API object, a backup, a file under a lock. */
 export function destroy<T>(target: string, { reason, logger }: Removal, action: () => T): T {
   logger.info({ target, reason }, 'removing data');

@@ -26,7 +26,7 @@ export async function installPlugin(info: Record<string, string>, agentSocket: s
   const { binDir, confDir } = foldersIn(info);
   for (const folder of [binDir, confDir]) await mkdir(folder, { recursive: true });
   const plugin = join(binDir, pluginName);
-  await writeFile(`${plugin}.new`, perlHead + (await readFile(program, 'utf8')), { mode: 0o755 });
+  await writeFile(`${plugin}.new`, perlHead + (await readFile(program, 'utf8')), { mode: 0o755, flush: true });
   await rename(`${plugin}.new`, plugin);
   const configuration = { cniVersion, name: pluginName, plugins: [{ type: pluginName, agentSocket }] };
   await writeAtomic(join(confDir, ownConfiguration), `${JSON.stringify(configuration, null, 2)}\n`);

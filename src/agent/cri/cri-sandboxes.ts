@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import type { Pod } from '../../machinery/types.ts';
 import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { AgentError } from '../errors.ts';
-import { readOptional } from '../host/atomic-file.ts';
+import { readUnsynced } from '../host/atomic-file.ts';
 import { type PodPaths, podPaths } from '../pod-facts/record.ts';
 import type { Sandboxes, SandboxRequest } from '../runtime/types.ts';
 import { type SandboxConfig, sandboxStates } from './calls.ts';
@@ -92,6 +92,5 @@ export class CriSandboxes implements Sandboxes {
 }
 
 async function read(paths: PodPaths): Promise<Sandbox | undefined> {
-  const text = await readOptional(fileOf(paths));
-  return text === undefined ? undefined : (JSON.parse(text) as Sandbox);
+  return readUnsynced<Sandbox>(fileOf(paths));
 }

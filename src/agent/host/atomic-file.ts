@@ -13,13 +13,24 @@ export async function writeAtomic(file: string, content: string | Uint8Array): P
 }
 
 /**
- * Atomic if this process crashes; after a crash of the machine the file may be empty. For files about running processes, which do not
+ * Atomic if this process crashes; after a crash of the machine the file may be empty or garbled. For files about running processes, which do not
  * survive that either.
  */
 export async function writeReplacing(file: string, content: string): Promise<void> {
   const temporary = `${file}.new`;
   await writeFile(temporary, content, { mode: 0o600 });
   await rename(temporary, file);
+}
+
+/** Reads JSON that was written without a sync. Undefined when the file is missing, or a power failure has left it empty or garbled. */
+export async function readUnsynced<T>(file: string): Promise<T | undefined> {
+  const text = await readOptional(file);
+  try {
+    return text ? (JSON.parse(text) as T) : undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
 }
 
 /** The file's text; undefined when it does not exist. */

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { AgentError } from '../errors.ts';
-import { readOptional, writeReplacing } from './atomic-file.ts';
+import { readUnsynced, writeReplacing } from './atomic-file.ts';
 import { sparedName } from './orphans.ts';
 import { isAlive, type ProcessIdentity, processStart, signalProcess } from './process-identity.ts';
 import type { Executor } from './types.ts';
@@ -105,8 +105,7 @@ export class LastingProcess {
 
   async #known(): Promise<Running | null> {
     if (this.#running === undefined) {
-      const text = await readOptional(this.#options.file);
-      this.#running = text ? (JSON.parse(text) as Running) : null;
+      this.#running = (await readUnsynced<Running>(this.#options.file)) ?? null;
     }
     return this.#running;
   }

@@ -53,7 +53,6 @@ export class Admission {
     const unpin = layers.pin(diffIds);
     const release = keeping.claim(id);
     try {
-      const missing = diffIds.some((diffId) => !layers.has(diffId));
       // The first layer that fails stops the others, and its error is reported.
       const giveUp = new AbortController();
       const both = AbortSignal.any([signal, giveUp.signal]);
@@ -67,7 +66,8 @@ export class Admission {
       });
       await Promise.allSettled(attempts);
       both.throwIfAborted();
-      if (missing) await layers.flush();
+      // Even if no layer was missing: a pull that failed may have unpacked them.
+      await layers.flush();
       const record = { id, config, diffIds, layerBytes: diffIds.map((diffId) => layers.sizeBytes(diffId)) };
       await records.add(record, document, references, proven);
       marks.added(id, clock.wallMs());

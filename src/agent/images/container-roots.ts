@@ -6,7 +6,7 @@ import { chown, lstat, mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCode } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
-import { readOptional, writeReplacing } from '../host/atomic-file.ts';
+import { readUnsynced, writeReplacing } from '../host/atomic-file.ts';
 import { deleteAll } from '../host/deletion.ts';
 import { unmountBelow } from '../host/mounts.ts';
 import { mountFileSystem } from '../host/system-calls.ts';
@@ -38,9 +38,9 @@ export class ContainerRoots {
     await mkdir(join(this.#folder, 'containers'), { recursive: true });
     await mkdir(join(this.#folder, 'empty'), { recursive: true });
     for (const id of await readdir(join(this.#folder, 'containers'))) {
-      const text = await readOptional(join(this.#folder, 'containers', id, 'container.json'));
+      const record = await readUnsynced<RootRecord>(join(this.#folder, 'containers', id, 'container.json'));
       // Without a record nothing was mounted, or the machine has restarted since; removeRoot deletes the folder.
-      if (text) this.#records.set(id, JSON.parse(text) as RootRecord);
+      if (record) this.#records.set(id, record);
     }
   }
 

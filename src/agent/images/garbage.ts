@@ -44,8 +44,6 @@ export function removable(uses: readonly ImageUse[], policy: GarbagePolicy, nowM
 export function outlived(candidates: readonly ImageUse[], { maximumAgeMs }: GarbagePolicy, nowMs: number, sinceMs: number) {
   if (maximumAgeMs <= 0) return [];
   const idleSinceMs = ({ addedAtMs, usedAtMs }: ImageUse) => Math.max(addedAtMs, usedAtMs) || sinceMs;
-  return candidates.filter((use) => {
-    const idleMs = nowMs - idleSinceMs(use);
-    return idleMs > maximumAgeMs || isInFuture(idleSinceMs(use), nowMs);
-  });
+  // A time in the future may mean that the clock is behind now. The age then counts from the agent's start.
+  return candidates.filter((use) => nowMs - (isInFuture(idleSinceMs(use), nowMs) ? sinceMs : idleSinceMs(use)) > maximumAgeMs);
 }

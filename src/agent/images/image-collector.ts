@@ -2,10 +2,12 @@
  * Removes unused images every five minutes when the disk fills up or the images get too old. garbage.ts chooses them. Failures become
  * events of the Node, with the kubelet's messages.
  */
+
 import { statfs } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import { bytesToFree, type DiskUsage, type GarbagePolicy, outlived, removable, usedPercent } from './garbage.ts';
@@ -78,7 +80,7 @@ export class ImageCollector {
     const nowMs = clock.wallMs();
     for (const use of outlived(this.#removable(), policy, nowMs, this.#sinceMs)) {
       signal.throwIfAborted();
-      await this.#remove(use, 'unused for too long');
+      await this.#remove(use, { type: 'retention', setting: 'agent.imageMaximumGCAgeSeconds' });
     }
   }
 
@@ -89,7 +91,7 @@ export class ImageCollector {
     for (const use of this.#removable()) {
       if (freedBytes >= wantedBytes) return;
       signal.throwIfAborted();
-      freedBytes += (await this.#remove(use, 'the disk fills up'))?.freedBytes ?? 0;
+      freedBytes += (await this.#remove(use, { type: 'disk-pressure' }))?.freedBytes ?? 0;
     }
     if (freedBytes >= wantedBytes) return;
     const message =
@@ -105,11 +107,11 @@ export class ImageCollector {
   }
 
   /** Undefined when the image has come into use meanwhile. */
-  async #remove({ id, references }: ImageUse, why: string): Promise<ImageRemoval | undefined> {
+  async #remove({ id, references }: ImageUse, reason: RemovalReason): Promise<ImageRemoval | undefined> {
     const { images, logger, onRemoved } = this.#options;
     try {
-      const removal = await images.remove(id);
-      logger.info({ image: id, references, freedBytes: removal.freedBytes, why }, 'removed an image');
+      const removal = await destroy(`image ${id}`, { reason, logger }, () => images.remove(id));
+      logger.info({ image: id, references, freedBytes: removal.freedBytes }, 'removed an image');
       onRemoved();
       return removal;
     } catch (error) {

@@ -60,7 +60,9 @@ export class ImageMarks {
     try {
       if (text !== undefined) this.#marks = JSON.parse(text) as Marks;
     } catch (error) {
-      this.#logger.warn({ error }, 'the file with the pins and last uses of images cannot be read and is dropped');
+      // Any of them may have been pinned, and be the only copy.
+      this.#marks.pins = [...(present ?? [])];
+      this.#logger.warn({ error }, 'the file with image pins is damaged, so every image is pinned: see kontiki image unpin');
     }
     if (!present) return;
     for (const known of [this.#marks.times, this.#marks.holders ?? {}]) {

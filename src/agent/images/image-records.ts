@@ -49,13 +49,14 @@ export class ImageRecords {
     this.#logger = logger;
   }
 
-  /** Reads the records. Unreadable ones are dropped, since their images can be pulled again. */
+  /** Reads the records. Garbled ones are dropped. An I/O error fails instead: it may pass, and an imported image cannot be pulled again. */
   async open(): Promise<void> {
     for (const part of ['records', 'configs', 'manifests']) await mkdir(join(this.#folder, part), { recursive: true });
     for (const name of await readdir(join(this.#folder, 'records'))) {
       const file = join(this.#folder, 'records', name);
+      const text = await readFile(file, 'utf8');
       try {
-        const record = JSON.parse(await readFile(file, 'utf8')) as ImageRecord;
+        const record = JSON.parse(text) as ImageRecord;
         this.#records.set(record.id, await this.#withVolumes(record));
       } catch (error) {
         this.#logger.warn({ file, error }, 'dropped an image record that cannot be read');

@@ -10,7 +10,7 @@ import { bitsOf, formatAddress, hostPort } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { wireguardPort } from '../../machinery/network/tunnel-ports.ts';
 import { AgentError } from '../errors.ts';
-import { readOptional, writeReplacing } from '../host/atomic-file.ts';
+import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import { LastingProcess } from '../host/lasting-process.ts';
 import type { Executor } from '../host/types.ts';
 import type { PodRange } from './address.ts';
@@ -114,10 +114,11 @@ export class WireGuard {
 
   async #ownKey(): Promise<string> {
     const stored = await readOptional(this.#keyFile);
-    if (stored === undefined) {
+    // Earlier releases did not sync the key, so a power failure may have left the file empty.
+    if (!stored) {
       const { d = '' } = generateKeyPairSync('x25519').privateKey.export({ format: 'jwk' });
       await mkdir(dirname(this.#keyFile), { recursive: true });
-      await writeReplacing(this.#keyFile, `${Buffer.from(d, 'base64url').toString('base64')}\n`);
+      await writeAtomic(this.#keyFile, `${Buffer.from(d, 'base64url').toString('base64')}\n`);
     }
     return (await this.#executor.check('sh', ['-c', 'wg pubkey < "$1"', 'sh', this.#keyFile])).trim();
   }

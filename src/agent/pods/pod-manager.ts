@@ -17,7 +17,7 @@ import type { ImageUser } from '../images/types.ts';
 import { podPaths, readRecord } from '../pod-facts/record.ts';
 import { imageVolumeId, imageVolumesOf } from './containers/image-volumes.ts';
 import { type StaticPodParts, StaticPods } from './static/static-pods.ts';
-import { removeLeftover } from './teardown.ts';
+import { releaseLeftover, removePodDirectory } from './teardown.ts';
 import { PodWorker, type PodWorkerParts } from './worker.ts';
 
 /** Recently removed pods, which a late event must not bring back. */
@@ -36,6 +36,7 @@ export class PodManager {
   readonly #stop = new AbortController();
   /** The API has listed the pods. */
   #heard = false;
+  readonly #listed = Promise.withResolvers<void>();
   #unknownEnded: Promise<void> | undefined;
   #running: Promise<void>[] = [];
 
@@ -60,7 +61,7 @@ export class PodManager {
     });
   }
 
-  /** Adopts the pods on disk, removes those without a usable record, then follows the API. Resolves when the adopted workers run. */
+  /** Adopts the pods on disk, stops those without a usable record, then follows the API. Resolves when the adopted workers run. */
   async start(): Promise<void> {
     const unusable = await this.#adoptAll();
     // This comes before the API is read: otherwise a new pod could find its own remains, or be mistaken for some.
@@ -164,7 +165,10 @@ export class PodManager {
         else unusable.push(uid);
       } catch (error) {
         if (!isAgentError(error, 'CorruptState')) throw error;
-        logger.error({ error, uid }, 'the record of a pod cannot be read; the pod is removed');
+        logger.error(
+          { error, uid },
+          'the record of a pod cannot be read; the pod is stopped, and starts again if it is still wanted',
+        );
         unusable.push(uid);
       }
     }
@@ -182,20 +186,29 @@ export class PodManager {
     const known = new Set(this.#informer.list().map(({ metadata }) => metadata.uid!));
     for (const worker of this.#workers.values()) if (!known.has(worker.uid) && !worker.record.static) worker.removed();
     this.#heard = true;
+    this.#listed.resolve();
     this.#static.kick();
   }
 
+  /** The pod's emptyDirs and logs stay until both the API and the directory of static pods are known not to have it. */
   async #removeLeftover(uid: string): Promise<void> {
-    const { logger, clock } = this.#parts;
-    logger.info({ uid }, 'removing what is left of a pod');
-    try {
-      await removeLeftover(this.#parts, uid, this.#parts.options.dataDir);
-    } catch (error) {
+    const { logger, clock, executor, options } = this.#parts;
+    const isLeft = () => !this.#stop.signal.aborted && !this.#workers.has(uid);
+    const retry = (error: unknown) => {
       logger.warn({ error, uid }, 'the remains of a pod could not be removed, trying again');
       clock.setTimer(leftoverRetryMs, () => {
-        if (!this.#stop.signal.aborted && !this.#workers.has(uid)) void this.#removeLeftover(uid);
+        if (isLeft()) void this.#removeLeftover(uid);
       });
+    };
+    logger.info({ uid }, 'removing what is left of a pod');
+    try {
+      await releaseLeftover(this.#parts, uid, options.dataDir);
+    } catch (error) {
+      return retry(error);
     }
+    Promise.all([this.#listed.promise, this.#static.started])
+      .then(() => (isLeft() ? removePodDirectory(executor, podPaths(options.dataDir, uid), logger) : undefined))
+      .catch(retry);
   }
 }
 

@@ -1,11 +1,17 @@
 /** Removes what the agent has created for a pod. Every step is idempotent, so an interrupted teardown can be repeated. */
-import { dirname } from 'node:path';
+
+import { readdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { ignoring } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { destroy, type Removal, routinely } from '../../lib/removal.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { ClaimedDevices } from '../devices/claims/claimed-devices.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import { deleteAll } from '../host/deletion.ts';
 import type { LeaseGuard } from '../host/lease-guard.ts';
 import { removeTree, unmountBelow } from '../host/mounts.ts';
+import type { Executor } from '../host/types.ts';
 import type { PodNetwork } from '../network/types.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import { containerId, type PodPaths, type PodRecord, podPaths } from '../pod-facts/record.ts';
@@ -25,6 +31,7 @@ interface LeftoverParts extends ReleaseParts {
 }
 
 export interface TeardownParts extends LeftoverParts {
+  logger: Logger;
   network: Pick<PodNetwork, 'detach'>;
   sandboxes: Pick<Sandboxes, 'remove'>;
 }
@@ -49,29 +56,40 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
   await letGoOfVolumes(parts);
   await parts.driverVolumes.release(uid);
-  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.volumes, paths.subPaths, paths.files]) {
-    await deleteAll(executor, dir);
-  }
+  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(executor, dir);
+  const reason = { type: 'retention', setting: 'an emptyDir lasts until its pod has ended' } as const;
+  await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(executor, paths.volumes));
   await cgroups.removePod(uid);
   parts.leaseGuard?.release(uid);
   // Last, since it may have to wait for a driver.
   await parts.claims.release(uid);
 }
 
+/** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
+export function removePodDirectory(executor: Executor, { dir, uid }: PodPaths, logger: Removal['logger']): Promise<void> {
+  return destroy(dir, { reason: { type: 'object-deleted', kind: 'Pod', name: uid }, logger }, () => removeTree(dir, executor));
+}
+
 /**
- * Removes a pod without a usable record. The runtime finds its containers by the folder of their bundles. The pod network removes its
+ * Stops a pod without a usable record, and removes everything but its volumes and logs. Records are not synced, so a power failure can take one
+ * from a pod that is still wanted. The runtime finds the containers by the folder of their bundles. The pod network removes the pod's
  * address and devices in its next sweep.
  */
-export async function removeLeftover(parts: LeftoverParts, podUid: string, dataDir: string): Promise<void> {
+export async function releaseLeftover(parts: LeftoverParts, podUid: string, dataDir: string): Promise<void> {
   const { runtime, images, cgroups, executor } = parts;
-  const { dir } = podPaths(dataDir, podUid);
+  const paths = podPaths(dataDir, podUid);
+  const { dir } = paths;
   for (const id of await runtime.deleteBelow(dir)) await images.removeRoot(id);
   await images.removeRootsOf(imageVolumePrefix(podUid));
   await unmountBelow(dir, executor);
   await parts.localDisk.devices.release();
   await letGoOfVolumes(parts);
   await parts.driverVolumes.release(podUid);
-  await removeTree(dir, executor);
+  for (const entry of (await readdir(dir, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? []) {
+    const path = join(dir, entry.name);
+    const holdsLogs = entry.isDirectory() && !entry.name.startsWith('_');
+    if (!holdsLogs && path !== paths.volumes) await deleteAll(executor, path);
+  }
   await cgroups.removePod(podUid);
   parts.leaseGuard?.release(podUid);
   await parts.claims.release(podUid);

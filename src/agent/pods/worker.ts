@@ -7,13 +7,13 @@
  */
 
 import { abortable } from '../../lib/deferred.ts';
+import { routinely } from '../../lib/removal.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
 import type { PodMeter } from '../eviction/pod-meter.ts';
 import type { EvictablePod, Eviction } from '../eviction/pressure-relief.ts';
-import { removeTree } from '../host/mounts.ts';
 import { took } from '../host/own-work.ts';
 import type { Objects, PodObjects } from '../pod-facts/objects.ts';
 import { type PodPlan, planPod, withoutStarts } from '../pod-facts/plan.ts';
@@ -36,6 +36,7 @@ import { PodSetup, type SetupParts } from './pod-setup.ts';
 import { RecordFile } from './record-file.ts';
 import { PodResizer, type ResizeParts } from './resizer.ts';
 import { type StatusParts, StatusTarget } from './status/status-target.ts';
+import { removePodDirectory } from './teardown.ts';
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -440,7 +441,7 @@ export class PodWorker implements PodContext, EvictablePod {
     }
     this.#objects.release();
     await this.#file.close();
-    await removeTree(this.paths.dir, this.#parts.executor);
+    await removePodDirectory(this.#parts.executor, this.paths, routinely(this.#parts.logger));
     return 'gone';
   }
 

@@ -1,6 +1,6 @@
 /** The agent goes and comes back; the API goes and comes back; containers do not notice. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -237,15 +237,30 @@ test('a start that an agent did not live to finish is made again, and is no rest
   assert.is(recordOf(metadata.uid!).containers.main?.current?.attempt, 0);
 });
 
-test('what has no readable record is removed, and the pod is started anew', async () => {
-  await lab.createPod('torn', { containers: [shell('exec sleep 1000')] });
-  const { metadata } = await lab.running('torn');
-  const before = pidOf(metadata.uid!);
+test('a pod without a readable record starts again with its emptyDir and log; those of a deleted one are removed', async () => {
+  const volumeMounts = [{ name: 'work', mountPath: '/work' }];
+  const containers = [{ ...shell('echo run; echo run >> /work/runs; exec sleep 1000'), volumeMounts }];
+  const start = async (name: string) => {
+    // The lab's pod network has no sweep that would free the deleted pod's address.
+    await lab.createPod(name, { hostNetwork: name !== 'torn', containers, volumes: [{ name: 'work', emptyDir: {} }] });
+    return podPaths(lab.dataDir, (await lab.running(name)).metadata.uid!);
+  };
+  const [torn, deleted] = [await start('torn'), await start('torn-deleted')];
+  const runs = () =>
+    [join(torn.volumes, 'work/runs'), torn.log('main', 0)].map((file) =>
+      existsSync(file) ? readFileSync(file, 'utf8').split('\n').length - 1 : 0,
+    );
+  await until('it has written', () => runs().every((count) => count === 1));
+  const before = pidOf(torn.uid);
   await lab.stopAgent();
-  writeFileSync(join(lab.dataDir, 'pods', metadata.uid!, 'state.json'), '{"version":1,');
+  // A power failure leaves a file that was not synced empty.
+  for (const { state } of [torn, deleted]) writeFileSync(state, '');
+  await lab.api.delete(pods, 'torn-deleted', { namespace: 'default', gracePeriodSeconds: 0 });
   await lab.startAgent();
-  await until('it runs again', () => recordOf(metadata.uid!).containers.main?.current?.state === 'running');
+  assert.not.ok(runs().includes(0));
+  await until('it has written again', () => runs().every((count) => count === 2));
   assert.is(await processStart(before), undefined);
+  await until('the deleted one is gone', () => !existsSync(deleted.dir));
 });
 
 test('a pod made anew under the same name is another pod', async () => {

@@ -2,7 +2,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { removable } from '../../../src/agent/images/garbage.ts';
+import { outlived, removable } from '../../../src/agent/images/garbage.ts';
 import { backOffRemainingMs, raiseBackOff } from '../../../src/agent/pod-facts/back-off.ts';
 import { planCronJob } from '../../../src/controllers/cronjob/plan.ts';
 import { parseSchedule } from '../../../src/controllers/cronjob/schedule.ts';
@@ -87,6 +87,15 @@ test('unused images can go', () => {
   const use = { id: 'i', usedBy: [], pinned: false, addedAtMs: wrongMs, usedAtMs: wrongMs };
   const policy = { minimumAgeMs: 120_000 };
   assert.is(removable([use as never], policy as never, nowMs, nowMs - 1e6).length, 1);
+});
+
+test('the maximum age of images counts from the start of the agent', () => {
+  const uses = [{ addedAtMs: wrongMs, usedAtMs: wrongMs }] as never;
+  const policy = { maximumAgeMs: 120_000 } as never;
+  assert.equal(
+    [60_000, 180_000].map((ms) => outlived(uses, policy, nowMs, nowMs - ms).length),
+    [0, 1],
+  );
 });
 
 test.run();

@@ -50,6 +50,9 @@ export class LayerStore {
   readonly #work = new SharedWork<void>();
   readonly #slots = new Slots(unpacksAtOnce);
   #temporaries = 0;
+  /** The number of layers that were unpacked, and of those that were flushed since. */
+  #unpacked = 0;
+  #flushed = 0;
 
   constructor({ folder, executor }: LayerStoreOptions) {
     this.#folder = folder;
@@ -143,7 +146,10 @@ export class LayerStore {
 
   /** Flushes all unpacked layers to disk, before a record refers to them. */
   async flush(): Promise<void> {
+    const unpacked = this.#unpacked;
+    if (unpacked === this.#flushed) return;
     await this.#executor.check('sync', ['-f', this.#folder], { timeoutMs: unpackTimeoutMs });
+    this.#flushed = Math.max(this.#flushed, unpacked);
   }
 
   /** Removes every layer that is neither in `used` nor pinned. Returns the freed bytes. */
@@ -195,6 +201,7 @@ export class LayerStore {
       });
       await rename(target, this.path(diffId));
       await this.#link(hexOf(diffId));
+      this.#unpacked++;
       this.#sizes.set(diffId, result.sizeBytes);
     } finally {
       // After success nothing is left.

@@ -45,6 +45,9 @@ export class StaticPods {
   #working: Promise<void> | undefined;
   #again = false;
   #retryMs = retryMsMin;
+  readonly #started = Promise.withResolvers<void>();
+  /** Resolves when the directory was read, and its pods have workers. */
+  readonly started = this.#started.promise;
 
   constructor(parts: StaticPodParts, host: StaticPodsHost) {
     this.#parts = parts;
@@ -125,6 +128,7 @@ export class StaticPods {
     const workers = this.#workers();
     for (const [key, worker] of workers) if (this.#wanted.get(key)?.metadata.uid !== worker.uid) worker.end();
     for (const [key, pod] of this.#wanted) if (!workers.has(key)) this.#host.add(pod);
+    this.#started.resolve();
   }
 
   #workers(): Map<string, PodWorker> {

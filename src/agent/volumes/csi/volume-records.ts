@@ -5,7 +5,7 @@
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring } from '../../../lib/errors.ts';
-import { readOptional, writeReplacing } from '../../host/atomic-file.ts';
+import { readUnsynced, writeReplacing } from '../../host/atomic-file.ts';
 import type { KubeletFolder } from './kubelet-folder.ts';
 
 export interface VolumeRecord {
@@ -43,10 +43,9 @@ export class VolumeRecords {
     await writeReplacing(join(folder, fileName), JSON.stringify(record));
   }
 
-  /** Undefined when there is none, or an empty one after a power failure, which has ended all mounts. */
-  async at(folder: string): Promise<VolumeRecord | undefined> {
-    const text = await readOptional(join(folder, fileName));
-    return text ? (JSON.parse(text) as VolumeRecord) : undefined;
+  /** Undefined when there is none, or a damaged one after a power failure, which has ended all mounts. */
+  at(folder: string): Promise<VolumeRecord | undefined> {
+    return readUnsynced(join(folder, fileName));
   }
 
   async ofPod(podUid: string): Promise<VolumeRecord[]> {

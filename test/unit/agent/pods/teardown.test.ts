@@ -2,6 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { type TeardownParts, tearDownPod } from '../../../../src/agent/pods/teardown.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 
 test("a pod leaves its networks before its runtime removes their namespace, with the machine's cards in it", async () => {
@@ -9,6 +10,7 @@ test("a pod leaves its networks before its runtime removes their namespace, with
   const does = (what: string) => async () => void done.push(what);
   const nothing = async () => undefined;
   const parts = {
+    logger: silentLogger,
     network: { detach: does('detach') },
     sandboxes: { remove: does('remove the sandbox') },
     images: { removeRoot: nothing },

@@ -1,0 +1,54 @@
+/** What the agent makes of files that a power failure or a failing disk has damaged. */
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Executor } from '../../../src/agent/host/types.ts';
+import { ContainerRoots } from '../../../src/agent/images/container-roots.ts';
+import { ImageMarks } from '../../../src/agent/images/image-marks.ts';
+import { ImageRecords } from '../../../src/agent/images/image-records.ts';
+import { KubeletFolder } from '../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { VolumeRecords } from '../../../src/agent/volumes/csi/volume-records.ts';
+import { errorCode } from '../../../src/lib/errors.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+
+let dataDir: string;
+test.before.each(() => {
+  dataDir = mkdtempSync(join(tmpdir(), 'ktk-power-'));
+});
+test.after.each(() => rmSync(dataDir, { recursive: true }));
+
+const executor = {} as Executor;
+
+/** Some file systems record a file's size before its content. */
+function writeZeros(file: string): void {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, Buffer.alloc(100));
+}
+
+test('records of mounts that are full of zeros do not keep the agent from starting', async () => {
+  writeZeros(join(dataDir, 'containers/c/container.json'));
+  const roots = new ContainerRoots(dataDir, executor);
+  await roots.open();
+  const volumes = new VolumeRecords(new KubeletFolder({ dataDir, executor }));
+  writeZeros(join(volumes.folderOf({ podUid: 'u', name: 'data' }), 'volume.json'));
+  assert.equal([roots.records.size, await volumes.all()], [0, []]);
+});
+
+test('every image counts as pinned when the file with the pins is damaged', async () => {
+  writeZeros(join(dataDir, 'marks.json'));
+  const marks = new ImageMarks(dataDir, silentLogger);
+  await marks.open(new Set(['sha256:1']));
+  assert.ok(marks.isPinned(['sha256:1']));
+});
+
+test('the record of an image is not deleted because reading it fails', async () => {
+  mkdirSync(join(dataDir, 'records'));
+  // It gives an error other than invalid JSON, even to root.
+  symlinkSync('1.json', join(dataDir, 'records/1.json'));
+  assert.is(await new ImageRecords(dataDir, silentLogger).open().catch(errorCode), 'ELOOP');
+  assert.equal(readdirSync(join(dataDir, 'records')), ['1.json']);
+});
+
+test.run();
