@@ -1,6 +1,7 @@
 /** Accepts the names of definitions, which establishes them, and deletes the objects of definitions that are being deleted. */
 
 import { errorMessage } from '../../lib/errors.ts';
+import { destroy } from '../../lib/removal.ts';
 import {
   type CustomResourceDefinition,
   cleanupFinalizer,
@@ -111,8 +112,12 @@ export function customResourceDefinitionController(context: ControllerContext): 
     const resource = r.definedResource(definition);
     const { items } = await client.list(resource, { signal });
     const waiting = items.filter(({ metadata }) => !metadata.deletionTimestamp);
+    const reason = { type: 'object-deleted', kind: 'CustomResourceDefinition', name: definition.metadata.name } as const;
     for (let start = 0; start < waiting.length; start += deletionsMax) {
-      const errors = await writeAll(waiting.slice(start, start + deletionsMax), (object) => drop(resource, object, signal));
+      const batch = waiting.slice(start, start + deletionsMax);
+      const errors = await destroy(`${batch.length} ${resource.resource}`, { reason, logger: context.logger }, () =>
+        writeAll(batch, (object) => drop(resource, object, signal)),
+      );
       throwIfFailed(errors, `removing the objects of ${definition.metadata.name} failed`, { name: definition.metadata.name });
     }
     return items.length === 0 ? 0 : (await client.list(resource, { signal })).items.length;

@@ -3,6 +3,9 @@
  * that can own or be owned, indexed by owner. Before an object is deleted, the server confirms that its owner is gone; the deletion is
  * conditional on the uid and version that were seen.
  */
+
+import { destroy, routinely } from '../../lib/removal.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { apiVersionOf, type Resource } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
@@ -24,6 +27,8 @@ import {
 const concurrency = 8;
 /** Short-lived, and too many to keep a copy of. Their deletions wait for nothing (see the kind). */
 const neverOwned = new Set(['events']);
+/** Controllers create and delete these all the time. */
+const derived = new Set(['pods', 'replicasets', 'controllerrevisions', 'endpointslices', 'jobs', 'leases', 'resourceclaims']);
 
 /** How long to wait for the first list of a user-defined kind, and how often to check for it. */
 const fillMsMax = 30_000;
@@ -110,12 +115,17 @@ export function garbageCollector(context: ControllerContext): Controller {
     const action = planDependent(object, (reference) => states.get(reference) ?? 'unknown', hasDependents);
     const { name, namespace, uid, resourceVersion } = object.metadata;
     if (action.type === 'delete') {
-      await client.delete(source.resource, name, {
-        ...(namespace ? { namespace } : {}),
-        propagationPolicy: action.policy,
-        preconditions: { uid: uid ?? '', resourceVersion: resourceVersion ?? '' },
-        signal,
-      });
+      const [owner] = states.keys();
+      const reason = { type: 'object-deleted', kind: owner?.kind ?? '', name: owner?.name ?? '' } as const;
+      const logger = derived.has(source.resource.resource) ? routinely(context.logger) : context.logger;
+      await destroy(`${source.resource.kind} ${keyOf(object)}`, { reason, logger }, () =>
+        client.delete(source.resource, name, {
+          ...(namespace ? { namespace } : {}),
+          propagationPolicy: action.policy,
+          preconditions: { uid: uid ?? '', resourceVersion: resourceVersion ?? '' },
+          signal,
+        }),
+      );
     } else if (action.type === 'dropReferences') {
       await patchMetadata({ source, object }, { ownerReferences: action.ownerReferences }, signal);
     }
@@ -143,16 +153,14 @@ export function garbageCollector(context: ControllerContext): Controller {
     if (seen) return stateOfOwner(seen.object);
     const live = await ifFound(client.get(source.resource, name, { ...within, signal }));
     if (live?.metadata.uid === uid) return stateOfOwner(live!);
-    if (namespace && (await livesElsewhere(source.resource, reference, signal))) tellMisplaced(dependent, resource, reference);
+    // NotFound is also the answer for a kind or version that is not served. Only a list that succeeds shows that the owner is gone.
+    const { items } = await client.list(source.resource, { fieldSelector: `metadata.name=${name}`, signal });
+    const listed = items.find(({ metadata }) => metadata.uid === uid);
+    if (listed && listed.metadata.namespace === namespace) return stateOfOwner(listed);
+    if (listed) tellMisplaced(dependent, resource, reference);
     // A misplaced owner is not remembered, so that each of its dependents gets an event.
     else owners.remember(source.resource, named);
     return 'absent';
-  }
-
-  /** Whether the owner exists in another namespace. */
-  async function livesElsewhere(owner: Resource, { name, uid }: OwnerReference, signal: AbortSignal): Promise<boolean> {
-    const { items } = await client.list(owner, { fieldSelector: `metadata.name=${name}`, signal });
-    return items.some(({ metadata }) => metadata.uid === uid);
   }
 
   function tellMisplaced(dependent: KubeObject, resource: Resource, { apiVersion, kind, name, uid }: OwnerReference): void {

@@ -1,5 +1,5 @@
 /** Deletes finished Jobs and their pods after `ttlSecondsAfterFinished`. */
-import { periodLeftMs } from '../../lib/stored-time.ts';
+import { isInFuture } from '../../lib/stored-time.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
@@ -12,8 +12,11 @@ export function jobExpiryController(context: ControllerContext): Controller {
   const { client, clock } = context;
   const jobs = context.informer(r.jobs);
   const controller = queueController(context, { name: 'ttl-after-finished', keysOf: r.jobs, concurrency: 2, reconcile });
+  /** When Jobs that ended in the future were first seen (monotonic time), by uid. A clock is wrong, so their TTL counts from then. */
+  const seenMs = new Map<string | undefined, number>();
   jobs.onChange(({ type, object }) => {
-    if (type !== 'deleted' && expiringSinceMs(object) !== undefined) controller.queue.add(keyOf(object));
+    if (type === 'deleted') seenMs.delete(object.metadata.uid);
+    else if (expiringSinceMs(object) !== undefined) controller.queue.add(keyOf(object));
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
@@ -21,12 +24,15 @@ export function jobExpiryController(context: ControllerContext): Controller {
     const job = jobs.get(namespace, name);
     const endedMs = job && expiringSinceMs(job);
     if (!job || endedMs === undefined) return;
-    const leftMs = periodLeftMs(endedMs, (job.spec?.ttlSecondsAfterFinished ?? 0) * 1000, clock.wallMs());
+    const { uid = '', resourceVersion = '' } = job.metadata;
+    if (isInFuture(endedMs, clock.wallMs()) && !seenMs.has(uid)) seenMs.set(uid, clock.monotonicMs());
+    const sinceMs = seenMs.get(uid);
+    const ageMs = sinceMs === undefined ? clock.wallMs() - endedMs : clock.monotonicMs() - sinceMs;
+    const leftMs = (job.spec?.ttlSecondsAfterFinished ?? 0) * 1000 - ageMs;
     if (leftMs > 0) {
       controller.queue.addAfter(key, leftMs);
       return;
     }
-    const { uid = '', resourceVersion = '' } = job.metadata;
     const options = { namespace, propagationPolicy: 'Foreground' as const, preconditions: { uid, resourceVersion }, signal };
     await ifFound(client.delete(r.jobs, name, options));
   }

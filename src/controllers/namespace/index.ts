@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
+import { destroy, routinely } from '../../lib/removal.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
@@ -19,6 +20,10 @@ const concurrency = 4;
 /** Concurrent deletions of one resource. */
 const deletionsMax = 50;
 
+/** Deletions that are refused are repeated every few seconds. */
+const isRetry = ({ status }: Namespace): boolean =>
+  status?.conditions?.some(({ type, status: is }) => type === 'NamespaceDeletionContentFailure' && is === 'True') === true;
+
 export function namespaceController(context: ControllerContext): Controller {
   const { client, clock, namespaces, options } = context;
   const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency, reconcile });
@@ -32,9 +37,9 @@ export function namespaceController(context: ControllerContext): Controller {
     const namespace = namespaces.get(undefined, name);
     if (!namespace && name === leaseNamespace) await client.create(r.namespaces, { metadata: { name } }, { signal });
     if (!namespace || !isGoing(namespace)) return;
-    const pods = await empty(r.pods, name, signal);
+    const pods = await empty(r.pods, namespace, signal);
     const others = pods ? [] : options.namespacedResources;
-    const results = await Promise.all(others.map((resource) => empty(resource, name, signal)));
+    const results = await Promise.all(others.map((resource) => empty(resource, namespace, signal)));
     const remaining = [pods, ...results].filter((each) => each !== undefined);
     if (remaining.length > 0) {
       await report(namespace, remaining, signal);
@@ -48,7 +53,8 @@ export function namespaceController(context: ControllerContext): Controller {
   }
 
   /** Deletes all objects of a resource, as far as allowed; returns those that existed before. */
-  async function empty(resource: r.Resource, namespace: string, signal: AbortSignal): Promise<Remaining | undefined> {
+  async function empty(resource: r.Resource, going: Namespace, signal: AbortSignal): Promise<Remaining | undefined> {
+    const { name: namespace, uid } = going.metadata;
     const shown = resource.group ? `${resource.resource}.${resource.group}` : resource.resource;
     let listed: KubeObject[];
     try {
@@ -64,9 +70,19 @@ export function namespaceController(context: ControllerContext): Controller {
     if (items.length === 0) return undefined;
     const waiting = items.filter(({ metadata }) => !metadata.deletionTimestamp);
     const refused: unknown[] = [];
-    for (let start = 0; start < waiting.length; start += deletionsMax) {
-      refused.push(...(await writeAll(waiting.slice(start, start + deletionsMax), (object) => remove(resource, object, signal))));
-      signal.throwIfAborted();
+    if (waiting.length > 0) {
+      // The cache may be stale, and the listed objects those of a new namespace with the same name.
+      if ((await ifFound(client.get(r.namespaces, namespace, { signal })))?.metadata.uid !== uid) return undefined;
+      const reason = { type: 'object-deleted', kind: 'Namespace', name: namespace } as const;
+      const logger = isRetry(going) ? routinely(context.logger) : context.logger;
+      await destroy(`${waiting.length} ${shown}`, { reason, logger }, async () => {
+        for (let start = 0; start < waiting.length; start += deletionsMax) {
+          refused.push(
+            ...(await writeAll(waiting.slice(start, start + deletionsMax), (object) => remove(resource, object, signal))),
+          );
+          signal.throwIfAborted();
+        }
+      });
     }
     return {
       resource: shown,

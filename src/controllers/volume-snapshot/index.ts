@@ -2,6 +2,7 @@
  * Takes snapshots of volumes of the class `local`, when there are the kinds for that, and tells whose snapshots cannot be taken at all. Those of
  * storage drivers: ../csi-snapshotter.
  */
+import { destroy } from '../../lib/removal.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
@@ -11,7 +12,7 @@ import * as s from '../../machinery/volumes/snapshots.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { writeStatus } from '../same.ts';
-import { contentFor, type Plan, planSnapshot, readiness } from './plan.ts';
+import { contentFor, contentNameOf, type Plan, planSnapshot, readiness } from './plan.ts';
 import type { SnapshotKinds } from './snapshot-kinds.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
 import { defaultClass } from './source.ts';
@@ -50,12 +51,19 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
     if (!snapshot || !kinds.known) return;
     // The class comes back through the watch.
     if (await provideClass(signal)) return;
-    const plan = planSnapshot(snapshot, {
-      classes: kinds.all(s.volumeSnapshotClasses),
-      contents: kinds.all(s.volumeSnapshotContents),
-      claims: claims.list(namespace),
-      volumes: volumes.list(),
-    });
+    const planWith = (contents: readonly s.VolumeSnapshotContent[]) =>
+      planSnapshot(snapshot, {
+        classes: kinds.all(s.volumeSnapshotClasses),
+        contents,
+        claims: claims.list(namespace),
+        volumes: volumes.list(),
+      });
+    let plan = planWith(kinds.all(s.volumeSnapshotContents));
+    if (plan.step === 'end' && plan.volumes.length > 0) {
+      // The cache may not show yet that somebody has set the policy Retain.
+      const content = await ifFound(client.get(s.volumeSnapshotContents, contentNameOf(snapshot), { signal }));
+      plan = planWith(content ? [content] : []);
+    }
     await take(snapshot, plan, signal);
   }
 
@@ -95,11 +103,17 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
       case 'wait':
         controller.queue.addAfter(keyOf(snapshot), lookAgainMs);
         return writer.wait(snapshot);
-      case 'end':
-        for (const { metadata } of plan.volumes) await ifFound(client.delete(r.persistentVolumes, metadata.name, { signal }));
+      case 'end': {
+        const reason = { type: 'object-deleted', kind: s.volumeSnapshots.kind, name: keyOf(snapshot) } as const;
+        for (const { metadata } of plan.volumes) {
+          await destroy(`PersistentVolume ${metadata.name}`, { reason, logger: context.logger }, () =>
+            ifFound(client.delete(r.persistentVolumes, metadata.name, { signal })),
+          );
+        }
         for (const { metadata } of plan.contents)
           await ifFound(client.delete(s.volumeSnapshotContents, metadata.name, { signal }));
         return writer.release(snapshot, signal);
+      }
     }
   }
 

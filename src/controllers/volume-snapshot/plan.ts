@@ -13,7 +13,7 @@ import {
   onNode,
 } from '../../machinery/volumes/local.ts';
 import { copyOf, type VolumeSnapshot, type VolumeSnapshotContent, volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
-import { boundFinalizer, isNeeded, isOf, type Known, type Source, sourceOf } from './source.ts';
+import { boundFinalizer, defaultClass, isNeeded, isOf, type Known, type Source, sourceOf } from './source.ts';
 
 export type Plan =
   | { step: 'none' }
@@ -35,7 +35,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
   if (metadata.deletionTimestamp) {
     if (!isProtected) return { step: 'none' };
     if (content && isNeeded(snapshot, known.claims)) return { step: 'wait' };
-    const isKept = content?.spec.deletionPolicy === 'Retain';
+    const isKept = content ? content.spec.deletionPolicy === 'Retain' : !isDeletedByClass(snapshot, known);
     return { step: 'end', contents: content && !isKept ? [content] : [], volumes: volume && !isKept ? [volume] : [] };
   }
   if (content && volume) return { step: 'tell', content, volume };
@@ -49,6 +49,16 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
   if (source.snapshotClass.driver !== localDriver) return { step: 'none' };
   return isProtected ? { step: 'take', ...source } : { step: 'protect' };
 }
+
+/** Without its content, a snapshot's data goes only if its class is known to say so. */
+function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSnapshot, { classes }: Known): boolean {
+  const possible = classes.filter(({ metadata, driver }) =>
+    name ? metadata.name === name : driver === localDriver && metadata.annotations?.[defaultClass] === 'true',
+  );
+  return possible.length > 0 && possible.every(({ deletionPolicy }) => deletionPolicy === 'Delete');
+}
+
+export const contentNameOf = ({ metadata }: VolumeSnapshot): string => `snapcontent-${metadata.uid}`;
 
 const onlyOfClaims = 'this driver takes snapshots of claims only: name a persistentVolumeClaimName';
 
@@ -76,7 +86,7 @@ export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }
     },
   };
   const content = {
-    metadata: { name: `snapcontent-${uid}` },
+    metadata: { name: contentNameOf(snapshot) },
     spec: {
       deletionPolicy: snapshotClass.deletionPolicy,
       driver: localDriver,

@@ -1,6 +1,7 @@
 /** Has storage drivers make volumes for claims, and delete those that nobody needs any more. */
 
 import { errorMessage } from '../../../lib/errors.ts';
+import { destroy } from '../../../lib/removal.ts';
 import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
 import type {
   PersistentVolume,
@@ -9,6 +10,7 @@ import type {
   VolumeAttributesClass,
 } from '../../../machinery/kind-types.ts';
 import * as r from '../../../machinery/resources.ts';
+import { sameJson } from '../../../machinery/same-json.ts';
 import { ifFound, isReason, unless } from '../../../machinery/status.ts';
 import { storageClassOf, waitsForPod } from '../../../machinery/storage-classes.ts';
 import { modeOf, selectedNode, storageProvisioners } from '../../../machinery/volumes/binding.ts';
@@ -190,7 +192,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
   }
 
   async function end(volume: PersistentVolume, signal: AbortSignal): Promise<void> {
-    const { name, deletionTimestamp } = volume.metadata;
+    const { name, uid = '', deletionTimestamp } = volume.metadata;
     const { csi, persistentVolumeReclaimPolicy: policy } = volume.spec ?? {};
     if (isReleased(volume)) {
       // When the last attachment is deleted, the volume is looked at again.
@@ -210,17 +212,25 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
         if (!service) return queue.addAfter(`${volumePrefix}${name}`, lookAgainMs);
         // It may be gone with the namespace of the claim. Most drivers do not need it to delete.
         const secrets = (await ifFound(services.secret(deletionSecretOf(volume), signal))) ?? {};
-        await services.call(service, 'csi.v1.Controller/DeleteVolume', { volumeId: csi!.volumeHandle, secrets });
+        // The cache may be stale: somebody may just have set the policy Retain, or bound the volume again. That change comes back here.
+        const current = await ifFound(client.get(r.persistentVolumes, name, { signal }));
+        if (current?.metadata.uid !== uid || !isReleased(current) || !sameJson(current.spec, volume.spec)) return;
+        const { namespace, name: claim } = volume.spec?.claimRef ?? {};
+        const reason = { type: 'object-deleted', kind: 'PersistentVolumeClaim', name: `${namespace}/${claim}` } as const;
+        await destroy(`volume ${csi!.volumeHandle} of ${csi!.driver}`, { reason, logger: context.logger }, () =>
+          services.call(service, 'csi.v1.Controller/DeleteVolume', { volumeId: csi!.volumeHandle, secrets }),
+        );
       } catch (error) {
         signal.throwIfAborted();
         if (!isUncertain(error)) recorder.record(volume, 'Warning', 'VolumeFailedDelete', errorMessage(error));
         throw error;
       }
-      await ifFound(client.delete(r.persistentVolumes, name, { signal }));
+      await ifFound(client.delete(r.persistentVolumes, name, { preconditions: { uid }, signal }));
     } else if (!deletionTimestamp || policy === 'Delete') return;
     else if (await services.sideCars.serves(csi?.driver ?? '', 'csi-provisioner')) return;
     const now = await ifFound(client.get(r.persistentVolumes, name, { signal }));
-    if (now) await ifFound(client.update(r.persistentVolumes, withoutFinalizer(now, provisionerFinalizer), { signal }));
+    if (now?.metadata.uid === uid)
+      await ifFound(client.update(r.persistentVolumes, withoutFinalizer(now, provisionerFinalizer), { signal }));
   }
 
   return controller;

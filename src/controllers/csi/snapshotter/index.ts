@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '../../../lib/errors.ts';
+import { destroy } from '../../../lib/removal.ts';
 import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
 import * as r from '../../../machinery/resources.ts';
 import { ifFound, isReason, unless } from '../../../machinery/status.ts';
@@ -115,7 +116,13 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       case 'delete': {
         const snapshotId = plan.handle ?? (await create(content, spec.source.volumeHandle ?? '', service, signal)).snapshotId;
         const secrets = await services.secret(p.secretOfContent(content), signal);
-        await services.call(service, 'csi.v1.Controller/DeleteSnapshot', { snapshotId: snapshotId ?? '', secrets });
+        // The cache may not show yet that somebody has set the policy Retain. That change comes back here.
+        const current = await ifFound(client.get(s.volumeSnapshotContents, metadata.name, { signal }));
+        if (current?.metadata.uid !== metadata.uid || current?.spec.deletionPolicy !== 'Delete') return;
+        const reason = { type: 'object-deleted', kind: s.volumeSnapshotContents.kind, name: metadata.name } as const;
+        await destroy(`snapshot ${snapshotId} of ${spec.driver}`, { reason, logger: context.logger }, () =>
+          services.call(service, 'csi.v1.Controller/DeleteSnapshot', { snapshotId: snapshotId ?? '', secrets }),
+        );
         return release(content, signal);
       }
       case 'release':
@@ -222,9 +229,12 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       case 'wait':
         queue.addAfter(keyOf(snapshot), claimMs);
         return writer.wait(snapshot);
-      case 'delete':
-        await ifFound(client.delete(s.volumeSnapshotContents, plan.content.metadata.name, { signal }));
+      case 'delete': {
+        // The policy that was read must still hold.
+        const { name: content, uid = '', resourceVersion = '' } = plan.content.metadata;
+        await ifFound(client.delete(s.volumeSnapshotContents, content, { preconditions: { uid, resourceVersion }, signal }));
         return;
+      }
       case 'release':
         return writer.release(snapshot, signal);
     }

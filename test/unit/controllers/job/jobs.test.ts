@@ -383,4 +383,15 @@ test('a pod that a job takes in counts as its own', () =>
     );
   }));
 
+test('a Job that ended in the future is kept for its whole TTL', () =>
+  withCluster(async (cluster) => {
+    const { client, clock } = cluster;
+    const lastTransitionTime = new Date(clock.wallMs() + 365 * 86_400_000).toISOString();
+    const status = { conditions: [{ type: 'Complete', status: 'True', lastTransitionTime }] };
+    await client.create(r.jobs, { ...jobNamed('j', { ttlSecondsAfterFinished: 100 }), status });
+    await clock.advance(90_000);
+    assert.ok(job(cluster));
+    await clock.until(() => job(cluster) === undefined, 'gone', 20_000);
+  }));
+
 test.run();

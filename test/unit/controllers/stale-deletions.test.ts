@@ -1,0 +1,141 @@
+/** Controllers delete data only on what the API server says now, whatever their caches show. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { snapshotDefinitions } from '../../../src/api/snapshot-definitions.ts';
+import * as r from '../../../src/machinery/resources.ts';
+import { failure } from '../../../src/machinery/status.ts';
+import { localDriver, localProvisioner } from '../../../src/machinery/volumes/local.ts';
+import * as s from '../../../src/machinery/volumes/snapshots.ts';
+import { name as driver, namespace, type Storage, withStorage } from './csi-storage.ts';
+
+test('a namespace that was created again keeps its objects while the cache shows the deleted one', () =>
+  withStorage(async ({ client, clock }) => {
+    const shop = { namespace: 'shop' };
+    await client.create(r.namespaces, {
+      metadata: { name: 'shop', finalizers: ['example.com/wait'] },
+      spec: { finalizers: ['kubernetes'] },
+    });
+    await client.create(r.configMaps, { metadata: { name: 'stuck', finalizers: ['example.com/wait'] } }, shop);
+    await client.delete(r.namespaces, 'shop');
+    await clock.until(
+      () => client.find(r.configMaps, 'stuck', 'shop')?.metadata.deletionTimestamp !== undefined,
+      'it is emptied',
+    );
+    client.hold(r.namespaces);
+    await client.patch(r.namespaces, 'shop', 'merge', { metadata: { finalizers: [] }, spec: { finalizers: [] } });
+    await client.create(r.namespaces, { metadata: { name: 'shop' } });
+    await client.create(r.configMaps, { metadata: { name: 'new' } }, shop);
+    await clock.advance(60_000);
+    assert.ok(client.find(r.configMaps, 'new', 'shop'));
+  }));
+
+test('an owner whose kind is not served for a moment does not count as deleted', () =>
+  withStorage(async (storage) => {
+    const { client, clock } = storage;
+    await clock.advance(1_000);
+    client.hold(r.nodes);
+    await storage.addNode('owner');
+    const ownerReferences = [
+      { apiVersion: 'v1', kind: 'Node', name: 'owner', uid: client.find(r.nodes, 'owner')!.metadata.uid! },
+    ];
+    client.intercept = ({ resource }) => {
+      if (resource === r.nodes.resource) throw failure(404, 'NotFound', 'the server could not find the requested resource');
+    };
+    await client.create(r.services, { metadata: { name: 'owned', ownerReferences } }, { namespace });
+    await clock.advance(10_000);
+    assert.ok(client.find(r.services, 'owned', namespace));
+  }));
+
+async function boundByDriver(storage: Storage): Promise<string> {
+  await storage.addDriver('one');
+  await storage.storageClass();
+  await storage.claim('db');
+  await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
+  return storage.found('db')!.spec!.volumeName!;
+}
+
+test('a CSI volume that gets the policy Retain just before its deletion stays', () =>
+  withStorage(async (storage) => {
+    const { client, clock } = storage;
+    const volume = await boundByDriver(storage);
+    // The provisioner lists these when it has seen the volume released.
+    client.intercept = async ({ verb, resource }) => {
+      if (verb !== 'list' || resource !== s.volumeSnapshotContents.resource) return;
+      client.intercept = undefined;
+      await client.patch(r.persistentVolumes, volume, 'merge', { spec: { persistentVolumeReclaimPolicy: 'Retain' } });
+    };
+    await client.delete(r.persistentVolumeClaims, 'db', { namespace });
+    await clock.advance(60_000);
+    assert.equal([client.find(r.persistentVolumes, volume)?.status?.phase, storage.log('DeleteVolume')], ['Released', 0]);
+  }));
+
+async function boundLocally(storage: Storage): Promise<void> {
+  await storage.addNode('one');
+  await storage.storageClass({ provisioner: localProvisioner, volumeBindingMode: 'WaitForFirstConsumer' });
+  await storage.claim('db');
+  await storage.pod('db', 'db');
+  await storage.until(() => storage.readyPods().length === 1, 'the volume is in use');
+}
+
+/** Takes the snapshot `monday` of the PVC `db`. Returns the name of its content. */
+async function takeSnapshot(storage: Storage, of: string, deletionPolicy: 'Delete' | 'Retain'): Promise<string> {
+  const { client } = storage;
+  for (const { metadata, spec } of snapshotDefinitions) {
+    const conditions = [{ type: 'Established', status: 'True' }];
+    await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
+  }
+  await client.create<s.VolumeSnapshotClass>(s.volumeSnapshotClasses, { metadata: { name: 'c' }, driver: of, deletionPolicy });
+  const spec = { source: { persistentVolumeClaimName: 'db' }, volumeSnapshotClassName: 'c' };
+  await client.create<s.VolumeSnapshot>(s.volumeSnapshots, { metadata: { name: 'monday' }, spec }, { namespace });
+  await storage.until(() => client.find(s.volumeSnapshots, 'monday', namespace)?.status?.readyToUse, 'it is ready');
+  return client.all(s.volumeSnapshotContents)[0]!.metadata.name;
+}
+
+/** Deletes the snapshot right after a change of its content, which the controllers' cache shows only later. */
+async function deleteAfter({ client, clock }: Storage, change: () => Promise<unknown>): Promise<void> {
+  client.hold(s.volumeSnapshotContents);
+  await change();
+  await client.delete(s.volumeSnapshots, 'monday', { namespace });
+  await clock.advance(10_000);
+  client.release(s.volumeSnapshotContents);
+  await clock.until(() => client.all(s.volumeSnapshots).length === 0, 'the VolumeSnapshot is gone');
+  await clock.advance(10_000);
+}
+
+const retain = { spec: { deletionPolicy: 'Retain' } };
+const localSnapshots = ({ client }: Storage) => client.all(r.persistentVolumes).filter(s.isSnapshot).length;
+
+test('a local snapshot that has just got the policy Retain stays', () =>
+  withStorage(async (storage) => {
+    await boundLocally(storage);
+    const content = await takeSnapshot(storage, localDriver, 'Delete');
+    await deleteAfter(storage, () => storage.client.patch(s.volumeSnapshotContents, content, 'merge', retain));
+    assert.is(localSnapshots(storage), 1);
+  }, true));
+
+for (const [policy, left] of [
+  ['Retain', 1],
+  ['Delete', 0],
+] as const) {
+  test(`a local snapshot whose content is missing follows the policy ${policy} of its class`, () =>
+    withStorage(async (storage) => {
+      await boundLocally(storage);
+      const content = await takeSnapshot(storage, localDriver, policy);
+      await Promise.all([
+        storage.client.delete(s.volumeSnapshotContents, content),
+        storage.client.delete(s.volumeSnapshots, 'monday', { namespace }),
+      ]);
+      await storage.clock.advance(20_000);
+      assert.equal([storage.client.all(s.volumeSnapshots).length, localSnapshots(storage)], [0, left]);
+    }, true));
+}
+
+test('a CSI snapshot that has just got the policy Retain stays, with its content', () =>
+  withStorage(async (storage) => {
+    await boundByDriver(storage);
+    const content = await takeSnapshot(storage, driver, 'Delete');
+    await deleteAfter(storage, () => storage.client.patch(s.volumeSnapshotContents, content, 'merge', retain));
+    assert.equal([storage.client.all(s.volumeSnapshotContents).length, storage.log('DeleteSnapshot')], [1, 0]);
+  }));
+
+test.run();
