@@ -114,8 +114,8 @@ export class WireGuard {
 
   async #ownKey(): Promise<string> {
     const stored = await readOptional(this.#keyFile);
-    // Earlier releases did not sync the key, so a power failure may have left the file empty.
-    if (!stored) {
+    // Earlier releases did not sync the key, so a power failure may have left the file empty, or full of zeros.
+    if (!stored?.replaceAll('\0', '')) {
       const { d = '' } = generateKeyPairSync('x25519').privateKey.export({ format: 'jwk' });
       await mkdir(dirname(this.#keyFile), { recursive: true });
       await writeAtomic(this.#keyFile, `${Buffer.from(d, 'base64url').toString('base64')}\n`);

@@ -50,7 +50,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
   return isProtected ? { step: 'take', ...source } : { step: 'protect' };
 }
 
-/** Without its content, a snapshot's data goes only if its class is known to say so. */
+/** A snapshot whose content is missing loses its data only if its class is known to say so. */
 function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSnapshot, { classes }: Known): boolean {
   const possible = classes.filter(({ metadata, driver }) =>
     name ? metadata.name === name : driver === localDriver && metadata.annotations?.[defaultClass] === 'true',

@@ -1,15 +1,20 @@
 /** What the agent makes of files that a power failure or a failing disk has damaged. */
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Executor } from '../../../src/agent/host/types.ts';
+import { Admission } from '../../../src/agent/images/admission.ts';
 import { ContainerRoots } from '../../../src/agent/images/container-roots.ts';
 import { ImageMarks } from '../../../src/agent/images/image-marks.ts';
 import { ImageRecords } from '../../../src/agent/images/image-records.ts';
+import { LayerStore } from '../../../src/agent/images/layers/layer-store.ts';
+import { WireGuard } from '../../../src/agent/network/wireguard.ts';
 import { KubeletFolder } from '../../../src/agent/volumes/csi/kubelet-folder.ts';
 import { VolumeRecords } from '../../../src/agent/volumes/csi/volume-records.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 
@@ -49,6 +54,35 @@ test('the record of an image is not deleted because reading it fails', async () 
   symlinkSync('1.json', join(dataDir, 'records/1.json'));
   assert.is(await new ImageRecords(dataDir, silentLogger).open().catch(errorCode), 'ELOOP');
   assert.equal(readdirSync(join(dataDir, 'records')), ['1.json']);
+});
+
+test('a WireGuard key that never reached the disk is replaced', async () => {
+  const file = join(dataDir, 'network/wireguard.key');
+  writeZeros(file);
+  const ip = { link: async () => ({}), batch: async () => undefined } as never;
+  const tools = { run: async () => ({ exitCode: 0 }), check: async () => '' } as never;
+  await new WireGuard({ ip, executor: tools, dataDir, logger: silentLogger }).start(1_400, []);
+  assert.is(Buffer.from(readFileSync(file, 'utf8'), 'base64').length, 32);
+});
+
+test('layers that a failed pull has unpacked are flushed before an image refers to them', async () => {
+  const diffId = `sha256:${'1'.repeat(64)}`;
+  const steps: string[] = [];
+  const tools = {
+    run: async () => ({ exitCode: 0, stdout: JSON.stringify({ diffId, sizeBytes: 1 }) }),
+    check: async (command: string) => void steps.push(command),
+  } as never;
+  const layers = new LayerStore({ folder: dataDir, executor: tools });
+  await layers.open(new Map());
+  const { signal } = new AbortController();
+  const fetch = async () => ({ file: '', offsetBytes: 0, lengthBytes: 1 });
+  await layers.ensure(diffId, signal, fetch);
+  const records = { add: async () => void steps.push('record'), referencesOf: () => [], digestsOf: () => [] };
+  const parts = { layers, records, keeping: { claim: () => () => undefined }, marks: { added() {} }, clock: systemClock };
+  const admit = () => new Admission(parts as never).admit({ diffIds: [diffId] } as never, { references: [] }, signal, fetch);
+  await admit();
+  await admit();
+  assert.equal(steps, ['sync', 'record', 'record']);
 });
 
 test.run();
