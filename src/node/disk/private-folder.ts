@@ -10,7 +10,16 @@ import { pathsOf } from '../config/config.ts';
 import { NodeError } from '../errors.ts';
 
 /** What is there beside the names of `pathsOf`: the reserve, snapshots that come in, what recoveries and repairs keep, and a disk's own. */
-const others = /^(reserve|incoming|recovery|replaced|damaged|lost\+found)/;
+const others = /^(reserve|incoming\.snapshot.*|recovery\.(new|ready)|(replaced|damaged)-\d[\dTZ]*|lost\+found)$/;
+
+const ownNames = (dataDir: string) =>
+  new Set(Object.values(pathsOf(dataDir)).map((path) => relative(dataDir, path).split('/')[0]!));
+
+/** The entries of a data directory that Kontiki has not created, and must never delete: it may be /home, or hold a user's backups. */
+export function foreignNames(dataDir: string): string[] {
+  const own = ownNames(dataDir);
+  return readdirSync(dataDir).filter((name) => !own.has(name.replace(/\.new$/, '')) && !others.test(name));
+}
 
 /**
  * Returns the names of what is not ours. Then the folder itself stays as it is, since other programs may need it, and only our folders in it
@@ -18,10 +27,8 @@ const others = /^(reserve|incoming|recovery|replaced|damaged|lost\+found)/;
  */
 export function makePrivate(dataDir: string): string[] {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  const own = new Set(Object.values(pathsOf(dataDir)).map((path) => relative(dataDir, path).split('/')[0]!));
-  const names = readdirSync(dataDir);
-  const foreign = names.filter((name) => !own.has(name.replace(/\.new$/, '')) && !others.test(name));
-  for (const name of names) if (own.has(name)) close(join(dataDir, name));
+  const foreign = foreignNames(dataDir);
+  for (const name of ownNames(dataDir)) close(join(dataDir, name));
   if (foreign.length === 0) close(dataDir);
   return foreign;
 }
@@ -46,7 +53,7 @@ function close(path: string): void {
     const found = statSync(path);
     if (found.isDirectory() && (found.mode & 0o77) !== 0) chmodSync(path, 0o700);
   } catch (error) {
-    // A link to a disk that is not mounted: whoever needs it says so.
+    // It is yet to be created, or a link to a disk that is not mounted: whoever needs it says so.
     if (errorCode(error) !== 'ENOENT') throw error;
   }
 }

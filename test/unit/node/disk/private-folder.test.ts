@@ -38,4 +38,11 @@ test('a data directory is refused when its user has files under a name that Kont
   );
 });
 
+test("a user's file is not taken for Kontiki's because its name begins alike", () => {
+  const names = ['damaged-photos', 'incoming', 'recovery.key', 'reserved'];
+  for (const name of [...names, 'reserve', 'recovery.ready', 'replaced-20300101T000000000Z'])
+    writeFileSync(join(dataDir, name), '');
+  assert.equal(makePrivate(dataDir).sort(), names);
+});
+
 test.run();
