@@ -58,6 +58,7 @@ import { storageVersionMigrationController } from './storage-version-migration/i
 import { tagDigestsController } from './tag-digests/index.ts';
 import { taintEvictionController } from './taint-eviction/index.ts';
 import { tokenCleaner } from './token-cleaner/index.ts';
+import { guardPodsController } from './volume-copies/guard-pods.ts';
 import { volumeCopiesController } from './volume-copies/index.ts';
 import { volumeMoveController } from './volume-move/index.ts';
 
@@ -115,6 +116,7 @@ const all = [
   podClaimsController,
   claimReleaseController,
   volumeCopiesController,
+  guardPodsController,
   volumeMoveController,
   claimProtectionController,
   volumeProtectionController,

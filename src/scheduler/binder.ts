@@ -6,6 +6,7 @@ import { pods, type Resource } from '../machinery/resources.ts';
 import { ifFound, isReason } from '../machinery/status.ts';
 import { timestamp } from '../machinery/timestamps.ts';
 import type { KubeObject, Pod, PodCondition } from '../machinery/types.ts';
+import { fitsOn } from '../machinery/volumes/replica-requests.ts';
 
 interface Binding extends KubeObject {
   target: { apiVersion: string; kind: string; name: string };
@@ -54,6 +55,14 @@ export class Binder {
       conditions: this.#withCondition(pod, condition),
       nominatedNodeName: nominatedNodeName || null,
     });
+  }
+
+  /** Asks for replicas of the pod's volumes on one of these nodes. An empty list withdraws the request. */
+  async requestReplicas({ metadata }: Pod, nodes: readonly string[]): Promise<void> {
+    const { client, signal } = this.#options;
+    const { namespace = '', name, uid } = metadata;
+    const patch = { metadata: { uid, annotations: { [fitsOn]: nodes.join(',') || null } } };
+    await ifFound(client.patch(pods, name, 'merge', patch, { namespace, subresource: 'status', signal }));
   }
 
   async withdrawNomination(pod: Pod): Promise<void> {

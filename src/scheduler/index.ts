@@ -20,6 +20,7 @@ import { type Port, portKey, servicePorts } from '../machinery/network/machine-p
 import * as r from '../machinery/resources.ts';
 import { isReason } from '../machinery/status.ts';
 import type { Namespace, Node, Pod, Service } from '../machinery/types.ts';
+import { fittingNodesOf } from '../machinery/volumes/replica-requests.ts';
 import { Binder } from './binder.ts';
 import { ClusterCache } from './cluster-cache.ts';
 import { DeviceBinder, type DevicePlan } from './devices/device-binder.ts';
@@ -30,6 +31,7 @@ import { curesOf, placementOf, recordPlacement } from './placements.ts';
 import { needsOf } from './pod-needs.ts';
 import { Preemptor } from './preemptor.ts';
 import { Rebalancer } from './rebalancer.ts';
+import { replicaSites } from './replica-sites.ts';
 import { schedule } from './schedule.ts';
 import type { ClusterChange, DefaultSpread } from './types.ts';
 import { VolumeBinder } from './volume-binder.ts';
@@ -280,7 +282,7 @@ class Scheduler {
   }
 
   #decide(pending: PendingPod): void {
-    const { random, record } = this.#options;
+    const { clock, random, record } = this.#options;
     const needs = needsOf(pending.pod);
     const decision = schedule(needs, this.#cache.snapshot(), (count) => (count === 1 ? 0 : random.int(count)));
     const waitsFor = decision.node === undefined ? this.#preemptor.makeRoom(needs, decision) : undefined;
@@ -291,7 +293,10 @@ class Scheduler {
       this.#pending.park(pending, failedBy, decision.refusal?.passing);
       if (!decision.refusal?.passing || pending.attempts > 1) {
         const hint = fixText(curesOf(pending.pod, placement));
-        this.#write(this.#report(pending.pod, 'Unschedulable', explainUnschedulable(decision), { hint, waitsFor }));
+        // A pod for which others are being preempted is about to fit.
+        const sites = waitsFor ? undefined : replicaSites(needs, this.#cache.snapshot(), decision, clock.wallMs());
+        const reported = this.#report(pending.pod, 'Unschedulable', explainUnschedulable(decision), { hint, waitsFor });
+        this.#write(reported.then(() => this.#requestReplicas(pending.pod, sites?.inSync === false ? sites.nodes : [])));
       }
       if (decision.nodes.some(({ failure }) => failure === elsewhere)) this.#write(this.#releaseDevices(pending.pod));
       return;
@@ -376,6 +381,17 @@ class Scheduler {
       this.#options.logger.debug({ pod: keyOf(pod), error }, 'devices were not given back');
       // No change of the claims will wake the pod, so it tries again after its back-off.
       this.#changed('devices');
+    }
+  }
+
+  async #requestReplicas(pod: Pod, nodes: readonly string[]): Promise<void> {
+    if (!differ(nodes, fittingNodesOf(pod))) return;
+    try {
+      await this.#binder.requestReplicas(pod, nodes);
+    } catch (error) {
+      if (this.#signal.aborted) return;
+      this.#options.logger.debug({ pod: keyOf(pod), error }, 'failed to request replicas for a pending pod');
+      this.#changed('volumes');
     }
   }
 

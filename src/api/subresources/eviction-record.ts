@@ -10,6 +10,8 @@ import { systemUser } from '../requests/user.ts';
 
 /** Marks the reason why a budget refuses. */
 export const budgetCause = 'DisruptionBudget';
+/** Marks the reason why a drain waits for a volume. */
+export const replicaCause = 'LastReplica';
 
 export function evictionOf(store: StoreReader, user: User, node: string | undefined): Decision {
   const machine = node === undefined ? undefined : storedObject<Node>(store, 'core/nodes', node);
@@ -24,9 +26,9 @@ export function evictionOf(store: StoreReader, user: User, node: string | undefi
   };
 }
 
-/** Undefined: no budget has refused it. */
+/** Undefined: neither a budget nor a last replica has refused it. */
 export function refusalOf(error: unknown): Decision | undefined {
   if (!(error instanceof StatusError)) return undefined;
-  const cause = error.status.details?.causes?.find(({ reason }) => reason === budgetCause);
+  const cause = error.status.details?.causes?.find(({ reason }) => reason === budgetCause || reason === replicaCause);
   return cause && { type: 'eviction-refused', message: cause.message ?? '' };
 }

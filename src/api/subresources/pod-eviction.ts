@@ -21,13 +21,14 @@ import type { DeletionOptions, NamedTarget, Outcome, WriteOptions } from '../req
 import { deleteObject } from '../writes/delete.ts';
 import type { WriteContext } from '../writes/write-loop.ts';
 import { budgetCause, evictionOf, refusalOf } from './eviction-record.ts';
+import { guardLastReplica } from './replica-guard.ts';
 
 /** The most evictions that the budget's controller has not yet seen complete. Further ones get 403. */
 const disruptedMax = 2_000;
 const unseenRetrySeconds = 10;
 const refusal = "Cannot evict pod as it would violate the pod's disruption budget.";
 
-/** Deletes the pod with the options in the Eviction. StatusError 429 when its budget does not allow that now. */
+/** Deletes the pod with the options in the Eviction. StatusError 429 when its budget or a last replica does not allow that now. */
 export async function evictPod(
   context: WriteContext,
   target: NamedTarget,
@@ -42,6 +43,7 @@ export async function evictPod(
   const asked = Array.isArray(dryRun) && dryRun.includes('All');
   let node: string | undefined;
   const begin = (pod: Pod) => {
+    guardLastReplica(context.store, target.user, pod);
     const charges = chargesOf(context, pod);
     node = pod.spec?.nodeName;
     markEvicted(pod, timestamp(context.clock.wallMs()));

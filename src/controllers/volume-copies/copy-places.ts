@@ -9,17 +9,19 @@ import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
-import { isAllowedOn } from '../../machinery/storage-classes.ts';
+import { isAllowedOn, storageClassOf } from '../../machinery/storage-classes.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { podsNaming, volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
+import { fittingNodesOf } from '../../machinery/volumes/replica-requests.ts';
 import type { ControllerContext } from '../context.ts';
 import { zoneLabel } from '../endpointslice/zone-hints.ts';
 import { readiness } from '../node-lifecycle/plan.ts';
 import { isFinished } from '../pod-state.ts';
-import type { Place } from './places.ts';
+import { type Place, siteFor } from './places.ts';
 
 /** How long a machine that gave up a copy by itself, for example because its disk was full, gets no other one of the volume. */
 const refusalMs = 10 * 60_000;
@@ -27,6 +29,7 @@ const refusalMs = 10 * 60_000;
 export class CopyPlaces {
   readonly #context: ControllerContext;
   readonly #volumes;
+  readonly #classes;
   /** What was written, until the copy shows it. */
   readonly #written = new Map<string, PersistentVolume>();
   /** Machines whose copies this leader takes away, by volume. */
@@ -37,6 +40,7 @@ export class CopyPlaces {
   constructor(context: ControllerContext) {
     this.#context = context;
     this.#volumes = context.informer(r.persistentVolumes);
+    this.#classes = context.informer(r.storageClasses);
   }
 
   /** Call this before the record is written. */
@@ -76,12 +80,13 @@ export class CopyPlaces {
   }
 
   /** All machines, seen from this volume. */
-  of(volume: PersistentVolume, storageClass: StorageClass | undefined): Place[] {
+  of(volume: PersistentVolume): Place[] {
+    const storageClass = this.classOf(volume);
     const { nodes, nodeHealth, clock } = this.#context;
     const users = this.usersOf(volume);
     const needs = this.#needs();
     const refusals = this.#refusals.get(keyOf(volume));
-    const others = this.#othersOf(volume);
+    const others = this.volumesBeside(volume).map(holdersOfVolume);
     return nodes.list().map((node) => {
       const { name, labels } = node.metadata;
       const isRefused = (refusals?.get(name) ?? 0) > clock.monotonicMs();
@@ -95,6 +100,18 @@ export class CopyPlaces {
         ...(needs.get(name) ?? { usedBytes: 0, promisedBytes: 0 }),
       };
     });
+  }
+
+  classOf(volume: PersistentVolume): StorageClass | undefined {
+    return this.#classes.get(undefined, storageClassOf(volume));
+  }
+
+  /** The node where the pending pod fits and all its replicated volumes can be; undefined: there is none. */
+  siteFor(pod: Pod): string | undefined {
+    const volumes = claimKeysOf(pod).flatMap((claim) => this.#volumesOf(claim));
+    const replicated = volumes.filter((volume) => copiesOf(volume));
+    const known = replicated.map((volume) => ({ ...sizesOf(volume), holders: holdersOfVolume(volume), places: this.of(volume) }));
+    return siteFor(fittingNodesOf(pod), known);
   }
 
   /** The pods that use it, also those that still wait for a machine. */
@@ -111,12 +128,15 @@ export class CopyPlaces {
     return [claimKeyOf(volume), ...this.usersOf(volume).flatMap(claimKeysOf)];
   }
 
-  /** The machines of each other volume that the same pods use. */
-  #othersOf(volume: PersistentVolume): string[][] {
+  /** The other volumes that the same pods use. */
+  volumesBeside(volume: PersistentVolume): PersistentVolume[] {
     const claims = new Set(this.#claimsBeside(volume));
     claims.delete(claimKeyOf(volume));
-    const others = [...claims].flatMap((claim) => volumesNaming(this.#volumes, claim));
-    return others.map((known) => holdersOfVolume(this.latest(known) ?? known));
+    return [...claims].flatMap((claim) => this.#volumesOf(claim));
+  }
+
+  #volumesOf(claim: string): PersistentVolume[] {
+    return volumesNaming(this.#volumes, claim).map((known) => this.latest(known) ?? known);
   }
 
   /** What volumes hold on each machine's disk, and may hold at most. */
@@ -133,8 +153,6 @@ export class CopyPlaces {
     return needs;
   }
 }
-
-const claimKeyOf = ({ spec }: PersistentVolume): string => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;
 
 /** The machines whose disks have it; none for volumes of other sorts. */
 function holdersOfVolume(volume: PersistentVolume): string[] {

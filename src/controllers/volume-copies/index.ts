@@ -6,8 +6,8 @@ import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
-import { storageClassOf } from '../../machinery/storage-classes.ts';
-import type { Node } from '../../machinery/types.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import { volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import {
   type Copies,
   type CopiesChange,
@@ -20,12 +20,16 @@ import {
 import { isMade, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
 import { replaceAfterOf } from '../../machinery/volumes/mirrored.ts';
 import { type CopiesMove, copiesMoveOf, moveSource, moveStep, noMove } from '../../machinery/volumes/moving.ts';
+import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
+import { evacuatedNodesOf, evacuateFrom, evacuationBlocked, fittingNodesOf } from '../../machinery/volumes/replica-requests.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { unreadyMs } from '../node-lifecycle/plan.ts';
+import { isFinished } from '../pod-state.ts';
 import { queueController } from '../queue-controller.ts';
 import { StoppedMachines } from '../stopped-machines.ts';
 import { VolumeUsers } from '../volume-move/volume-users.ts';
 import { CopyPlaces, sizesOf } from './copy-places.ts';
+import { Evacuation } from './evacuation.ts';
 import type { MoveStep } from './move-plan.ts';
 import { copyNews } from './news.ts';
 import { type CopiesStep, planCopies } from './plan.ts';
@@ -35,14 +39,19 @@ const concurrency = 8;
 const lackMs = 5 * 60_000;
 /** How often pods that cannot leave yet, and machines that may be lost, are looked at. */
 const moveLookMs = 1_000;
+/** How long a pod must have been pending before a replica is built for it. Rollouts and failovers settle within this time. */
+const pendingMs = 5_000;
+/** How often a pending pod's nodes are checked again when none of their disks can take its replicas. */
+const siteRetryMs = 30_000;
 
 export function volumeCopiesController(context: ControllerContext): Controller {
-  const { client, clock, nodes, nodeHealth } = context;
+  const { client, clock, nodes, pods, nodeHealth } = context;
   const volumes = context.informer(r.persistentVolumes);
-  const classes = context.informer(r.storageClasses);
   const users = new VolumeUsers(context, context.recorder('volume-copies'));
   const stopped = new StoppedMachines(context);
   const places = new CopyPlaces(context);
+  const isCordoned = (name: string) => nodes.get(undefined, name)?.spec?.unschedulable === true;
+  const evacuation = new Evacuation({ users, places, isCordoned });
   const controller = queueController(context, {
     name: 'volume-copies',
     keysOf: r.persistentVolumes,
@@ -62,7 +71,13 @@ export function volumeCopiesController(context: ControllerContext): Controller {
   nodes.onChange(({ type, object, previous }) => {
     if (type !== 'deleted' && previous && sameJson(stateOf(object), stateOf(previous))) return;
     const { name } = object.metadata;
-    look((copies) => holdersOf(copies).includes(name) || holdersOf(copies).length < copies.wanted);
+    const matters = (holder: string) => holder === name || isCordoned(holder) || awayMs(holder) > 0;
+    look((copies) => holdersOf(copies).some(matters) || holdersOf(copies).length < copies.wanted);
+  });
+  pods.onChange(({ type, object, previous }) => {
+    const claims = claimKeysOf(object);
+    if (claims.length === 0 || (type === 'updated' && previous && sameJson(useOf(object), useOf(previous)))) return;
+    for (const volume of claims.flatMap((claim) => volumesNaming(volumes, claim))) controller.queue.add(keyOf(volume));
   });
 
   function look(concerns: (copies: Copies) => boolean): void {
@@ -76,13 +91,30 @@ export function volumeCopiesController(context: ControllerContext): Controller {
     const volume = places.latest(volumes.get(undefined, name));
     const copies = volume && copiesOf(volume);
     if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return;
-    const next = planNext(volume, copies);
-    if (next.step === 'change') return write(volume, changedOr(copies, next.change), signal);
+    const leaving = evacuation.leaving(volume, copies);
+    if (!sameJson(leaving, evacuatedNodesOf(volume))) {
+      return write(volume, copies, signal, { [evacuateFrom]: leaving.join(',') || null, [evacuationBlocked]: null });
+    }
+    const need = needOf(volume);
+    const next = planNext(volume, copies, need?.node, leaving);
+    if (next.step === 'change') {
+      await write(volume, changedOr(copies, next.change), signal, { [evacuationBlocked]: null });
+      if (next.change.type !== 'place' || next.change.machine !== need?.node) return;
+      const message = `Building a replica on ${need.node}: pod ${need.pod} fits on no node that has an in-sync replica`;
+      return users.tell(volume, 'Normal', 'ReplicaForPod', message);
+    }
     if (next.step === 'move') return move(volume, next.next, signal);
     if (!sameJson(volume.spec?.nodeAffinity, onNode(...copies.current))) return write(volume, copies, signal);
+    if (leaving.length > 0) {
+      const blocked = await evacuation.advance(volume, copies, next, signal);
+      if (blocked !== volume.metadata.annotations?.[evacuationBlocked])
+        return write(volume, copies, signal, { [evacuationBlocked]: blocked ?? null });
+      if (next.step === 'evict') controller.queue.addAfter(name, moveLookMs);
+    }
     if (next.step === 'wait') controller.queue.addAfter(name, next.ms);
     if (next.step !== 'lack') return;
     controller.queue.addAfter(name, lackMs);
+    if (leaving.length > 0) return;
     const message = `The volume has ${next.has} of ${copies.wanted} copies, and no other machine can take one`;
     users.tell(volume, 'Warning', 'NoPlaceForCopy', message);
   }
@@ -111,26 +143,45 @@ export function volumeCopiesController(context: ControllerContext): Controller {
     controller.queue.addAfter(volume.metadata.name, moveLookMs);
   }
 
-  function planNext(volume: PersistentVolume, copies: Copies): CopiesStep {
-    const storageClass = classes.get(undefined, storageClassOf(volume));
+  /** The node where a pending pod needs a replica. While another pod has the volume, the pending one could not use that replica. */
+  function needOf(volume: PersistentVolume): { pod: string; node: string } | undefined {
+    if (users.of(volume).length > 0) return undefined;
+    const [pod] = places
+      .usersOf(volume)
+      .filter((each) => fittingNodesOf(each).length > 0 && !each.metadata.deletionTimestamp)
+      .sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
+    if (!pod) return undefined;
+    const ageMs = clock.wallMs() - Date.parse(pod.metadata.creationTimestamp ?? '');
+    const isYoung = ageMs >= 0 && ageMs < pendingMs;
+    const node = isYoung ? undefined : places.siteFor(pod);
+    if (node !== undefined) return { pod: pod.metadata.name, node };
+    controller.queue.addAfter(volume.metadata.name, isYoung ? pendingMs - ageMs : siteRetryMs);
+    return undefined;
+  }
+
+  function planNext(volume: PersistentVolume, copies: Copies, neededOn: string | undefined, leaving: string[]): CopiesStep {
     const machines = {
-      places: () => places.of(volume, storageClass),
+      places: () => places.of(volume),
       awayMs,
       hasStopped: (name: string) => stopped.isFenced(name) || stopped.isAbandoned(name) || isGone(name),
       isGone,
+      isCordoned,
     };
     for (const machine of holdersOf(copies)) {
       const inMs = stopped.missingInMs(machine);
       if (inMs) controller.queue.addAfter(volume.metadata.name, inMs);
     }
     const at = new Date(clock.wallMs()).toISOString();
-    const isNeeded = places.usersOf(volume).length > 0;
+    const podNodes = places.usersOf(volume).map(({ spec }) => spec?.nodeName);
     const known = {
       group: places.groupOf(volume),
       copies,
       ...sizesOf(volume),
-      replaceAfterMs: replaceAfterOf(storageClass),
-      isNeeded,
+      replaceAfterMs: replaceAfterOf(places.classOf(volume)),
+      usedOn: podNodes.flatMap((name) => name || []),
+      isAwaited: podNodes.some((name) => !name),
+      neededOn,
+      leaving,
     };
     return planCopies({ ...known, move: copiesMoveOf(volume) }, machines, at);
   }
@@ -166,6 +217,9 @@ export function volumeCopiesController(context: ControllerContext): Controller {
 /** One that is away since this moment is not ready. */
 const awayFor = (ms: number | undefined): number => (ms === undefined ? 0 : Math.max(1, ms));
 const changedOr = (copies: Copies, change: CopiesChange): Copies => changedCopies(copies, change) ?? copies;
+
+/** What of a pod decides about replicas. */
+const useOf = (pod: Pod) => [pod.spec?.nodeName, isFinished(pod), fittingNodesOf(pod)];
 
 /** What of a node decides about copies. */
 const stateOf = ({ metadata, spec, status }: Node) => [

@@ -28,8 +28,7 @@ export function placeFor(
   const neighbours = ({ zone }: Place) => (zone === undefined ? 0 : zones.filter((other) => other === zone).length);
   const load = ({ promisedBytes, diskBytes }: Place) => promisedBytes / diskBytes;
   return places
-    .filter((place) => place.isOpen && !holders.includes(place.name))
-    .filter(({ diskBytes, usedBytes }) => size <= diskBytes && usedBytes + used <= diskBytes)
+    .filter((place) => !holders.includes(place.name) && canTake(place, { size, used }))
     .sort(
       (a, b) =>
         b.others - a.others ||
@@ -37,6 +36,31 @@ export function placeFor(
         load(a) - load(b) ||
         (lot(group, a.name) < lot(group, b.name) ? -1 : 1),
     )[0]?.name;
+}
+
+export const canTake = ({ isOpen, diskBytes, usedBytes }: Place, { size, used }: { size: number; used: number }): boolean =>
+  isOpen && size <= diskBytes && usedBytes + used <= diskBytes;
+
+export interface PodVolume {
+  size: number;
+  used: number;
+  holders: readonly string[];
+  places: readonly Place[];
+}
+
+/**
+ * The node where all volumes of a pending pod get replicas, out of those where it fits. The node that has most of them wins, so every volume
+ * of the pod comes to the same answer, and keeps it while the replicas are built.
+ */
+export function siteFor(fitting: readonly string[], volumes: readonly PodVolume[]): string | undefined {
+  const missing = (node: string) => volumes.filter(({ holders }) => !holders.includes(node));
+  const takesAll = (node: string) => {
+    const used = missing(node).reduce((sum, volume) => sum + volume.used, 0);
+    return missing(node).every(({ size, places }) =>
+      places.some((place) => place.name === node && canTake(place, { size, used })),
+    );
+  };
+  return fitting.toSorted((a, b) => missing(a).length - missing(b).length).find(takesAll);
 }
 
 /** Equal machines get different volumes, whoever decides. */

@@ -1,5 +1,5 @@
 /**
- * Plans the next change of a mirrored volume's copies: whose term is over, who gets a copy and who gives one up. Pure. See
+ * Plans the next change of a replicated volume: whose term is over, which node gets a replica and which gives one up. Pure. See
  * src/machinery/volumes/copies.ts.
  */
 import { type Copies, type CopiesChange, changedCopies, holdersOf } from '../../machinery/volumes/copies.ts';
@@ -16,6 +16,7 @@ export interface Machines {
   hasStopped(name: string): boolean;
   /** It was removed from the cluster. */
   isGone(name: string): boolean;
+  isCordoned(name: string): boolean;
 }
 
 export interface CopiedVolume {
@@ -28,8 +29,14 @@ export interface CopiedVolume {
   /** How long a machine may be away before its copy is made anew. */
   replaceAfterMs: number;
   move?: CopiesMove | undefined;
-  /** A pod uses it or waits for it. */
-  isNeeded: boolean;
+  /** The nodes of the pods that use it. */
+  usedOn: readonly string[];
+  /** A pod that uses it has no node yet. */
+  isAwaited: boolean;
+  /** The node where that pod fits, and so needs a replica. */
+  neededOn?: string | undefined;
+  /** The nodes that are being evacuated. */
+  leaving: readonly string[];
 }
 
 export type CopiesStep =
@@ -39,13 +46,17 @@ export type CopiesStep =
   | { step: 'wait'; ms: number }
   /** It has only so many copies on machines that are there, and no other machine can take one. */
   | { step: 'lack'; has: number }
+  /** No in-sync replica is on a live node, so no other one can be built. */
+  | { step: 'no-source' }
+  /** Only the volume's pods keep it on this node, which is being evacuated. */
+  | { step: 'evict'; from: string }
   | { step: 'move'; next: MoveStep };
 
 const none: CopiesStep = { step: 'none' };
 
 /** `at`: now, as ISO time. */
 export function planCopies(volume: CopiedVolume, machines: Machines, at: string): CopiesStep {
-  const { copies, replaceAfterMs } = volume;
+  const { copies, replaceAfterMs, usedOn, neededOn, leaving } = volume;
   const { writer, term, current, wanted } = copies;
   const to = (change: CopiesChange): CopiesStep => (changedCopies(copies, change) ? { step: 'change', change } : none);
   if (writer !== undefined && machines.hasStopped(writer)) return to({ type: 'end', term, equal: false });
@@ -60,26 +71,49 @@ export function planCopies(volume: CopiedVolume, machines: Machines, at: string)
   // Nobody else would grow, save or delete the volume, nor bring other copies up to date.
   const [first] = living;
   if (writer === undefined && first !== undefined && first !== current[0]) return to({ type: 'lead', machine: first });
-  if (volume.move) return { step: 'move', next: planMove(copies, volume.move, volume.isNeeded, at) };
-  // A new replica would have no source.
-  if (first === undefined) return none;
-  const lasting = holders.filter((name) => machines.awayMs(name) < replaceAfterMs);
-  if (lasting.length < wanted) {
-    const place = placeFor(volume, holders, machines.places());
-    return place === undefined ? { step: 'lack', has: lasting.length } : to({ type: 'place', machine: place, at });
-  }
-  const isSurplus = (name: string) => name !== writer && living.filter((other) => other !== name).length >= wanted;
-  const surplus = byWorth(copies, isAway).find(isSurplus);
+  if (volume.move) return { step: 'move', next: planMove(copies, volume.move, volume.isAwaited || usedOn.length > 0, at) };
+  if (first === undefined) return { step: 'no-source' };
+
+  const surplus = surplusOf(volume, machines);
   if (surplus !== undefined) return to({ type: 'drop', machine: surplus });
+  if (neededOn !== undefined && !holders.includes(neededOn)) return to({ type: 'place', machine: neededOn, at });
+  const lasting = holders.filter((name) => machines.awayMs(name) < replaceAfterMs && !leaving.includes(name));
+  // A drain waits until a schedulable node has a replica.
+  if (lasting.length < wanted || !holders.some((name) => isSchedulable(name, machines))) {
+    const place = placeFor(volume, holders, machines.places());
+    if (place !== undefined) return to({ type: 'place', machine: place, at });
+    if (lasting.length < wanted) return { step: 'lack', has: lasting.length };
+  }
+  const from = leaving.find((name) => usedOn.includes(name));
+  if (from !== undefined && living.filter((name) => !leaving.includes(name)).length >= wanted) return { step: 'evict', from };
   const waits = lasting.filter(isAway).map((name) => replaceAfterMs - machines.awayMs(name));
   return waits.length > 0 ? { step: 'wait', ms: Math.min(...waits) } : none;
 }
 
-/** Which copies to give up first: incomplete ones, then those that lack most, then those whose machine is away. */
-function byWorth({ current, behind }: Copies, isAway: (name: string) => boolean): string[] {
+const isSchedulable = (name: string, machines: Machines): boolean => machines.awayMs(name) === 0 && !machines.isCordoned(name);
+
+/** A replica that can go because enough others are in sync on live nodes that stay. */
+function surplusOf(volume: CopiedVolume, machines: Machines): string | undefined {
+  const { copies, usedOn, neededOn, leaving } = volume;
+  const { writer, current, wanted } = copies;
+  const holders = holdersOf(copies);
+  const living = current.filter((name) => machines.awayMs(name) === 0);
+  const schedulable = holders.filter((name) => isSchedulable(name, machines));
+  // The scheduler may be about to choose any replica, also one that was just built for the pod.
+  const keepsSpare = volume.isAwaited && holders.length <= wanted + 1;
+  return [...leaving.filter((name) => holders.includes(name)), ...byWorth(copies, machines)].find((name) => {
+    if (name === writer || name === neededOn || (usedOn.includes(name) && living.includes(name))) return false;
+    if (living.filter((other) => other !== name && !leaving.includes(other)).length < wanted) return false;
+    if (schedulable.length === 1 && schedulable[0] === name) return false;
+    return leaving.includes(name) || !keepsSpare;
+  });
+}
+
+/** Which replicas to give up first: incomplete ones, those that lack most, those on unreachable nodes, those on cordoned nodes. */
+function byWorth({ current, behind }: Copies, machines: Machines): string[] {
   const late = Object.entries(behind).sort(
     ([, a], [, b]) => Number(b.mixed ?? false) - Number(a.mixed ?? false) || Date.parse(a.since) - Date.parse(b.since),
   );
-  const others = current.toReversed();
-  return [...late.map(([name]) => name), ...others.filter(isAway), ...others.filter((name) => !isAway(name))];
+  const worth = (name: string) => (machines.awayMs(name) > 0 ? 0 : machines.isCordoned(name) ? 1 : 2);
+  return [...late.map(([name]) => name), ...current.toReversed().sort((a, b) => worth(a) - worth(b))];
 }

@@ -42,25 +42,28 @@ export class VolumeUsers {
     return lonely && `pod ${lonely.metadata.name} uses it and has no controller that would create it again; delete the pod first`;
   }
 
-  /** Repeated until the pod is gone. */
+  /** Repeated until the pod is gone. Returns why the eviction was refused, if it was. */
   async evict(
     volume: PersistentVolume,
     pod: Pod,
     { from, to }: { from: string; to: string },
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<string | undefined> {
     const { metadata } = pod;
-    if (metadata.deletionTimestamp) return;
+    if (metadata.deletionTimestamp) return undefined;
     try {
       await evictPod(this.#context.client, pod, signal);
       const message = `Evicted because its volume moves to node ${to}`;
       this.#recorder.record({ ...r.pods, apiVersion: 'v1', metadata }, 'Normal', 'VolumeMoving', message);
+      return undefined;
     } catch (error) {
-      if (isReason(error, 'NotFound') || isReason(error, 'Conflict')) return;
+      if (isReason(error, 'NotFound') || isReason(error, 'Conflict')) return undefined;
       if (!isReason(error, 'TooManyRequests')) throw error;
       // Some budgets never allow it: charts make them for applications that run once.
       const why = error.status.details?.causes?.[0]?.message ?? errorMessage(error);
-      this.tell(volume, 'Warning', 'VolumeMoveWaits', `Pod ${metadata.name} keeps the volume on node ${from}: ${why}`);
+      const message = `Pod ${metadata.name} keeps the volume on node ${from}: ${why}`;
+      this.tell(volume, 'Warning', 'VolumeMoveWaits', message);
+      return message;
     }
   }
 

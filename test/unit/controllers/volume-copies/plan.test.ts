@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { copyNews } from '../../../../src/controllers/volume-copies/news.ts';
-import { type Place, placeFor } from '../../../../src/controllers/volume-copies/places.ts';
+import { type Place, placeFor, siteFor } from '../../../../src/controllers/volume-copies/places.ts';
 import { type CopiedVolume, type Machines, planCopies } from '../../../../src/controllers/volume-copies/plan.ts';
 import type { Copies } from '../../../../src/machinery/volumes/copies.ts';
 
@@ -21,20 +21,36 @@ interface World {
   gone?: string[];
   machines?: string;
   wanted?: number;
+  cordoned?: string;
+  volume?: Partial<CopiedVolume>;
 }
 
 /** The plan in words. `current` begins with the writer, unless there is a dot before it. */
 function plan(current: string, behind: Record<string, { since: string; mixed?: boolean }> = {}, world: World = {}): string {
-  const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2 } = world;
+  const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2, cordoned = '' } = world;
   const names = [...current.replace('.', '')];
   const copies: Copies = { wanted, step: 5, term: 3, current: names, behind, line: 1 };
   if (!current.startsWith('.')) copies.writer = names[0] as string;
-  const volume: CopiedVolume = { group: 'v', copies, size: 10, used: 5, replaceAfterMs: 10 * minuteMs, isNeeded: true };
+  const volume: CopiedVolume = {
+    group: 'v',
+    copies,
+    size: 10,
+    used: 5,
+    replaceAfterMs: 10 * minuteMs,
+    usedOn: copies.writer ? [copies.writer] : [],
+    isAwaited: false,
+    leaving: [],
+    ...world.volume,
+  };
   const known: Machines = {
-    places: () => [...machines].filter((name) => !gone.includes(name)).map((name) => place(name, { isOpen: !away[name] })),
+    places: () =>
+      [...machines]
+        .filter((name) => !gone.includes(name))
+        .map((name) => place(name, { isOpen: !away[name] && !cordoned.includes(name) })),
     awayMs: (name) => (gone.includes(name) ? Number.POSITIVE_INFINITY : (away[name] ?? 0) * minuteMs),
     hasStopped: (name) => stopped.includes(name) || gone.includes(name),
     isGone: (name) => gone.includes(name),
+    isCordoned: (name) => cordoned.includes(name),
   };
   const next = planCopies(volume, known, at);
   if (next.step === 'wait') return `wait ${next.ms / minuteMs}`;
@@ -63,7 +79,7 @@ test('the term of a writer ends when its machine has certainly stopped, not when
 test('a machine that is there answers for a volume that nobody writes to', () => {
   assert.is(plan('.abc', {}, { wanted: 3, away: { a: 1 } }), 'lead b');
   assert.is(plan('abc', {}, { wanted: 3, away: { a: 1 } }), 'wait 9');
-  assert.is(plan('.ab', {}, { away: { a: 1, b: 1 } }), 'none');
+  assert.is(plan('.ab', {}, { away: { a: 1, b: 1 } }), 'no-source');
 });
 
 test('a copy is made anew when its machine stays away, and at once when it was removed', () => {
@@ -74,10 +90,10 @@ test('a copy is made anew when its machine stays away, and at once when it was r
 });
 
 test('nothing is dropped or placed while no in-sync replica is on a live node', () => {
-  assert.is(plan('.ab', {}, { gone: ['a', 'b'] }), 'none');
-  assert.is(plan('.ab', {}, { gone: ['b'], away: { a: 30 } }), 'none');
-  assert.is(plan('.a', { b: late }, { gone: ['a', 'b'] }), 'none');
-  assert.is(plan('.a', { b: late, c: late }, { gone: ['a'] }), 'none');
+  assert.is(plan('.ab', {}, { gone: ['a', 'b'] }), 'no-source');
+  assert.is(plan('.ab', {}, { gone: ['b'], away: { a: 30 } }), 'no-source');
+  assert.is(plan('.a', { b: late }, { gone: ['a', 'b'] }), 'no-source');
+  assert.is(plan('.a', { b: late, c: late }, { gone: ['a'] }), 'no-source');
 });
 
 test('the replica of a removed node stays in the record until another one is written or replaces it', () => {
@@ -101,6 +117,47 @@ test('of too many copies the worst goes first, but only when enough others are c
   assert.is(plan('ab', { c: late }, { away: { b: 1 } }), 'wait 9');
   assert.is(plan('.ba', {}, { wanted: 1, away: { a: 1 } }), 'drop a');
   assert.is(plan('ab', {}, { wanted: 1 }), 'drop b');
+});
+
+test('a volume whose replicas are all on cordoned nodes gets one on a schedulable node, and keeps it', () => {
+  assert.is(plan('ab', {}, { cordoned: 'a' }), 'none');
+  assert.is(plan('a', { b: late }, { cordoned: 'a' }), 'none');
+  assert.is(plan('a', { b: late }, { cordoned: 'ad', away: { b: 1 } }), 'place c');
+  assert.is(plan('ab', {}, { cordoned: 'abd' }), 'place c');
+  assert.is(plan('ab', { c: { ...late, mixed: true } }, { cordoned: 'abd' }), 'none');
+  assert.is(plan('abc', {}, { cordoned: 'abd' }), 'drop b');
+  assert.is(plan('ab', {}, { cordoned: 'abcd' }), 'none');
+  assert.is(plan('a', {}, { wanted: 1, cordoned: 'acd' }), 'place b');
+  assert.is(plan('ab', {}, { wanted: 1, cordoned: 'acd' }), 'none');
+  assert.is(plan('ba', {}, { wanted: 1, cordoned: 'acd' }), 'drop a');
+});
+
+test('a replica that was built for a pending pod stays until the pod has started', () => {
+  assert.is(plan('.ab', {}, { volume: { isAwaited: true, neededOn: 'c' } }), 'place c');
+  assert.is(plan('ab', { c: { ...late, mixed: true } }, { volume: { isAwaited: true, neededOn: 'c' } }), 'none');
+  assert.is(plan('.abc', {}, { volume: { isAwaited: true } }), 'none');
+  assert.is(plan('.abc', {}, { volume: { usedOn: ['c'] } }), 'drop b');
+  assert.is(plan('.abcd', {}, { volume: { isAwaited: true, neededOn: 'd' } }), 'drop c');
+});
+
+test('an evacuated node gives up its replica only when enough others are in sync', () => {
+  const leaving = (names: string, more: World = {}): World => ({ cordoned: names, volume: { leaving: [...names] }, ...more });
+  assert.is(plan('ab', {}, leaving('b', { machines: 'abc' })), 'place c');
+  assert.is(plan('ab', {}, leaving('b', { machines: 'ab' })), 'lack');
+  assert.is(plan('ab', { c: late }, leaving('b')), 'none');
+  assert.is(plan('abc', {}, leaving('b')), 'drop b');
+  assert.is(plan('abc', {}, leaving('a')), 'evict');
+  assert.is(plan('abc', {}, leaving('ab')), 'place d');
+  assert.is(plan('abc', { d: late }, leaving('ab')), 'none');
+});
+
+test('the volumes of a pending pod go together to a node that can take them all', () => {
+  const places = [place('c', { usedBytes: 70 }), place('d'), place('e')];
+  const volume = (...holders: string[]) => ({ size: 50, used: 20, holders, places });
+  assert.is(siteFor(['c', 'd'], [volume('a')]), 'c');
+  assert.is(siteFor(['c', 'd'], [volume('a'), volume('a')]), 'd');
+  assert.is(siteFor(['d', 'e'], [volume('a'), volume('a', 'e')]), 'e');
+  assert.is(siteFor(['c'], [volume('a'), volume('a')]), undefined);
 });
 
 test('a copy goes to other volumes of its pods, to another zone, to the emptier disk, and only where it fits', () => {

@@ -1,0 +1,26 @@
+/** Makes `kubectl drain` wait while the node has the last in-sync replica of a volume. */
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { failure } from '../../machinery/status.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import { drainBlockers, isGuardPod, lastReplicaText, writesTo } from '../../machinery/volumes/last-replica.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { storedList, storedObject } from '../objects/lookups.ts';
+import { systemUser, type User } from '../requests/user.ts';
+import { replicaCause } from './eviction-record.ts';
+
+/** StatusError 429 if the pod must stay on its cordoned node. Controllers are exempt: they evict pods to move volumes. */
+export function guardLastReplica(store: StoreReader, user: User, pod: Pod): void {
+  const node = pod.spec?.nodeName;
+  if (!node || user.name === systemUser.name || (!isGuardPod(pod) && claimNamesOf(pod).length === 0)) return;
+  if (!storedObject<Node>(store, 'core/nodes', node)?.spec?.unschedulable) return;
+  const volumes = storedList<PersistentVolume>(store, 'core/persistentvolumes');
+  const concerned = isGuardPod(pod) ? volumes : volumes.filter((volume) => writesTo(pod, volume));
+  const blockers = drainBlockers(node, concerned, storedList<Node>(store, 'core/nodes'));
+  if (blockers.length === 0) return;
+  const why = `Node ${lastReplicaText(node, blockers)}`;
+  const fix = 'The drain continues when a replica is in sync on another Ready, uncordoned node: see kontiki volume list';
+  throw failure(429, 'TooManyRequests', `Cannot evict pod. ${why}. ${fix}.`, {
+    causes: [{ reason: replicaCause, message: why }],
+  });
+}

@@ -1,0 +1,108 @@
+/** `kontiki volume evacuate NODE`: asks the volume-copies controller to move all replicas off a node, and waits for it. */
+import type { Command } from 'commander';
+import { type Clock, delay, systemClock } from '../../lib/clock.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { nodes, persistentVolumes } from '../../machinery/resources.ts';
+import { isReason } from '../../machinery/status.ts';
+import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { progressOf } from '../../machinery/volumes/mirrored.ts';
+import { evacuatedNodesOf, evacuateFrom, evacuationBlocked } from '../../machinery/volumes/replica-requests.ts';
+import { counted, listed } from '../../machinery/words.ts';
+import { type AccessOptions, withAccess, withApi } from '../client/api-access.ts';
+import { CliError } from '../terminal/errors.ts';
+import { say } from '../terminal/output.ts';
+import { found } from './volume-access.ts';
+
+const pollMs = 1_000;
+/** How long a volume must stay blocked to be reported. A disruption budget, for example, often refuses only for a moment. */
+const blockedMs = 10_000;
+
+const help = `
+The node is cordoned. Each replica is built on another node before it is removed from this one, and pods that use it here are evicted
+last. The command fails if a replica cannot move, and says why. The evacuation continues in the background until it is complete or you
+run kubectl uncordon. Volumes of the class local are only listed.`;
+
+export function addEvacuateCommand(volume: Command): void {
+  withAccess(volume.command('evacuate <node>').description('move all replicas of mirrored volumes off a node, and wait for that'))
+    .option('--timeout <seconds>', 'stop waiting after this long without progress', '300')
+    .addHelpText('after', help)
+    .action(async (node: string, { timeout, ...options }: AccessOptions & { timeout: string }) => {
+      const timeoutMs = Number(timeout) * 1_000;
+      if (!(timeoutMs > 0)) throw new CliError('Usage', `--timeout takes a number of seconds, not "${timeout}"`);
+      await withApi(options, ({ client }) => evacuate(node, { client, clock: systemClock, timeoutMs, say }));
+    });
+}
+
+export interface EvacuateOptions {
+  client: Client;
+  clock: Clock;
+  timeoutMs: number;
+  say(line: string): void;
+}
+
+/** CliError when replicas stay on the node. */
+export async function evacuate(node: string, options: EvacuateOptions): Promise<void> {
+  const { client, say } = options;
+  const { spec } = await found(client.get(nodes, node), `there is no node ${node}: kubectl get nodes lists them`);
+  if (!spec?.unschedulable) await client.patch(nodes, node, 'merge', { spec: { unschedulable: true } });
+  say(`${node} is cordoned; kubectl uncordon ${node} cancels the evacuation`);
+  const left = await waitForReplicas(node, options);
+  const { items } = await client.list(persistentVolumes);
+  const local = items.filter((volume) => !copiesOf(volume) && localVolumeOf(volume)?.node === node);
+  for (const volume of local) say(`${claimKeyOf(volume)} is not replicated and stays on ${node}: use kontiki volume move`);
+  if (left.length === 0) return say(`${node} has no replicas`);
+  const reasons = left.map((volume) => `\n  ${claimKeyOf(volume)}: ${blockOf(volume) ?? `timed out ${stateOf(volume)}`}`);
+  const fields = { volumes: left.map(({ metadata }) => metadata.name) };
+  throw new CliError('CommandFailed', `${counted(left.length, 'replica')} could not leave ${node}:${reasons.join('')}`, fields);
+}
+
+/** Returns the volumes that still have a replica on the node when all of them are blocked, or nothing has changed for too long. */
+async function waitForReplicas(node: string, { client, clock, timeoutMs, say }: EvacuateOptions): Promise<PersistentVolume[]> {
+  const reported = new Set<string>();
+  let last = { state: '', sinceMs: clock.monotonicMs() };
+  for (; ; await delay(clock, pollMs)) {
+    if (!(await client.get(nodes, node)).spec?.unschedulable)
+      throw new CliError('CommandFailed', `${node} was uncordoned, which cancelled the evacuation`);
+    const { items } = await client.list(persistentVolumes);
+    const left = items.filter((volume) => hasReplicaOn(node, volume));
+    if (left.length === 0) return left;
+    for (const volume of left) {
+      const line = `${claimKeyOf(volume)}: ${blockOf(volume) ?? stateOf(volume)}`;
+      if (!evacuatedNodesOf(volume).includes(node)) await request(client, node, volume);
+      else if (!reported.has(line)) {
+        reported.add(line);
+        say(line);
+      }
+    }
+    const state = JSON.stringify(left.map((volume) => [volume.metadata.name, stateOf(volume), progressOf(volume)]));
+    if (state !== last.state) last = { state, sinceMs: clock.monotonicMs() };
+    const limitMs = left.every(blockOf) ? Math.min(blockedMs, timeoutMs) : timeoutMs;
+    if (clock.monotonicMs() - last.sinceMs >= limitMs) return left;
+  }
+}
+
+function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
+  const copies = copiesOf(volume);
+  return copies !== undefined && holdersOf(copies).includes(node) && !volume.metadata.deletionTimestamp;
+}
+
+/** After a conflict the next poll tries again. */
+async function request(client: Client, node: string, volume: PersistentVolume): Promise<void> {
+  const { name, resourceVersion } = volume.metadata;
+  const annotations = { [evacuateFrom]: [...evacuatedNodesOf(volume), node].join(',') };
+  await client.patch(persistentVolumes, name, 'merge', { metadata: { resourceVersion, annotations } }).catch((error: unknown) => {
+    if (!isReason(error, 'Conflict') && !isReason(error, 'NotFound')) throw error;
+  });
+}
+
+const blockOf = ({ metadata }: PersistentVolume): string | undefined => metadata.annotations?.[evacuationBlocked];
+
+function stateOf(volume: PersistentVolume): string {
+  const behind = Object.keys((copiesOf(volume) as Copies).behind);
+  return behind.length > 0
+    ? `waiting until the replica on ${listed(behind)} is in sync`
+    : 'waiting until it is no longer in use here';
+}

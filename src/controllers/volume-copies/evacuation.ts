@@ -1,0 +1,60 @@
+/** The controller's part of `kontiki volume evacuate`: evicts the pods that keep a volume on the node, and says what blocks an evacuation. */
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { evacuatedNodesOf } from '../../machinery/volumes/replica-requests.ts';
+import { listed } from '../../machinery/words.ts';
+import type { VolumeUsers } from '../volume-move/volume-users.ts';
+import type { CopyPlaces } from './copy-places.ts';
+import type { CopiesStep } from './plan.ts';
+
+export interface EvacuationOptions {
+  users: VolumeUsers;
+  places: CopyPlaces;
+  isCordoned(node: string): boolean;
+}
+
+export class Evacuation {
+  readonly #options: EvacuationOptions;
+
+  constructor(options: EvacuationOptions) {
+    this.#options = options;
+  }
+
+  /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation. */
+  leaving(volume: PersistentVolume, copies: Copies): string[] {
+    return evacuatedNodesOf(volume).filter((name) => holdersOf(copies).includes(name) && this.#options.isCordoned(name));
+  }
+
+  /** Evicts pods if the plan says so. Returns what blocks the evacuation; undefined while it makes progress. */
+  async advance(volume: PersistentVolume, copies: Copies, next: CopiesStep, signal: AbortSignal): Promise<string | undefined> {
+    switch (next.step) {
+      case 'lack':
+        return `no other node can take a replica, and it wants ${copies.wanted}: add or uncordon a node, or lower the number (kontiki volume mirror --copies)`;
+      case 'no-source':
+        return `its in-sync replicas are on ${listed(copies.current)}, not Ready`;
+      case 'evict':
+        return this.#evict(volume, copies, next.from, signal);
+      default:
+        return undefined;
+    }
+  }
+
+  async #evict(volume: PersistentVolume, copies: Copies, from: string, signal: AbortSignal): Promise<string | undefined> {
+    const { users, places, isCordoned } = this.#options;
+    const others = places.volumesBeside(volume);
+    const local = others.find((other) => !copiesOf(other) && localVolumeOf(other));
+    if (local) return `its pod also uses ${claimKeyOf(local)}, which is not replicated: run kontiki volume mirror on that PVC`;
+    // The pod must be able to start at once, with all its volumes.
+    const hasAll = (name: string) => others.every((other) => copiesOf(other)?.current.includes(name) ?? true);
+    const to = copies.current.find((name) => !isCordoned(name) && hasAll(name));
+    if (to === undefined) return undefined;
+    const pods = users.of(volume).filter(({ spec }) => spec?.nodeName === from);
+    const obstacle = users.obstacle(pods, to, false);
+    if (obstacle) return obstacle;
+    let refusal: string | undefined;
+    for (const pod of pods) refusal = (await users.evict(volume, pod, { from, to }, signal)) ?? refusal;
+    return refusal;
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * `kubectl drain` only waits for pods. So a node with the last in-sync replica of a volume that no pod writes to gets a placeholder pod, whose
+ * eviction the API refuses (src/api/subresources/replica-guard.ts). The pod has completed before it is bound, so nothing runs.
+ */
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import { ifFound, isReason } from '../../machinery/status.ts';
+import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
+import { podsNaming } from '../../machinery/volumes/by-claim.ts';
+import { copiesOf } from '../../machinery/volumes/copies.ts';
+import {
+  claimKeyOf,
+  drainBlockers,
+  guardPodOf,
+  isGuardPod,
+  isNodeReady,
+  writesTo,
+} from '../../machinery/volumes/last-replica.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import type { Controller, ControllerContext } from '../context.ts';
+import { controllerOf } from '../ownership.ts';
+import { isFinished } from '../pod-state.ts';
+import { queueController } from '../queue-controller.ts';
+
+const bindings = { ...r.pods, kind: 'Binding' } as r.Resource<KubeObject & { target: { kind: 'Node'; name: string } }>;
+const inSyncIndex = 'in-sync-on';
+const purpose =
+  'This pod runs nothing. It makes kubectl drain wait while its node has the last in-sync replica of a volume: see kontiki volume list.';
+
+export function guardPodsController(context: ControllerContext): Controller {
+  const { client, nodes, pods } = context;
+  const volumes = context.informer(r.persistentVolumes);
+  volumes.addIndex(inSyncIndex, inSyncNodesOf);
+  const controller = queueController(context, { name: 'replica-guard', keysOf: r.nodes, concurrency: 1, reconcile });
+  const check = (names: readonly string[]) => {
+    for (const name of names) controller.queue.add(name);
+  };
+  volumes.onChange(({ object, previous }) => check([...inSyncNodesOf(object), ...(previous ? inSyncNodesOf(previous) : [])]));
+  nodes.onChange(({ type, object, previous }) => {
+    if (type === 'updated' && previous && stateOf(object) === stateOf(previous)) return;
+    check([object.metadata.name, ...volumes.list().flatMap(inSyncNodesOf)]);
+  });
+  pods.onChange(({ object }) => {
+    const node = object.spec?.nodeName;
+    if (node && (isGuardPod(object) || claimNamesOf(object).length > 0)) check([node]);
+  });
+
+  async function reconcile(node: string, signal: AbortSignal): Promise<void> {
+    const { namespace, name } = guardPodOf(node);
+    const pod = pods.get(namespace, name);
+    if (needsGuard(node)) {
+      if (!pod?.spec?.nodeName) await place(node, signal);
+    } else if (pod) {
+      const preconditions = { uid: pod.metadata.uid ?? '' };
+      await ifFound(client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions, signal }));
+    }
+  }
+
+  function needsGuard(node: string): boolean {
+    const found = nodes.get(undefined, node);
+    const inSync = volumes.byIndex(inSyncIndex, node);
+    if (!found || !isNodeReady(found) || inSync.length === 0) return false;
+    const isHeld = (volume: PersistentVolume) =>
+      podsNaming(pods, claimKeyOf(volume)).some((pod) => writesTo(pod, volume) && isDrained(pod));
+    return !drainBlockers(node, inSync, nodes.list()).every(isHeld);
+  }
+
+  /** Each step can be repeated, for example by the next leader. */
+  async function place(node: string, signal: AbortSignal): Promise<void> {
+    const { namespace, name } = guardPodOf(node);
+    await client.create(r.pods, guardPod(node), { namespace, signal }).catch((error: unknown) => {
+      if (!isReason(error, 'AlreadyExists')) throw error;
+    });
+    const status = { phase: 'Succeeded', message: purpose };
+    const pod = await client.patch(r.pods, name, 'merge', { status }, { namespace, subresource: 'status', signal });
+    if (pod.spec?.nodeName) return;
+    const binding = { metadata: { namespace, name }, target: { kind: 'Node' as const, name: node } };
+    await client.create(bindings, binding, { subresource: 'binding', namespace, name, signal });
+  }
+
+  return controller;
+}
+
+const inSyncNodesOf = (volume: PersistentVolume): string[] => [...(copiesOf(volume)?.current ?? [])];
+
+const stateOf = (node: Node): string => `${isNodeReady(node)}/${node.spec?.unschedulable === true}`;
+
+/** Whether a drain would try to evict the pod. */
+const isDrained = (pod: Pod): boolean =>
+  !isFinished(pod) && !pod.metadata.deletionTimestamp && controllerOf(pod)?.kind !== 'DaemonSet';
+
+const guardPod = (node: string): Pod => ({
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: guardPodOf(node),
+  spec: {
+    // No scheduler has this name, and no registry this image.
+    schedulerName: 'replica-guard',
+    containers: [{ name: 'none', image: 'kontiki.invalid/none', imagePullPolicy: 'Never' }],
+    restartPolicy: 'Never',
+    automountServiceAccountToken: false,
+    tolerations: [{ operator: 'Exists' }],
+  },
+});

@@ -1,0 +1,57 @@
+/** Which replicated volumes depend on one node alone. Draining, removing and resetting a node all ask here. Pure. */
+import type { PersistentVolume } from '../kind-types.ts';
+import type { Node, Pod } from '../types.ts';
+import { listed } from '../words.ts';
+import { type Copies, copiesOf } from './copies.ts';
+import { isMade } from './local.ts';
+import { claimKeysOf } from './pod-claims.ts';
+
+const namedMax = 4;
+
+export const isNodeReady = ({ status }: Node): boolean =>
+  status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false;
+
+const isSchedulable = ({ spec }: Node): boolean => spec?.unschedulable !== true;
+
+/** Whether one of these nodes is Ready and has every acknowledged write. */
+export const isInSyncOn = ({ current }: Copies, nodes: readonly Node[]): boolean =>
+  nodes.some((node) => current.includes(node.metadata.name) && isNodeReady(node));
+
+/** The volumes that are in sync on `node` and on no other Ready one of `nodes`. */
+export function lastReplicasOn(node: string, volumes: readonly PersistentVolume[], nodes: readonly Node[]): PersistentVolume[] {
+  const others = nodes.filter(({ metadata }) => metadata.name !== node);
+  return volumes.filter((volume) => {
+    const copies = copiesOf(volume);
+    if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return false;
+    return copies.current.includes(node) && !isInSyncOn(copies, others);
+  });
+}
+
+/**
+ * The volumes for which a drain of `node` waits. A replica on a cordoned node does not count, since that node is about to go down too, unless
+ * the whole cluster is being drained. The only node of a cluster has nothing to wait for.
+ */
+export function drainBlockers(node: string, volumes: readonly PersistentVolume[], nodes: readonly Node[]): PersistentVolume[] {
+  const others = nodes.filter(({ metadata }) => metadata.name !== node);
+  if (others.length === 0) return [];
+  return lastReplicasOn(node, volumes, others.some(isSchedulable) ? others.filter(isSchedulable) : others);
+}
+
+/** Whether the pod has the volume open as a replicated one. A pod from before `kontiki volume mirror` must end for replication to begin. */
+export const writesTo = (pod: Pod, volume: PersistentVolume): boolean =>
+  copiesOf(volume)?.writer === pod.spec?.nodeName && claimKeysOf(pod).includes(claimKeyOf(volume));
+
+/** The placeholder that holds up a drain when no pod writes to the volume: see src/controllers/volume-copies/guard-pods.ts. */
+export const guardPodOf = (node: string) => ({ namespace: 'kube-system', name: `replica-guard-${node}` });
+
+export function isGuardPod({ metadata, spec }: Pod): boolean {
+  const { namespace, name } = guardPodOf(spec?.nodeName ?? '');
+  return metadata.namespace === namespace && metadata.name === name;
+}
+
+/** The PVC as namespace/name; for a volume without one, its own name. */
+export const claimKeyOf = ({ metadata, spec }: PersistentVolume): string =>
+  spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
+
+export const lastReplicaText = (node: string, volumes: readonly PersistentVolume[]): string =>
+  `${node} has the last in-sync replica of ${listed(volumes.map(claimKeyOf), 'and', namedMax)}`;
