@@ -113,9 +113,10 @@ export class Rehearsal {
     return { ...rest, moved: moved.filter(({ node }) => node !== name), staying };
   }
 
-  /** The machine is cordoned, and its pods are evicted as their budgets allow. Those of DaemonSets stay. */
-  draining(machine: Node): Promise<Outcome> {
-    const leaving = this.podsOn(machine.metadata.name).filter((pod) => !belongsToMachine(pod) && !pod.metadata.deletionTimestamp);
+  /** The machine is cordoned, and its pods are evicted as their budgets allow. Those of DaemonSets stay, and so do those in `held`. */
+  draining(machine: Node, held: readonly Pod[] = []): Promise<Outcome> {
+    const leaves = (pod: Pod) => !belongsToMachine(pod) && !pod.metadata.deletionTimestamp && !held.includes(pod);
+    const leaving = this.podsOn(machine.metadata.name).filter(leaves);
     const cordoned = { ...machine, spec: { ...machine.spec, unschedulable: true } };
     return this.#try(withTaints(cordoned, cordonTaint), leaving, this.#world.budgets);
   }

@@ -11,6 +11,7 @@ import type { FreedDevices } from './freed-claims.ts';
 import { placementOf } from './placements.ts';
 import { needsOf, priorityOf } from './pod-needs.ts';
 import { preempt } from './preemption.ts';
+import { replicaSites } from './replica-sites.ts';
 import { schedule } from './schedule.ts';
 import type { ClusterChange, Decision } from './types.ts';
 import { curedBy } from './wake-ups.ts';
@@ -24,6 +25,8 @@ export interface Homeless {
 export interface Outcome {
   /** Pods that would run on another machine. */
   moved: { pod: Pod; node: string }[];
+  /** Those of them that would start only after replicas of their volumes were built there. */
+  delayed: Pod[];
   homeless: Homeless[];
   /** Pods that would end, and that nobody replaces. */
   gone: Pod[];
@@ -52,6 +55,7 @@ export class Trial {
   /** The pods that have left, as they are in the cluster. */
   readonly #left = new Set<Pod>();
   readonly #moved = new Map<Pod, { node: string; plan: DevicePlan | undefined }>();
+  readonly #delayed = new Set<Pod>();
   readonly #homeless = new Map<Pod, Decision>();
   /** What has happened since all began, as far as it may help pods that fit nowhere. */
   readonly #changes = new Set<ClusterChange>();
@@ -86,6 +90,7 @@ export class Trial {
     }
     return {
       moved: [...this.#moved].map(([pod, { node }]) => ({ pod, node })),
+      delayed: [...this.#delayed].filter((pod) => this.#moved.has(pod)),
       homeless: [...this.#homeless].map(([pod, decision]) => ({ pod, decision: this.#reasons(decision) })),
       gone: [...this.#left].filter((pod) => !controllerOf(pod) && !pod.metadata.deletionTimestamp),
       kept: staying.map((pod) => ({ pod, budgets: allowances.keeping(pod) })),
@@ -133,7 +138,11 @@ export class Trial {
       }
       // Victims are less important than whom they make room for. So this ends.
       if (room) waiting.sort(byPriority);
-      const node = decision.node ?? room?.node;
+      const direct = decision.node ?? room?.node;
+      // Terminating pods count as staying, as everywhere in a trial.
+      const sites = direct ? undefined : replicaSites(needs, cache.snapshot(), decision, Number.POSITIVE_INFINITY);
+      const node = direct ?? (sites?.inSync === false ? sites.nodes[0] : undefined);
+      if (direct === undefined && node !== undefined) this.#delayed.add(pod);
       if (node === undefined) {
         this.#homeless.set(pod, decision);
         continue;

@@ -26,6 +26,11 @@ interface AddOptions extends ShowOptions {
   worker?: boolean;
 }
 
+interface ChangeOptions extends AccessOptions {
+  force?: boolean;
+  abandonReplicas?: boolean;
+}
+
 interface TokenOptions extends ShowOptions {
   ttl: string;
   machines?: string;
@@ -88,9 +93,10 @@ export function addMemberCommands(program: Command): void {
   const force = 'do it even if the loss of one more machine would then stop all writes';
   withAccess(member.command('remove <name>').description('remove a machine from the cluster; its pods move to others'))
     .option('--force', force)
+    .option('--abandon-replicas', 'the node is gone for good: remove it even if it has the last in-sync replica of a volume')
     .option('--stolen', 'somebody else may have its disk: also replace all keys that it knew')
     .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: when it was last heard')
-    .action((name: string, options: AccessOptions & { force?: boolean; stolen?: boolean; since?: string }) => {
+    .action((name: string, options: ChangeOptions & { stolen?: boolean; since?: string }) => {
       if (options.since !== undefined && !options.stolen) throw new CliError('Usage', '--since needs --stolen');
       return options.stolen ? removeStolen(name, options) : change('remove', name, options);
     });
@@ -170,8 +176,8 @@ async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
   }
 }
 
-async function change(what: string, name: string, { force, ...options }: AccessOptions & { force?: boolean }): Promise<void> {
-  const body = { name, force: force === true };
+async function change(what: string, name: string, { force, abandonReplicas, ...options }: ChangeOptions): Promise<void> {
+  const body = { name, force: force === true, ...(abandonReplicas && { abandonReplicas }) };
   const asked = callCluster<{ message: string }>(options, 'POST', `/members/${what}`, body, changeTimeoutMs);
   const answer = await withProgress(`asking the leader to ${what} ${name}`, asked);
   process.stdout.write(`${answer.message}\n`);

@@ -89,7 +89,7 @@ function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
   return copies !== undefined && holdersOf(copies).includes(node) && !volume.metadata.deletionTimestamp;
 }
 
-/** After a conflict the next poll tries again. */
+/** The next poll repeats a request that met a conflict. */
 async function request(client: Client, node: string, volume: PersistentVolume): Promise<void> {
   const { name, resourceVersion } = volume.metadata;
   const annotations = { [evacuateFrom]: [...evacuatedNodesOf(volume), node].join(',') };

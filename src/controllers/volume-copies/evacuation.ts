@@ -34,6 +34,8 @@ export class Evacuation {
         return `no other node can take a replica, and it wants ${copies.wanted}: add or uncordon a node, or lower the number (kontiki volume mirror --copies)`;
       case 'no-source':
         return `its in-sync replicas are on ${listed(copies.current)}, not Ready`;
+      case 'hold':
+        return 'it is not known which replica has the latest writes: kontiki why on its PVC says what to do';
       case 'evict':
         return this.#evict(volume, copies, next.from, signal);
       default:

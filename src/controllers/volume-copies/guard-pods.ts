@@ -7,13 +7,13 @@ import * as r from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
 import { podsNaming } from '../../machinery/volumes/by-claim.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
 import {
   claimKeyOf,
   drainBlockers,
   guardPodOf,
   isGuardPod,
   isNodeReady,
+  latestNodesOf,
   writesTo,
 } from '../../machinery/volumes/last-replica.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
@@ -30,15 +30,15 @@ const purpose =
 export function guardPodsController(context: ControllerContext): Controller {
   const { client, nodes, pods } = context;
   const volumes = context.informer(r.persistentVolumes);
-  volumes.addIndex(inSyncIndex, inSyncNodesOf);
+  volumes.addIndex(inSyncIndex, latestNodesOf);
   const controller = queueController(context, { name: 'replica-guard', keysOf: r.nodes, concurrency: 1, reconcile });
   const check = (names: readonly string[]) => {
     for (const name of names) controller.queue.add(name);
   };
-  volumes.onChange(({ object, previous }) => check([...inSyncNodesOf(object), ...(previous ? inSyncNodesOf(previous) : [])]));
+  volumes.onChange(({ object, previous }) => check([...latestNodesOf(object), ...(previous ? latestNodesOf(previous) : [])]));
   nodes.onChange(({ type, object, previous }) => {
     if (type === 'updated' && previous && stateOf(object) === stateOf(previous)) return;
-    check([object.metadata.name, ...volumes.list().flatMap(inSyncNodesOf)]);
+    check([object.metadata.name, ...volumes.list().flatMap(latestNodesOf)]);
   });
   pods.onChange(({ object }) => {
     const node = object.spec?.nodeName;
@@ -80,8 +80,6 @@ export function guardPodsController(context: ControllerContext): Controller {
 
   return controller;
 }
-
-const inSyncNodesOf = (volume: PersistentVolume): string[] => [...(copiesOf(volume)?.current ?? [])];
 
 const stateOf = (node: Node): string => `${isNodeReady(node)}/${node.spec?.unschedulable === true}`;
 

@@ -2,7 +2,7 @@
  * Plans the next change of a replicated volume: whose term is over, which node gets a replica and which gives one up. Pure. See
  * src/machinery/volumes/copies.ts.
  */
-import { type Copies, type CopiesChange, changedCopies, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type Copies, type CopiesChange, changedCopies, holdersOf, isOnHold } from '../../machinery/volumes/copies.ts';
 import type { CopiesMove } from '../../machinery/volumes/moving.ts';
 import { type MoveStep, planMove } from './move-plan.ts';
 import { type Place, placeFor } from './places.ts';
@@ -46,6 +46,8 @@ export type CopiesStep =
   | { step: 'wait'; ms: number }
   /** It has only so many copies on machines that are there, and no other machine can take one. */
   | { step: 'lack'; has: number }
+  /** The record is unverified or in conflict, so it does not say which replicas are needed. */
+  | { step: 'hold' }
   /** No in-sync replica is on a live node, so no other one can be built. */
   | { step: 'no-source' }
   /** Only the volume's pods keep it on this node, which is being evacuated. */
@@ -66,11 +68,12 @@ export function planCopies(volume: CopiedVolume, machines: Machines, at: string)
   // A removed node may rejoin with its disk, and a node that has rejoined may have an empty one. So the replica of a removed node stays in
   // the record until another one has proved to hold the data: it is being written, or enough of them are in sync.
   const isReplaced = living.length >= wanted || (writer !== undefined && living.includes(writer));
-  const gone = isReplaced ? holders.find((machine) => machines.isGone(machine)) : undefined;
+  const gone = isReplaced && !isOnHold(copies) ? holders.find((machine) => machines.isGone(machine)) : undefined;
   if (gone !== undefined) return to({ type: 'drop', machine: gone });
   // Nobody else would grow, save or delete the volume, nor bring other copies up to date.
   const [first] = living;
   if (writer === undefined && first !== undefined && first !== current[0]) return to({ type: 'lead', machine: first });
+  if (isOnHold(copies)) return { step: 'hold' };
   if (volume.move) return { step: 'move', next: planMove(copies, volume.move, volume.isAwaited || usedOn.length > 0, at) };
   if (first === undefined) return { step: 'no-source' };
 

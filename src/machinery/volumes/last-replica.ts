@@ -2,7 +2,7 @@
 import type { PersistentVolume } from '../kind-types.ts';
 import type { Node, Pod } from '../types.ts';
 import { listed } from '../words.ts';
-import { type Copies, copiesOf } from './copies.ts';
+import { type Copies, copiesOf, holdersOf, isOnHold } from './copies.ts';
 import { isMade } from './local.ts';
 import { claimKeysOf } from './pod-claims.ts';
 
@@ -14,8 +14,14 @@ export const isNodeReady = ({ status }: Node): boolean =>
 const isSchedulable = ({ spec }: Node): boolean => spec?.unschedulable !== true;
 
 /** Whether one of these nodes is Ready and has every acknowledged write. */
-export const isInSyncOn = ({ current }: Copies, nodes: readonly Node[]): boolean =>
-  nodes.some((node) => current.includes(node.metadata.name) && isNodeReady(node));
+export const isInSyncOn = (copies: Copies, nodes: readonly Node[]): boolean =>
+  !isOnHold(copies) && nodes.some((node) => copies.current.includes(node.metadata.name) && isNodeReady(node));
+
+/** The nodes that have the latest writes, or may have them while the record is unverified or in conflict. */
+export function latestNodesOf(volume: PersistentVolume): string[] {
+  const copies = copiesOf(volume);
+  return !copies ? [] : isOnHold(copies) ? holdersOf(copies) : [...copies.current];
+}
 
 /** The volumes that are in sync on `node` and on no other Ready one of `nodes`. */
 export function lastReplicasOn(node: string, volumes: readonly PersistentVolume[], nodes: readonly Node[]): PersistentVolume[] {
@@ -23,7 +29,7 @@ export function lastReplicasOn(node: string, volumes: readonly PersistentVolume[
   return volumes.filter((volume) => {
     const copies = copiesOf(volume);
     if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return false;
-    return copies.current.includes(node) && !isInSyncOn(copies, others);
+    return latestNodesOf(volume).includes(node) && !isInSyncOn(copies, others);
   });
 }
 
@@ -53,5 +59,7 @@ export function isGuardPod({ metadata, spec }: Pod): boolean {
 export const claimKeyOf = ({ metadata, spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
 
-export const lastReplicaText = (node: string, volumes: readonly PersistentVolume[]): string =>
-  `${node} has the last in-sync replica of ${listed(volumes.map(claimKeyOf), 'and', namedMax)}`;
+export function lastReplicaText(node: string, volumes: readonly PersistentVolume[]): string {
+  const has = volumes.some((volume) => isOnHold(copiesOf(volume) as Copies)) ? 'may have' : 'has';
+  return `${node} ${has} the last in-sync replica of ${listed(volumes.map(claimKeyOf), 'and', namedMax)}`;
+}

@@ -87,7 +87,7 @@ export class KeyOrders {
     const known = await this.#knownTo(lost, member);
     const operations = [putRotation({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
     let message = `${name} was removed before`;
-    if (member) message = await administration.remove(name, true, signal, operations);
+    if (member) message = await administration.remove(name, true, signal, { also: operations, abandonReplicas: true });
     else await store.write({ conditions: [], operations }, signal);
     return { message, isReplaced: await this.#replaced(signal), ...known };
   }

@@ -8,12 +8,13 @@ import * as r from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { isReachable } from '../../machinery/volumes/binding.ts';
 import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { drainBlockers, lastReplicaText, writesTo } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { counted, listed } from '../../machinery/words.ts';
 import { placementWords } from '../../scheduler/placement-words.ts';
 import { Rehearsal, type RehearsalOptions } from '../../scheduler/rehearsal.ts';
-import { controllerOf, type Homeless, isReplaced, type Outcome } from '../../scheduler/trial.ts';
+import { belongsToMachine, controllerOf, type Homeless, isReplaced, type Outcome } from '../../scheduler/trial.ts';
 import type { MachineFailure } from '../explanation.ts';
 
 export interface Voter {
@@ -35,6 +36,7 @@ export interface Known {
   voting: readonly Voter[];
   /** Volumes by the only machine that can reach them. */
   volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
+  allVolumes: readonly PersistentVolume[];
   /** The machines with ready pods of each workload. */
   copies: ReadonlyMap<string, ReadonlySet<string>>;
 }
@@ -46,6 +48,7 @@ export async function lookAround({ voters, client, ...options }: MachinesOptions
     rehearsal,
     voting: await voters(),
     volumes: Map.groupBy(volumes, (volume) => onlyPlaceOf(volume, rehearsal.nodes)),
+    allVolumes: volumes,
     copies: await copiesIn(rehearsal, options.clock),
   };
 }
@@ -84,10 +87,17 @@ export interface Effects extends MachineFailure {
   forDisk: readonly Pod[];
 }
 
+/** The volumes and pods for which the API would make a drain of the node wait. */
+export function heldByReplicas(node: string, { rehearsal, allVolumes }: Known): { volumes: PersistentVolume[]; pods: Pod[] } {
+  const volumes = drainBlockers(node, allVolumes, rehearsal.nodes);
+  const pods = rehearsal.podsOn(node).filter((pod) => !belongsToMachine(pod) && volumes.some((volume) => writesTo(pod, volume)));
+  return { volumes, pods };
+}
+
 /** `staying`: pods that are not replaced although their machine is away. Left out: the machine is emptied, and answers. */
 export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: Known): Effects {
   const { rehearsal, volumes, voting, copies } = known;
-  const { homeless, gone, kept, staying } = outcome;
+  const { homeless, gone, kept, delayed, staying } = outcome;
   const { name } = machine.metadata;
   const isAway = staying !== undefined;
   if (isAway && !rehearsal.nodes.some((node) => node !== machine && lives(node))) {
@@ -102,13 +112,15 @@ export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly
   const forDisk = homeless.filter(needsDisk).map(({ pod }) => pod);
   const crowded = homeless.filter((one) => !needsDisk(one));
   const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
-  for (const pod of staying ?? []) lost.add(workloadOf(pod));
+  const blockers = isAway ? [] : heldByReplicas(name, known).volumes;
+  for (const pod of [...(staying ?? []), ...delayed]) lost.add(workloadOf(pod));
   const leaving = pods.filter((pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && copies.get(workloadOf(pod))?.has(name));
   const down = leaving.filter((pod) => copies.get(workloadOf(pod))?.size === 1);
   const tell = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
   const back = isAway ? 'it is back' : 'it takes pods again';
   const effects = [
     ...majority,
+    ...(blockers.length > 0 ? [`the drain would wait for a replica on another node: ${lastReplicaText(name, blockers)}`] : []),
     ...tell(
       crowded.map(({ pod }) => pod),
       `would find no place elsewhere: ${crowded[0] && placementWords(crowded[0].decision).why}`,
@@ -127,14 +139,16 @@ export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly
           `${counted(onDisk.length, 'volume')} would be missing, only on its disk: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
         ]
       : []),
+    ...tell(delayed, 'would be down until replicas are built on a node where they fit'),
     ...tell(down, 'would be down until started elsewhere, with no copy on another machine'),
   ];
-  const lasting = homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isAway ? onDisk.length : 0);
+  const lasting =
+    homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isAway ? onDisk.length : blockers.length);
   return {
     machine: name,
     effects: effects.length > 0 ? effects : ['all would go on'],
     harm: majority.length > 0 ? 'all' : lasting > 0 ? 'some' : 'none',
-    weight: majority.length * 1e9 + lasting * 1e3 + down.length,
+    weight: majority.length * 1e9 + lasting * 1e3 + down.length + delayed.length,
     forDisk,
   };
 }

@@ -47,7 +47,7 @@ export function effectsOnNew(outcome: Outcome, pods: readonly Pod[]): { effects:
 }
 
 export function fatesOf(
-  { moved, homeless, gone, kept, staying = [] }: Outcome & { staying?: readonly Pod[] },
+  { moved, homeless, gone, kept, staying = [], held = [] }: Outcome & { staying?: readonly Pod[]; held?: readonly Pod[] },
   delayOf: (pod: Pod) => number,
 ): PodFate[] {
   const of = ({ metadata, spec }: Pod) => ({
@@ -60,6 +60,7 @@ export function fatesOf(
       const names = budgets.map(({ metadata }) => metadata.name);
       return { ...of(pod), fate: 'stays' as const, why: `disruption budget ${listed(names)}` };
     }),
+    ...held.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'its node has the last in-sync replica of its volume' })),
     ...staying.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'it tolerates that its machine is away' })),
     ...gone.map((pod) => ({ ...of(pod), fate: 'ends' as const, why: 'no controller starts a new one' })),
     ...moved.map(({ pod, node }) => ({ ...of(pod), fate: 'moves' as const, to: node, afterSeconds: delayOf(pod) })),

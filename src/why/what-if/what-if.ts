@@ -11,7 +11,7 @@ import { Rehearsal } from '../../scheduler/rehearsal.ts';
 import { fewAtOnce, type Question } from '../at-once.ts';
 import { objectAsked } from '../question.ts';
 import { demandMachines } from '../rights.ts';
-import { effectsOf, lookAround, type MachinesOptions } from './machine-effects.ts';
+import { effectsOf, heldByReplicas, lookAround, type MachinesOptions } from './machine-effects.ts';
 import { newPods } from './new-pods.ts';
 import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 
@@ -47,14 +47,15 @@ async function machineChange(
   const machine = known.rehearsal.nodes.find(({ metadata }) => metadata.name === name);
   if (!machine) throw notFound({ group: '', resource: 'nodes' }, name);
   const fails = change === 'fails';
-  const outcome = await known.rehearsal[fails ? 'failing' : 'draining'](machine);
+  const held = fails ? [] : heldByReplicas(name, known).pods;
+  const outcome = await (fails ? known.rehearsal.failing(machine) : known.rehearsal.draining(machine, held));
   const { effects, harm, forDisk } = effectsOf(machine, outcome, known);
   const delayOf = (pod: Pod) => (fails && pod.spec?.nodeName === name ? secondsUntilReplaced(pod, options) : 0);
   const cures = outcome.homeless
     .filter(({ pod }) => !forDisk.includes(pod))
     .flatMap(({ decision }) => placementWords(decision).cures);
   const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
-  const found = { about, effects, harm, pods: fatesOf(outcome, delayOf), cures: [...new Set(cures)] };
+  const found = { about, effects, harm, pods: fatesOf({ ...outcome, held }, delayOf), cures: [...new Set(cures)] };
   return { ...found, text: textOf(found, outcome, delayOf) };
 }
 

@@ -16,6 +16,7 @@ import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { NodeError } from '../../errors.ts';
 import { encodeRecord, isWitness, type MemberRecord, memberKey, type Wanted } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
+import { guardRemoval } from '../leaving/removal-guard.ts';
 import { decodeAnswer, encodeQuestion, type ProgressAnswer } from '../questions.ts';
 import { votersMax } from './control-plane-size.ts';
 import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './membership-keeper.ts';
@@ -104,10 +105,15 @@ export class MemberAdministration {
 
   /**
    * Removes a machine from the cluster. Throws NodeError 'NoSuchMember' or 'MemberRefused'. `also` is written with the wish, so that both happen
-   * or neither.
+   * or neither. `abandonReplicas`: even if it has the last in-sync replica of a volume.
    */
-  async remove(name: string, force: boolean, signal: AbortSignal, also: readonly Operation[] = []): Promise<string> {
-    const { store, ownId } = this.#options;
+  async remove(
+    name: string,
+    force: boolean,
+    signal: AbortSignal,
+    { also = [], abandonReplicas = false }: { also?: readonly Operation[]; abandonReplicas?: boolean } = {},
+  ): Promise<string> {
+    const { store, client, ownId } = this.#options;
     await this.#confirm(signal);
     const member = this.#find(name);
     if (!member) {
@@ -119,6 +125,7 @@ export class MemberAdministration {
       throw new NodeError('MemberRefused', `${name} cannot remove itself: run this on another machine of the cluster`);
     }
     if (member.wanted !== 'gone') {
+      if (!abandonReplicas) await guardRemoval(client, name, signal);
       this.#refuse('removing', name, outlookWithout(await this.#view(), member.id), force);
       await this.#want(member.id, 'gone', signal, also);
     } else if (also.length > 0) await store.write({ conditions: [], operations: [...also] }, signal);

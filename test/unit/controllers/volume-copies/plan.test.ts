@@ -22,6 +22,7 @@ interface World {
   machines?: string;
   wanted?: number;
   cordoned?: string;
+  record?: Partial<Copies>;
   volume?: Partial<CopiedVolume>;
 }
 
@@ -29,7 +30,7 @@ interface World {
 function plan(current: string, behind: Record<string, { since: string; mixed?: boolean }> = {}, world: World = {}): string {
   const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2, cordoned = '' } = world;
   const names = [...current.replace('.', '')];
-  const copies: Copies = { wanted, step: 5, term: 3, current: names, behind, line: 1 };
+  const copies: Copies = { wanted, step: 5, term: 3, current: names, behind, line: 1, ...world.record };
   if (!current.startsWith('.')) copies.writer = names[0] as string;
   const volume: CopiedVolume = {
     group: 'v',
@@ -102,6 +103,16 @@ test('the replica of a removed node stays in the record until another one is wri
   assert.match(plan('.ba', {}, { gone: ['a'] }), /^place [cd]$/);
   assert.is(plan('ba', {}, { gone: ['a'] }), 'drop a');
   assert.is(plan('.bac', {}, { gone: ['a'] }), 'drop a');
+});
+
+test('nothing is dropped or placed while the record is unverified or in conflict', () => {
+  const diverged = { line: 1, usedAt: at };
+  for (const record of [{ unverified: ['a', 'b'] }, { conflict: { a: diverged, b: diverged } }]) {
+    assert.is(plan('.ab', {}, { record, wanted: 1, gone: ['b'] }), 'hold');
+    assert.is(plan('.ab', {}, { record, wanted: 3 }), 'hold');
+    assert.is(plan('.ab', {}, { record, volume: { move: { to: 'c', from: undefined, isSwitching: false } } }), 'hold');
+    assert.is(plan('.ab', {}, { record, gone: ['a'] }), 'lead b');
+  }
 });
 
 test('the only live replica is no surplus while the writer is unreachable', () => {

@@ -48,7 +48,7 @@ async function cluster(...members: Partial<MemberRecord>[]) {
     store,
     administration: {
       // As the leader would, it is done at once.
-      remove: async (name: string, _force: boolean, _signal: AbortSignal, also: Operation[]) => {
+      remove: async (name: string, _force: boolean, _signal: AbortSignal, { also }: { also: Operation[] }) => {
         removed.push(name);
         await store.write({ conditions: [], operations: also });
         return `${name} is gone`;
