@@ -9,18 +9,20 @@ import { loadConfig, pathsOf } from '../../node/config/config.ts';
 import type { StoredVolume } from '../../node/doctor/left-volumes.ts';
 import { demandUnlocked } from '../../node/machine-lock.ts';
 import { removeTraces } from '../../node/machine-traces.ts';
-import { clearMachine, resetMachine, volumesOf } from '../../node/members/leaving/machine-reset.ts';
+import { clearMachine, replicasOf, resetMachine, volumesOf } from '../../node/members/leaving/machine-reset.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { textTable, withConfig } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { askCluster, judgeReset } from './reset-guard.ts';
 
 interface ResetOptions {
   config?: string;
   yes?: boolean;
   keepData?: boolean;
   deleteVolumes?: boolean;
+  abandonReplicas?: boolean;
 }
 
 export function addResetCommand(program: Command): void {
@@ -30,7 +32,21 @@ export function addResetCommand(program: Command): void {
     .option('--yes', 'do not ask')
     .option('--keep-data', 'only stop all containers; images, volumes and the state of the cluster are kept for the next start')
     .option('--delete-volumes', 'also delete the volumes of claims; this cannot be undone')
-    .action(reset);
+    .option('--abandon-replicas', 'continue even if this node has, or may have, the last in-sync replica of a volume')
+    .action(async (options: ResetOptions) => {
+      await guardReplicas(options);
+      await reset(options);
+    });
+}
+
+/** This comes before the check that the daemon has stopped, because the replicas can only move while it runs. */
+async function guardReplicas({ config: file, keepData, deleteVolumes = false, abandonReplicas }: ResetOptions): Promise<void> {
+  if (keepData || abandonReplicas) return;
+  const config = loadConfig(file);
+  const replicas = replicasOf(config);
+  if (replicas.length === 0) return;
+  const cluster = await withProgress('asking the cluster about the replicas on this node', askCluster(config));
+  stdout.write(judgeReset(config.nodeName, replicas, cluster, deleteVolumes));
 }
 
 export async function reset({ config: file, yes, keepData, deleteVolumes }: ResetOptions): Promise<void> {

@@ -4,14 +4,16 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
 import { isAgentError } from '../../../agent/errors.ts';
 import { childCgroups, processesIn, removeCgroup } from '../../../agent/host/cgroup-hierarchies.ts';
-import { copiesFolder, storedVolumes, volumeClaims, volumesFolder } from '../../../agent/volumes/local/stored-volumes.ts';
+import { copiesFolder, storedVolumes } from '../../../agent/volumes/local/stored-volumes.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
+import { createLogger } from '../../../lib/logger.ts';
+import { type Removal, removeDataSync } from '../../../lib/removal.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { realFolder } from '../../config/real-folder.ts';
 import { NodeError } from '../../errors.ts';
@@ -21,6 +23,8 @@ import { noteReset } from '../membership-note.ts';
 const cgroupMount = '/sys/fs/cgroup';
 const roundsMax = 100;
 const roundMs = 50;
+/** Everything that holds the data of volumes in the agent's directory has a name that starts like this. */
+const volumePrefix = 'volume';
 
 /**
  * Can be repeated. Kept volumes are found by the next agent, and `kontiki snapshot restore latest` still finds the backups. Throws NodeError 'AlreadyRunning' while the daemon, a restore or a recovery works
@@ -35,23 +39,42 @@ export async function resetMachine(
   noteReset(config);
   const { agent } = pathsOf(config.dataDir);
   if (volumes === 'delete') rmSync(config.placeFile, { force: true });
-  if (volumes === 'delete' || volumesOf(config).length === 0) {
-    for (const folder of foldersOf(config)) removeFolder(folder);
+  const command = volumes === 'delete' ? 'kontiki reset --delete-volumes' : 'kontiki reset';
+  // The command has listed what it deletes, and the node's log goes with the data.
+  const removal: Removal = { reason: { type: 'command', command }, logger: createLogger('node', 'error') };
+  const kept = volumes === 'delete' ? [] : volumeEntriesIn(realFolder(agent));
+  if (kept.length === 0) {
+    for (const folder of foldersOf(config)) removeFolder(folder, removal);
     return;
   }
-  emptyFolder(config.dataDir, [basename(agent)]);
-  emptyFolder(realFolder(agent), [volumesFolder, copiesFolder, volumeClaims]);
+  emptyFolder(config.dataDir, [basename(agent)], removal);
+  emptyFolder(realFolder(agent), kept, removal);
+}
+
+/** What a reset keeps: none if there is no file in these directories. Files that `volumesOf` does not list count too, such as the trash. */
+function volumeEntriesIn(agent: string): string[] {
+  const entries = existsSync(agent) ? readdirSync(agent).filter((name) => name.startsWith(volumePrefix)) : [];
+  // A link whose disk is not mounted may lead to volumes.
+  const hasFiles = (path: string) =>
+    !existsSync(path) ||
+    (statSync(path).isDirectory() &&
+      readdirSync(path, { recursive: true, withFileTypes: true }).some((one) => !one.isDirectory()));
+  return entries.some((name) => hasFiles(join(agent, name))) ? entries : [];
 }
 
 /** The volumes of claims on this machine's disk. */
 export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realFolder(pathsOf(dataDir).agent));
 
+/** Those of them that are replicas of a replicated volume. */
+export const replicasOf = (config: NodeConfig) =>
+  volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesFolder);
+
 /** That of the agent may be a link to a larger disk. */
 const foldersOf = ({ dataDir }: NodeConfig) => [realFolder(pathsOf(dataDir).agent), dataDir];
 
-function removeFolder(folder: string): void {
+function removeFolder(folder: string, removal: Removal): void {
   if (!existsSync(folder)) return;
-  emptyFolder(folder, []);
+  emptyFolder(folder, [], removal);
   try {
     rmdirSync(folder);
   } catch (error) {
@@ -60,9 +83,9 @@ function removeFolder(folder: string): void {
   }
 }
 
-function emptyFolder(folder: string, kept: readonly string[]): void {
+function emptyFolder(folder: string, kept: readonly string[], removal: Removal): void {
   const names = readdirSync(folder).filter((name) => !kept.includes(name));
-  for (const name of names) rmSync(join(folder, name), { recursive: true, force: true });
+  for (const name of names) removeDataSync(join(folder, name), removal);
 }
 
 /**

@@ -8,12 +8,14 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import type { Client } from '../../../../src/machinery/client/client.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { isReason } from '../../../../src/machinery/status.ts';
+import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
 import { whatIf } from '../../../../src/why/what-if/what-if.ts';
 import { nodeNamed } from '../../controllers/cluster.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
+import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 
 /** `allowed`: whether the caller may read what answers name. */
-async function ask(change: string, of: string, { allowed = true } = {}) {
+async function ask(change: string, of: string, { allowed = true, more = async (_: MemoryClient) => {} } = {}) {
   const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
   for (const name of ['a', 'b', 'c']) await client.create(r.nodes, nodeNamed(name));
   const pod = (app: string, nodeName: string, cpu: string, kind = 'ReplicaSet') => {
@@ -42,6 +44,7 @@ async function ask(change: string, of: string, { allowed = true } = {}) {
   const budget = { selector: { matchLabels: { app: 'db' } }, minAvailable: 1 };
   const status = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1 };
   await client.create(r.podDisruptionBudgets, { metadata: { name: 'db', namespace: 'shop' }, spec: budget, status } as never);
+  await more(client);
   const answer = whatIf({
     ...{ clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] },
     client: () => client,
@@ -80,6 +83,30 @@ test('a machine is drained: budgets hold pods back, and the majority stays', asy
   assert.match(text, /^If a were drained now:\n {2}shop\/big would find no place elsewhere/);
   assert.match(text, 'shop/db would stay and hold up the drain: the disruption budget shop/db lets no more of them go');
   assert.is(pods.find(({ fate }) => fate === 'stays')?.why, 'disruption budget db');
+});
+
+test('a drain waits for the last in-sync replica, and a pod without room beside the other one gets a new replica', async () => {
+  const withVolume = (current: string[], cpu: string) => async (client: MemoryClient) => {
+    const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'writer', uid: 'writer', controller: true }];
+    const containers = [{ name: 'c', image: 'c:1', resources: { requests: { cpu } } }];
+    const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
+    const spec = { nodeName: 'a', priority: 1, preemptionPolicy: 'Never', containers, volumes };
+    await client.create(r.pods, { metadata: { name: 'writer', namespace: 'shop', ownerReferences }, spec } as never);
+    const metadata = { name: 'data', namespace: 'shop', annotations: { [bindCompleted]: 'yes' } };
+    await client.create(r.persistentVolumeClaims, {
+      metadata,
+      spec: { volumeName: 'pv-data' },
+      status: { phase: 'Bound' },
+    } as never);
+    await client.create(r.persistentVolumes, replicatedVolume('data', { writer: 'a', current }));
+  };
+  const held = await ask('drain', 'a', { more: withVolume(['a'], '0') });
+  assert.match(held.text, 'the drain would wait for a replica on another node: a has the last in-sync replica of shop/data');
+  assert.is(held.pods.find(({ pod }) => pod === 'shop/writer')?.fate, 'stays');
+  const moved = await ask('drain', 'a', { more: withVolume(['a', 'b'], '1950m') });
+  assert.not.match(moved.text, 'the drain would wait');
+  assert.match(moved.text, 'shop/writer would be down until replicas are built');
+  assert.is(moved.pods.find(({ pod }) => pod === 'shop/writer')?.to, 'c');
 });
 
 test('only those who may read it all are told; a machine that does not exist', async () => {

@@ -134,6 +134,19 @@ test('a reset keeps the volumes of claims and says whose they are; only when ask
   }
 });
 
+test('a reset keeps files of volumes that it cannot list', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const aside = join(dataDir, 'agent/volumes/.aside');
+  mkdirSync(aside, { recursive: true });
+  writeFileSync(join(aside, 'pvc-1.ext4'), 'x');
+  try {
+    await resetMachine(configOf(dataDir));
+    assert.equal(readdirSync(aside), ['pvc-1.ext4']);
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
 asRoot(test)('a data folder that is a disk of its own is emptied and stays', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
   execFileSync('mount', ['-t', 'tmpfs', 'test', dataDir]);

@@ -1,0 +1,116 @@
+/**
+ * Keeps `kontiki reset` from taking the last in-sync replica of a volume. The daemon is stopped by then, so the other nodes are asked. A reset
+ * that keeps the volumes is part of disaster recovery and continues without an answer; one that deletes them does not.
+ */
+import { hostPort } from '../../lib/addresses.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import type { Node } from '../../machinery/types.ts';
+import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { claimKeyOf, isInSyncOn, lastReplicasOn, lastReplicaText } from '../../machinery/volumes/last-replica.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { listed } from '../../machinery/words.ts';
+import { type NodeConfig, pathsOf } from '../../node/config/config.ts';
+import type { StoredVolume } from '../../node/doctor/left-volumes.ts';
+import { placeOf } from '../../node/doctor/peers.ts';
+import { readNote } from '../../node/members/membership-note.ts';
+import { openApi, type Source, sourceOfMachine, sourceOfPerson } from '../client/api-access.ts';
+import { CliError } from '../terminal/errors.ts';
+
+const timeoutMs = 5_000;
+const namedMax = 4;
+/** How many other nodes are asked: enough to include every control-plane node. */
+const nodesMax = 8;
+
+export interface ClusterView {
+  volumes: readonly PersistentVolume[];
+  nodes: readonly Node[];
+}
+
+/** Throws CliError, or returns a warning for the user, or ''. `cluster` is the reason when no cluster has answered. Pure. */
+export function judgeReset(
+  node: string,
+  replicas: readonly StoredVolume[],
+  cluster: ClusterView | string,
+  deletes: boolean,
+): string {
+  const refuse = (why: string, fix: string): never => {
+    const override = deletes ? 'To delete them all the same' : 'To reset it all the same';
+    throw new CliError('CommandFailed', `${why}. ${fix}. ${override}, add --abandon-replicas`);
+  };
+  if (typeof cluster === 'string') {
+    const why = `cannot tell whether ${node} has the last in-sync replica of ${namesOf(replicas)}: ${cluster}`;
+    return deletes ? refuse(why, "Set KUBECONFIG to an administrator's kubeconfig of its cluster") : `Warning: ${why}.\n`;
+  }
+  const byHandle = new Map(cluster.volumes.map((volume) => [localVolumeOf(volume)?.handle, volume]));
+  const volumes = replicas.flatMap(({ handle }) => byHandle.get(handle) ?? []);
+  const others = cluster.nodes.filter(({ metadata }) => metadata.name !== node);
+  const isMember = others.length < cluster.nodes.length;
+  const last = lastReplicasOn(node, volumes, others);
+  if (isMember && last.length > 0)
+    refuse(lastReplicaText(node, last), `Move the replicas first, while its daemon runs: kontiki volume evacuate ${node}`);
+  if (!deletes) return '';
+  const needed = volumes.filter((volume) => {
+    const copies = copiesOf(volume);
+    return copies && !volume.metadata.deletionTimestamp && !isInSyncOn(copies, others);
+  });
+  if (needed.length > 0) {
+    const why = `no other Ready node has an in-sync replica of ${listed(needed.map(claimKeyOf), 'and', namedMax)}`;
+    refuse(why, `Without --delete-volumes the replicas stay on ${node}, which can then rejoin with them`);
+  }
+  const unknown = replicas.filter(({ handle }) => !byHandle.has(handle));
+  if (unknown.length === 0) return '';
+  const why = `cannot tell whether ${node} has the last replica of ${namesOf(unknown)}: the cluster that answered has no such volume`;
+  return refuse(why, 'kontiki volume import makes a PVC from such a file');
+}
+
+const namesOf = (replicas: readonly StoredVolume[]): string =>
+  listed(
+    replicas.map(({ claim, handle }) => claim ?? handle),
+    'and',
+    namedMax,
+  );
+
+/** Asks with the node's own credentials, and then with the user's: a worker or a removed node has none. Returns the reason if both fail. */
+export async function askCluster(config: NodeConfig): Promise<ClusterView | string> {
+  const asNode = async () => {
+    const own = sourceOfMachine(pathsOf(config.dataDir).kubeconfig);
+    return firstAnswer([own, ...otherApisOf(config).map((server) => ({ ...own, cluster: { server } }))]);
+  };
+  try {
+    return await asNode().catch(() => firstAnswer([sourceOfPerson({})]));
+  } catch (error) {
+    const cause = error instanceof AggregateError ? error.errors[0] : error;
+    return `its cluster did not answer to this node's credentials, nor to yours (${errorMessage(cause)})`;
+  }
+}
+
+/** URLs of other members, control-plane nodes first. Their ports are not on this disk, so this node's is assumed. */
+function otherApisOf(config: NodeConfig): string[] {
+  const others = readNote(config)?.members.filter(({ nodeName }) => nodeName !== config.nodeName) ?? [];
+  const sorted = others.toSorted((a, b) => Number(a.log === 'none') - Number(b.log === 'none'));
+  return sorted.slice(0, nodesMax).flatMap(({ addresses }) => {
+    const host = placeOf(addresses[0] ?? '')?.host;
+    return host === undefined ? [] : [`https://${hostPort(host, config.api.port)}`];
+  });
+}
+
+async function firstAnswer(sources: readonly Source[]): Promise<ClusterView> {
+  const done = new AbortController();
+  const signal = AbortSignal.any([done.signal, AbortSignal.timeout(timeoutMs)]);
+  const ask = async (source: Source): Promise<ClusterView> => {
+    const { client, close } = openApi({}, source);
+    try {
+      const volumes = await client.list(r.persistentVolumes, { signal });
+      return { volumes: volumes.items, nodes: (await client.list(r.nodes, { signal })).items };
+    } finally {
+      close();
+    }
+  };
+  try {
+    return await Promise.any(sources.map(ask));
+  } finally {
+    done.abort();
+  }
+}
