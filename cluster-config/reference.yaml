@@ -340,6 +340,12 @@ history:
   # Its largest size in MiB. 0: no history.
   #maxSizeMiB: 2048
 
+# Volumes of the classes local and mirrored. A setting of the cluster.
+volumes:
+  # How long the data of a deleted PVC stays in the trash, such as 12h or 30d. "0" erases it at once. The StorageClass
+  # parameter of the same name overrides it.
+  #trashRetention: 7d
+
 # A log of the requests to this machine's API, with their users.
 audit:
   # Enables the audit log.

@@ -47,6 +47,7 @@ import { pastAnswers } from './past/past-answers.ts';
 import { PastRequests, pastRoot } from './past/past-requests.ts';
 import { planning } from './past/planning.ts';
 import { Restorations } from './past/restorations.ts';
+import { trashReader } from './past/trashed-volumes.ts';
 import { Registry } from './registry.ts';
 import { explainPath, usagePath } from './requests/authorization.ts';
 import { Exchange } from './requests/exchange.ts';
@@ -156,7 +157,7 @@ export function createApi(options: ApiOptions): Api {
   };
   const past =
     source && new PastRequests(source, { ...present, present: store.local, clock, random, logger, closing: closing.signal });
-  const history = source && { source, table, store, authorizer, clock };
+  const history = source && { source, table, store, authorizer, clock, readTrash: trashReader(upstreams) };
   const restorations =
     history &&
     new Restorations({

@@ -61,6 +61,8 @@ export interface ControllerOptions {
   readonly onCredentials?: (listener: () => void) => () => void;
   /** The addresses for services of type LoadBalancer. Left out or empty: those of the machines. */
   readonly balancerAddresses?: readonly string[];
+  /** The cluster setting `volumes.trashRetention`. Left out: its default. */
+  readonly trashRetention?: string | undefined;
   /** Signs CertificateSigningRequests. Left out: none are approved or signed. */
   readonly certificates?: CertificateSigner;
   /** Checks a policy's expressions against the kinds they match. Left out: no warnings. */

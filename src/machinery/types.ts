@@ -114,5 +114,6 @@ export interface ClusterSettings extends KubeObject {
     readonly manifests?: object;
     readonly openId?: object;
     readonly scheduler?: object;
+    readonly volumes?: object;
   };
 }

@@ -338,7 +338,11 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
       keys,
       clusterKeys: opened.clusterKeys,
       ownId: identity.id,
-      loopSettings: () => ({ scheduler: shared.now.scheduler, balancerAddresses: shared.now.loadBalancer.addresses }),
+      loopSettings: () => ({
+        scheduler: shared.now.scheduler,
+        balancerAddresses: shared.now.loadBalancer.addresses,
+        trashRetention: shared.now.volumes.trashRetention,
+      }),
       onSettings: (listener) => shared.onChange(listener),
       keepSettings: (stop) =>
         keepSettings({ client: api.client(), nodeName: config.nodeName, file: config, clock, logger }, shared, stop),

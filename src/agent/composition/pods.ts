@@ -43,6 +43,7 @@ export async function composePods(
     settings: basis.eviction,
     readSignals: basis.readSignals ?? (() => readSignals(dataDir)),
     usage: (pod, resource, signal) => meter.usage(pod, resource, signal),
+    yieldTrash: () => localDisk.trash.makeRoom(),
     ...(options.imageGarbage && { reclaimDisk: async () => void (await images.prune({ all: true })) }),
     events,
     node,

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { abortable } from '../../lib/deferred.ts';
 import { nodeReader, recipientReader, settingsReader, wayReader } from '../api-questions.ts';
-import { keptFreeOnDisk } from '../eviction/decide.ts';
+import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
 import { MirrorProcess, mirrorPort } from '../mirror/mirror-process.ts';
 import { Mirrors } from '../mirror/mirrors.ts';
 import { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
@@ -21,13 +21,14 @@ export type VolumeParts = ReturnType<typeof composeVolumes>;
 
 export function composeVolumes(
   basis: Basis,
-  { keeper, node }: MachineParts,
+  { keeper, node, tellPeople }: MachineParts,
   { kubeletFolder, devices, claimDrivers }: DeviceParts,
 ) {
   const { options, eviction, client, events, executor, clock, random, logger, signal } = basis;
   const { nodeName, dataDir } = options;
   const folder = join(dataDir, volumesFolder);
   const keepFree = (capacity: number) => keptFreeOnDisk(eviction, capacity);
+  const imageGarbageShare = 1 - (options.imageGarbage?.highPercent ?? 100) / 100;
   const process = new MirrorProcess({
     keepFree,
     machine: nodeName,
@@ -53,6 +54,16 @@ export function composeVolumes(
     blanks: join(dataDir, 'blank-volumes'),
     executor,
     keepFree,
+    trash: {
+      threshold: (capacity) => Math.max(relievedDiskBytes(eviction, capacity), capacity * imageGarbageShare),
+      onYield: ({ handle, record }) =>
+        tellPeople(
+          'VolumeTrashErased',
+          `The disk is short of space: erased the deleted volume ${record?.claim ?? handle} from the trash`,
+        ),
+    },
+    clock,
+    logger,
   });
   const localVolumes = new LocalVolumes({
     disk: localDisk,
@@ -61,7 +72,7 @@ export function composeVolumes(
     ...(options.controlSocket !== undefined && {
       scheduled: { settings: settingsReader(options.controlSocket), save: savedByProcess(executor) },
     }),
-    removeTemporary: (path) => removeTemporary(executor, path),
+    removeTemporary: (path, removal) => removeTemporary(executor, path, removal),
     nodeName,
     dataDir,
     client,

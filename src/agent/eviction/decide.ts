@@ -67,6 +67,12 @@ export function isRelieved(signal: Signal, settings: EvictionSettings, seen: Obs
   return !settings.thresholds.some((threshold) => threshold.signal === signal && isMet(threshold, observation, true));
 }
 
+/** The free bytes of a disk with this capacity that satisfy every threshold on disk space, with its minimum reclaim. */
+export function relievedDiskBytes({ thresholds }: Pick<EvictionSettings, 'thresholds'>, capacity: number): number {
+  const disks = thresholds.filter(({ signal }) => signal === 'nodefs.available' || signal === 'imagefs.available');
+  return Math.max(0, ...disks.map(({ value, reclaim }) => unitsOf(value, capacity) + (reclaim ? unitsOf(reclaim, capacity) : 0)));
+}
+
 /** How much of a disk with this capacity must stay free, so that no pod has to go because of it. */
 export function keptFreeOnDisk({ thresholds }: Pick<EvictionSettings, 'thresholds'>, capacity: number): number {
   const disks = thresholds.filter(({ signal }) => signal === 'nodefs.available');

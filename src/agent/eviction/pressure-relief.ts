@@ -44,6 +44,8 @@ export interface PressureReliefOptions {
   settings: EvictionSettings;
   readSignals: () => Promise<Observations>;
   usage: (pod: PodPlace, resource: ScarceResource, signal: AbortSignal) => Promise<PodUsage | undefined>;
+  /** Erases deleted volumes if the disk is short of space, before that becomes a condition. Returns whether it erased any. */
+  yieldTrash?: () => Promise<boolean>;
   /** Frees disk space that no pod needs, before any pod is evicted. */
   reclaimDisk?: (signal: AbortSignal) => Promise<void>;
   events: PodEvents;
@@ -97,8 +99,8 @@ export class PressureRelief {
   }
 
   async #look(signal: AbortSignal): Promise<void> {
-    const { settings, readSignals, clock, events, logger } = this.#options;
-    const seen = await readSignals();
+    const { settings, clock, events, logger } = this.#options;
+    const seen = await this.#measure();
     const { state, conditions, due } = judge(this.#state, settings, seen, clock.monotonicMs());
     this.#state = state;
     this.#tell(conditions);
@@ -111,6 +113,16 @@ export class PressureRelief {
       events.record(this.#node(), 'Warning', 'EvictionThresholdMet', `Attempting to reclaim ${resource}`);
     }
     await this.#relieve(due, seen, signal);
+  }
+
+  /** A measurement counts only if the trash had nothing to give up after it. The loop ends at the latest when the trash is empty. */
+  async #measure(): Promise<Observations> {
+    const { readSignals, yieldTrash, logger } = this.#options;
+    const onError = (error: unknown) => logger.warn({ error }, 'the volume trash could not free disk space');
+    for (;;) {
+      const seen = await readSignals();
+      if (!(await yieldTrash?.().catch(onError))) return seen;
+    }
   }
 
   #node(): Node {

@@ -1,4 +1,4 @@
-/** Volumes on this machine's disk: their content, for the machine that one of them moves to and for backups; which nobody knows any more. */
+/** Volumes on this machine's disk: their content, for the machine that one of them moves to and for backups; left-behind ones; the trash. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -7,11 +7,15 @@ import type { Mirrors } from '../mirror/mirrors.ts';
 import type { LocalVolumes } from '../volumes/local/local-volumes.ts';
 import type { VolumeBackups } from '../volumes/local/volume-backups.ts';
 import { type VolumeMoves, volumeAnswer } from '../volumes/local/volume-moves.ts';
+import type { VolumeTrash } from '../volumes/local/volume-trash.ts';
 
 export interface VolumeSources {
   moves: Pick<VolumeMoves, 'open'>;
   backups: Pick<VolumeBackups, 'save' | 'fill'>;
   left: LocalVolumes['left'];
+  purge: LocalVolumes['purge'];
+  /** Left out: the node has none. */
+  trash?: Pick<VolumeTrash, 'list'>;
   /** Left out: no volume is mirrored. */
   mirrors?: Pick<Mirrors, 'way'>;
 }
@@ -34,22 +38,22 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
     await pipeline(content, response, { signal });
   };
   const route = `${request.method} ${what}`;
-  if (request.method === 'GET' && name === '') {
-    const left = JSON.stringify(await sources.left(signal));
-    response.writeHead(200, { 'content-type': 'application/json' }).end(left);
-    return;
+  const sendJson = (body: object) =>
+    void response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+  if (request.method === 'GET' && name === '') return sendJson(await sources.left(signal));
+  if (route === 'GET trash') return sendJson(sources.trash?.list() ?? []);
+  if (route === 'POST purge') {
+    await sources.purge(name, signal);
+    return sendJson({});
   }
   if (route === 'GET backup') return backups.save(name, send, signal, query.get('encrypted') === 'true');
   if (route === 'POST backup') {
     await backups.fill(name, request, signal);
-    response.writeHead(200, { 'content-type': 'application/json' }).end('{}');
-    return;
+    return sendJson({});
   }
   if (route === 'GET way' && sources.mirrors) {
     const { key, ...place } = await sources.mirrors.way(name, Number(asked.names[2]));
-    const way = JSON.stringify({ ...place, key: Buffer.from(key).toString('hex') });
-    response.writeHead(200, { 'content-type': 'application/json' }).end(way);
-    return;
+    return sendJson({ ...place, key: Buffer.from(key).toString('hex') });
   }
   await using file = await moves.open(name);
   const answer = request.method === 'GET' ? volumeAnswer(file, what, query, signal) : undefined;

@@ -1,14 +1,18 @@
 /** Answers questions about the past at paths of our own, with today's permissions. */
+import { deletedVolumesPath } from '../../machinery/history/deleted-volumes.ts';
 import { badRequest } from '../../machinery/status.ts';
 import { keyOf, objectOf } from '../objects/stored-objects.ts';
 import { restorationPath } from '../requests/authorization.ts';
 import type { Answer, OwnPaths } from '../requests/types.ts';
+import type { User } from '../requests/user.ts';
 import { deletedObjects } from './deleted-objects.ts';
 import { namespaceSinceMs, pastRights, withFormerNamespaces } from './former-namespaces.ts';
+import { beforeDeletion } from './last-deletion.ts';
 import { demandReading, differences, type NamedObject, objectHistory } from './object-history.ts';
 import { statusOf } from './past-requests.ts';
 import { momentIn, objectIn, type PastContext, planning, shown } from './planning.ts';
 import { RecentChanges } from './recent-changes.ts';
+import { deletedVolumes } from './trashed-volumes.ts';
 
 const deletedMax = 200;
 const lately = 86_400_000;
@@ -17,6 +21,10 @@ const lately = 86_400_000;
 export function pastAnswers(context: PastContext): OwnPaths {
   const { source, table, store, authorizer, clock } = context;
   const recent = new RecentChanges(context);
+  const visibleSinceMs = (user: User, { resolved: { kind }, namespace }: NamedObject) => {
+    const everywhere = { user, verb: 'get', group: kind.group, resource: kind.plural };
+    return authorizer.decide(everywhere).allowed ? 0 : namespaceSinceMs(store, namespace);
+  };
   const answers: Record<string, Answer> = {
     '/kontiki/history/recent': async (user, query, signal) => {
       await store.barrier(signal);
@@ -24,11 +32,22 @@ export function pastAnswers(context: PastContext): OwnPaths {
     },
     '/kontiki/history': async (user, query, signal) => {
       const asked = objectIn(query, user, context);
-      const { kind } = asked.resolved;
-      const everywhere = { user, verb: 'get', group: kind.group, resource: kind.plural };
-      const isOpen = authorizer.decide(everywhere).allowed;
       await store.barrier(signal);
-      return objectHistory(source, asked, query, isOpen ? 0 : namespaceSinceMs(store, asked.namespace));
+      return objectHistory(source, asked, query, visibleSinceMs(user, asked));
+    },
+    '/kontiki/history/before-deletion': async (user, query, signal) => {
+      const asked = objectIn(query, user, context);
+      await store.barrier(signal);
+      return shown(await beforeDeletion(source, store, asked, visibleSinceMs(user, asked)));
+    },
+    [deletedVolumesPath]: async (user, _query, signal) => {
+      await store.barrier(signal);
+      const rights = pastRights(authorizer, store, user);
+      return deletedVolumes(store, context.readTrash, ({ claim, volume, deletedAt }) => {
+        const [namespace, name = volume] = claim?.split('/') ?? [];
+        const resource = claim ? 'persistentvolumeclaims' : 'persistentvolumes';
+        return rights({ group: '', resource, namespace, name }, Date.parse(deletedAt));
+      });
     },
     '/kontiki/history/deleted': async (user, query, signal) => {
       const limit = Math.min(deletedMax, Number(query.get('limit') || deletedMax));

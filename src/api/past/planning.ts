@@ -12,8 +12,9 @@ import type { User } from '../requests/user.ts';
 import { withFormerNamespaces } from './former-namespaces.ts';
 import { demandReading, type NamedObject, namedObject } from './object-history.ts';
 import { statusOf } from './past-requests.ts';
-import { planRestoration } from './restoration.ts';
+import { planRestoration, type RestorationSources } from './restoration.ts';
 import { shownOf } from './restoring.ts';
+import { findFormerData, type ReadTrash } from './trashed-volumes.ts';
 import type { PastSource } from './types.ts';
 
 export interface PastContext {
@@ -21,6 +22,7 @@ export interface PastContext {
   table: KindTable;
   store: ClusterStore;
   authorizer: Authorizer;
+  readTrash: ReadTrash;
   clock: Clock;
 }
 
@@ -56,13 +58,18 @@ export async function planning(
     const within = isNamespaceKind(asked.resolved.kind) ? asked.name : (asked.namespace ?? '');
     const except = query.getAll('except').map((one) => namedObject(table, one, within));
     const wishes = { except, newPorts: query.get('newPorts') === 'true' };
+    const states = { past, present: store };
+    const sources: RestorationSources = {
+      ...states,
+      findData: (claims) => findFormerData(claims, { ...context, ...states }, signal),
+    };
     return async () => {
       await store.barrier(signal);
-      const rights = withFormerNamespaces(authorizer, { past, present: store });
+      const rights = withFormerNamespaces(authorizer, states);
       demandReading(rights, user, asked);
       const mayRead = ({ group, plural: resource }: { group: string; plural: string }, namespace: string | undefined) =>
         rights.decide({ user, verb: 'get', group, resource, namespace }).allowed;
-      const plan = planRestoration(table, { past, present: store }, asked, mayRead, wishes);
+      const plan = await planRestoration(table, sources, asked, mayRead, wishes);
       const digest = createHash('sha256').update(JSON.stringify(plan.steps.map(shownOf)));
       return { ...plan, ...shown(then), namespace: asked.namespace, plan: digest.digest('base64url') };
     };

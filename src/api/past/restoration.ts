@@ -4,10 +4,11 @@
  */
 
 import type { Restoration, RestoreStep } from '../../machinery/history/past-answers.ts';
-import type { Clash } from '../../machinery/history/restoration-text.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
+import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { badRequest, failure } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
+import { volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import { type KindTable, verbsOf } from '../objects/kind-table.ts';
@@ -15,6 +16,7 @@ import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import { clashFinder, withFreePorts } from './clashes.ts';
 import { differences, type NamedObject } from './object-history.ts';
 import { asBefore, asNew, makesItself } from './restored-object.ts';
+import type { FormerData } from './trashed-volumes.ts';
 
 interface Found {
   kind: KindDefinition;
@@ -22,12 +24,25 @@ interface Found {
 }
 
 type Claim = KubeObject & { spec?: { volumeName?: string } };
+type Snapshot = KubeObject & { spec?: { source?: { persistentVolumeClaimName?: string } } };
 type Volume = KubeObject & { spec?: { claimRef?: Record<string, unknown> }; status?: { phase?: string } };
 type PodSpec = { volumes?: { persistentVolumeClaim?: { claimName: string } }[] };
 type Template = { template?: { spec?: PodSpec } };
 type Workload = KubeObject & {
   spec?: PodSpec & Template & { jobTemplate?: { spec?: Template }; volumeClaimTemplates?: KubeObject[] };
 };
+
+/** The two states, and where the data of deleted PVCs is: by their uids. */
+export interface RestorationSources {
+  past: StoreReader;
+  present: StoreReader;
+  findData: (claims: readonly PersistentVolumeClaim[]) => Promise<ReadonlyMap<string, FormerData>>;
+}
+
+/** What a plan says besides its steps. */
+type Remarks = Required<Pick<Restoration, 'notes' | 'clashes' | 'withoutData'>>;
+
+const volumeResource = { group: '', version: 'v1', resource: 'persistentvolumes', kind: 'PersistentVolume', namespaced: false };
 
 /** What the caller wants otherwise than it was. */
 export interface Wishes {
@@ -41,13 +56,13 @@ export interface Wishes {
  * `mayRead` says whether the caller may read a kind in the namespace. StatusError 404 when the object did not exist, 400 when something is to be
  * left out that is not there.
  */
-export function planRestoration(
+export async function planRestoration(
   table: KindTable,
-  { past, present }: { past: StoreReader; present: StoreReader },
+  { past, present, findData }: RestorationSources,
   { resolved, namespace, name, title }: NamedObject,
   mayRead: (kind: Pick<KindDefinition, 'group' | 'plural'>, namespace: string | undefined) => boolean,
   { except, newPorts }: Wishes = { except: [], newPorts: false },
-): Omit<Restoration, 'revision' | 'at'> {
+): Promise<Omit<Restoration, 'revision' | 'at'>> {
   const record = past.get(keyOf(resolved.kind, namespace, name));
   if (!record) throw failure(404, 'NotFound', `${title} did not exist at that time`);
   const target: Found = { kind: resolved.kind, object: objectOf(record) };
@@ -57,12 +72,16 @@ export function planRestoration(
   if (space && objectOf(space).metadata.deletionTimestamp) {
     throw failure(409, 'Conflict', `the namespace ${within} is being deleted: wait until it is gone`);
   }
-  const notes: string[] = [];
+  const remarks: Remarks = { notes: [], clashes: [], withoutData: [] };
+  const { notes, clashes } = remarks;
   const around = within === undefined ? [] : objectsIn(table, past, within, (kind) => mayRead(kind, within), notes);
   const wanted = isNamespace ? [target, ...around] : [target, ...belongings(target, around)];
   const leftOut = new Set(except.map((one) => keyAmong(wanted.slice(1), one)));
   const steps: RestoreStep[] = [];
-  const clashes: Clash[] = [];
+  const isWanted = ({ kind, object }: Found, index: number) =>
+    (index === 0 || !makesItself(object)) && !leftOut.has(keyOf(kind, object.metadata.namespace, object.metadata.name));
+  const claims = wanted.filter(isWanted).filter(({ object }) => object.kind === 'PersistentVolumeClaim');
+  const formerData = await findData(claims.map(({ object }) => object as PersistentVolumeClaim));
   const clashesOf = clashFinder(present, mayRead);
   for (const [index, { kind, object: former }] of wanted.entries()) {
     const key = keyOf(kind, former.metadata.namespace, former.metadata.name);
@@ -72,15 +91,23 @@ export function planRestoration(
       continue;
     }
     const record = present.get(key);
+    const data = formerData.get(former.metadata.uid ?? '');
+    if (record && data?.state === 'trashed') {
+      const { name } = former.metadata;
+      const fix = 'stop its pods, delete it, and restore again with the same --at';
+      notes.push(`PVC ${name} exists with another volume, so its former data stays in the trash of ${data.node}: ${fix}`);
+      remarks.withoutData.push(name);
+      continue;
+    }
     // What only belongs to the object stays as it is now.
     if (record && !isNamespace && index > 0) continue;
     const held = record && objectOf(record);
     const found = { kind, object: newPorts ? withFreePorts(former, held, present) : former };
-    const added = held ? update(found, held, notes) : creation(found, present, notes);
+    const added = held ? update(found, held, notes) : creation(found, present, data, remarks);
     steps.push(...added);
     if (added.length > 0) clashes.push(...clashesOf({ title: named(kind, former).title, object: found.object, held }));
   }
-  return { object: title, steps: ordered(steps, table, present), notes, clashes };
+  return { object: title, steps: ordered(steps, table, present), ...remarks };
 }
 
 /** The key of an object that is to be left out. */
@@ -136,22 +163,51 @@ function belongings({ object }: Found, around: readonly Found[]): Found[] {
   return [...found];
 }
 
-function creation({ kind, object }: Found, present: StoreReader, notes: string[]): RestoreStep[] {
-  const steps: RestoreStep[] = [];
-  let volumeExists = false;
-  if (object.kind === 'PersistentVolumeClaim') {
-    const volume = volumeOf(object, present);
-    volumeExists = volume !== undefined;
-    if (volume) steps.push(...freed(volume));
-    else if ((object as Claim).spec?.volumeName) {
-      const other = present.get(volumeKey(object));
-      const what = other && !objectOf(other).metadata.deletionTimestamp ? 'has another claim now' : 'is gone';
-      notes.push(`the volume of claim ${object.metadata.name} ${what}: it gets a new, empty one`);
-    }
+function creation(found: Found, present: StoreReader, data: FormerData | undefined, remarks: Remarks): RestoreStep[] {
+  const { kind, object } = found;
+  const { name, uid: formerUid } = object.metadata;
+  const create = (made: KubeObject): RestoreStep => ({
+    verb: 'create',
+    ...named(kind, object),
+    object: made,
+    formerUid,
+    changes: [],
+  });
+  if (object.kind === volumeSnapshots.kind && (object as Snapshot).spec?.source?.persistentVolumeClaimName)
+    remarks.notes.push(`the content of VolumeSnapshot ${name} is not restored: it becomes a new snapshot of its PVC`);
+  if (object.kind !== 'PersistentVolumeClaim') return [create(asNew(object))];
+  if (data?.state === 'unavailable') {
+    const clash = { object: named(kind, object).title, reason: 'volume', value: data.nodes.join(', '), isRefused: true } as const;
+    remarks.clashes.push(clash);
+    return [create(asNew(object))];
   }
-  const formerUid = object.metadata.uid;
-  steps.push({ verb: 'create', ...named(kind, object), object: asNew(object, volumeExists), formerUid, changes: [] });
-  return steps;
+  if (data?.state === 'trashed') {
+    const { volume, node, deletedAt } = data;
+    const { name: volumeName } = volume.metadata;
+    remarks.notes.push(`PVC ${name} gets its data back from the trash of ${node}, as it was when deleted (${deletedAt})`);
+    const claim = asNew(object) as Claim;
+    const title = `persistentvolumes/${volumeName}`;
+    return [
+      { verb: 'create', title, resource: volumeResource, object: volume, changes: [], isFromTrash: true },
+      create({ ...claim, spec: { ...claim.spec, volumeName } } as Claim),
+    ];
+  }
+  const volume = volumeOf(object, present);
+  if (volume) return [...freed(volume), create(asNew(object, true))];
+  if (data || (object as Claim).spec?.volumeName) {
+    remarks.notes.push(`the volume of claim ${name} ${lossText(object, data, present)}: it gets a new, empty one`);
+    remarks.withoutData.push(name);
+  }
+  return [create(asNew(object))];
+}
+
+function lossText(claim: Claim, data: FormerData | undefined, present: StoreReader): string {
+  if (data?.state === 'gone')
+    return 'is gone, and its data is not in the trash (expired, purged, erased for disk space, or never kept)';
+  if (data)
+    return 'is gone, but its file was kept outside the trash (see LeftBehind in kontiki volume list, and kontiki volume import)';
+  const other = present.get(volumeKey(claim));
+  return other && !objectOf(other).metadata.deletionTimestamp ? 'has another claim now' : 'is gone';
 }
 
 const volumeKey = (claim: Claim) => `/registry/core/persistentvolumes/${claim.spec?.volumeName}`;
@@ -170,9 +226,17 @@ function freed(volume: Volume): RestoreStep[] {
   const { uid, resourceVersion: _, ...claimRef } = volume.spec?.claimRef ?? {};
   if (uid === undefined) return [];
   const object = { ...volume, spec: { ...volume.spec, claimRef } } as KubeObject;
-  const resource = { group: '', version: 'v1', resource: 'persistentvolumes', kind: 'PersistentVolume', namespaced: false };
   const changes = [{ path: 'spec.claimRef.uid', before: uid }];
-  return [{ verb: 'update', title: `persistentvolumes/${volume.metadata.name}`, resource, object, present: volume, changes }];
+  return [
+    {
+      verb: 'update',
+      title: `persistentvolumes/${volume.metadata.name}`,
+      resource: volumeResource,
+      object,
+      present: volume,
+      changes,
+    },
+  ];
 }
 
 function update({ kind, object }: Found, present: KubeObject, notes: string[]): RestoreStep[] {

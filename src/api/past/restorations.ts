@@ -9,7 +9,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import type { Foretold, Restoration } from '../../machinery/history/past-answers.ts';
-import type { RestorationRun } from '../../machinery/history/restoration-text.ts';
+import { clashText, type RestorationRun } from '../../machinery/history/restoration-text.ts';
 import { badRequest, failure, unauthorized } from '../../machinery/status.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { askerClient, askerHeaders } from '../clients/asker-client.ts';
@@ -17,7 +17,7 @@ import type { Authenticate } from '../http/handler.ts';
 import { historyPath, restorationPath } from '../requests/authorization.ts';
 import { Exchange } from '../requests/exchange.ts';
 import type { Order, OwnPath, OwnPaths } from '../requests/types.ts';
-import type { User } from '../requests/user.ts';
+import { systemUser, type User } from '../requests/user.ts';
 import { refusals, restore } from './restoring.ts';
 
 const prefix = '/kontiki/restorations/';
@@ -111,11 +111,11 @@ export class Restorations {
 
   async #foretold(exchange: Exchange, user: User, signal: AbortSignal): Promise<Foretold> {
     const plan = await this.#options.planning(user, exchange.query, signal);
-    const client = this.#clientOf(exchange, user, randomUUID(), signal);
+    const { close, ...clients } = this.#clientsOf(exchange, user, randomUUID(), signal);
     try {
-      return { refused: await refusals((await plan()).steps, { client }) };
+      return { refused: await refusals((await plan()).steps, clients) };
     } finally {
-      client.close();
+      close();
     }
   }
 
@@ -129,6 +129,9 @@ export class Restorations {
     const agreed = exchange.query.get('plan');
     if (agreed !== null && agreed !== first.plan)
       throw failure(409, 'Conflict', 'something has changed since. Look again what would be written now');
+    // Unlike other clashes, nothing would refuse this one later: the PVC would just be empty.
+    const unavailable = first.clashes?.find(({ reason }) => reason === 'volume');
+    if (unavailable) throw failure(409, 'Conflict', clashText(unavailable));
     const { object, namespace, at, revision, steps } = first;
     const nowMs = clock.wallMs();
     const run: Stored = {
@@ -148,9 +151,9 @@ export class Restorations {
     const isNew = await store.write({ conditions: [{ key: prefix + id, modRevision: 0 }], operations }, signal);
     // Another machine has begun it meanwhile.
     if (!isNew.ok) return { run: this.#stored(id) ?? run, over: new Promise(() => undefined) };
-    const client = this.#clientOf(exchange, user, id, signal);
+    const { close, ...clients } = this.#clientsOf(exchange, user, id, signal);
     const work = restore(steps, {
-      client,
+      ...clients,
       clock,
       signal,
       plan: async () => (await plan()).steps,
@@ -161,7 +164,7 @@ export class Restorations {
     });
     const over = this.#follow(run, work).finally(() => {
       this.#running.delete(id);
-      client.close();
+      close();
     });
     const running = { run, over };
     this.#running.set(id, running);
@@ -205,8 +208,8 @@ export class Restorations {
     });
   }
 
-  /** The client for further requests of whoever has sent the first one. */
-  #clientOf({ request, caller }: Exchange, user: User, id: string, signal: AbortSignal) {
+  /** The client for further requests of whoever has sent the first one, and the cluster's own for their volumes. */
+  #clientsOf({ request, caller }: Exchange, user: User, id: string, signal: AbortSignal) {
     const { serve, isRevoked } = this.#options;
     const asker = caller ?? user;
     const authenticate = () => {
@@ -214,7 +217,17 @@ export class Restorations {
       return asker;
     };
     const headers = { ...askerHeaders(request), 'audit-id': id };
-    return askerClient((inner, answer) => serve(new Exchange(inner, answer), authenticate), headers, signal);
+    const client = askerClient((inner, answer) => serve(new Exchange(inner, answer), authenticate), headers, signal);
+    const provisioner = askerClient(
+      (inner, answer) => serve(new Exchange(inner, answer), () => systemUser),
+      { 'audit-id': id },
+      signal,
+    );
+    const close = () => {
+      client.close();
+      provisioner.close();
+    };
+    return { client, provisioner, close };
   }
 
   #stored(id: string): Stored | undefined {

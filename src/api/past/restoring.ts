@@ -7,19 +7,27 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { RestoreStep } from '../../machinery/history/past-answers.ts';
 import type { RestorationFailure } from '../../machinery/history/restoration-text.ts';
-import { isReason, type StatusReason } from '../../machinery/status.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { persistentVolumes } from '../../machinery/resources.ts';
+import { ifFound, isReason, type StatusReason } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
+import { isMade } from '../../machinery/volumes/local.ts';
+import { defaultTrashRetention, trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 
 /** The status of a workload that just changed is written several times a second. */
 const plansMax = 10;
 const pauseMs = 250;
 /** Pods are refused until their service account exists. Controllers make that of a new namespace. */
 const accountMs = 15_000;
+/** How long a node may take to bring a volume out of its trash. Then the restoration is undone. */
+const volumeMs = 120_000;
 /** Nobody has refused the step: the object has changed, or the answer was lost with a leader. */
 const passing: readonly StatusReason[] = ['Conflict', 'AlreadyExists', 'ServiceUnavailable', 'Timeout', 'TooManyRequests'];
 
 export interface RestoringOptions {
   client: Client;
+  /** Writes the steps that take volumes from the trash. Left out: `client` does. */
+  provisioner?: Client;
   /** Made anew with each call, from the present state. */
   plan: () => Promise<readonly RestoreStep[]>;
   hasAccount: (namespace: string, name: string) => boolean;
@@ -33,7 +41,11 @@ export interface RestoringOptions {
 /** Undefined: all is written. `left`: written objects that could not be undone. */
 export type Failed = { failure: RestorationFailure; left: string[] } | undefined;
 
-export const shownOf = ({ verb, title, changes }: RestoreStep): string => JSON.stringify([verb, title, changes]);
+/** A PVC that would be empty now is another step than one that gets its volume. */
+export function shownOf({ verb, title, changes, object }: RestoreStep): string {
+  const volume = object.kind === 'PersistentVolumeClaim' ? (object as PersistentVolumeClaim).spec?.volumeName : undefined;
+  return JSON.stringify([verb, title, changes, ...(volume ? [volume] : [])]);
+}
 
 /** Rejects only when the signal has ended it. */
 export async function restore(steps: readonly RestoreStep[], options: RestoringOptions): Promise<Failed> {
@@ -54,14 +66,14 @@ export async function restore(steps: readonly RestoreStep[], options: RestoringO
  */
 export async function refusals(
   steps: readonly RestoreStep[],
-  { client }: Pick<RestoringOptions, 'client'>,
+  options: Pick<RestoringOptions, 'client' | 'provisioner'>,
 ): Promise<RestorationFailure[] | undefined> {
   if (makesNamespace(steps)) return undefined;
   const refused: RestorationFailure[] = [];
   for (const step of steps) {
     if (awaitsAccount(step, steps)) continue;
     try {
-      await send(client, step, step.object, true);
+      await send(clientFor(step, options), step, step.object, true);
     } catch (error) {
       if (isReason(error, 'Conflict')) continue;
       if (passing.some((reason) => isReason(error, reason)) && !isReason(error, 'AlreadyExists')) throw error;
@@ -70,6 +82,9 @@ export async function refusals(
   }
   return refused;
 }
+
+const clientFor = (step: RestoreStep, { client, provisioner = client }: Pick<RestoringOptions, 'client' | 'provisioner'>) =>
+  step.isFromTrash ? provisioner : client;
 
 class Refusal extends Error {
   readonly failure: RestorationFailure;
@@ -89,6 +104,8 @@ const refusalOf = ({ title }: RestoreStep, error: unknown): RestorationFailure =
 class Restoring {
   readonly #options: RestoringOptions;
   readonly #undo: { title: string; revert: () => Promise<unknown> }[] = [];
+  /** Volumes go back to the trash before the deletion of their PVCs can erase them. */
+  readonly #undoFirst: { title: string; revert: () => Promise<unknown> }[] = [];
   /** The new uids of objects that are written again, by the former ones. */
   readonly #uids = new Map<string, string>();
   readonly #written = new Set<string>();
@@ -124,7 +141,7 @@ class Restoring {
   /** Gives the names of what stays written. */
   async undo(): Promise<string[]> {
     const left = new Set<string>();
-    for (const { title, revert } of this.#undo.reverse()) await revert().catch(() => left.add(title));
+    for (const { title, revert } of [...this.#undoFirst, ...this.#undo.reverse()]) await revert().catch(() => left.add(title));
     if (this.#unknown.size === 0) return [...left];
     // What was not written is in the plan again.
     const missing = await this.#options.plan().catch(() => []);
@@ -148,7 +165,8 @@ class Restoring {
   }
 
   async #writeOne(step: RestoreStep): Promise<void> {
-    const { client, onWritten } = this.#options;
+    const { onWritten } = this.#options;
+    const client = clientFor(step, this.#options);
     const { title, present, formerUid, resource, object } = step;
     const { name, namespace } = object.metadata;
     this.#unknown.add(title);
@@ -156,15 +174,32 @@ class Restoring {
     this.#unknown.delete(title);
     if (formerUid) this.#uids.set(formerUid, uid);
     const remove = () => client.delete(resource, name, { namespace, preconditions: { uid } });
-    this.#undo.push({ title, revert: present ? () => putBack(client, step, present) : remove });
+    if (step.isFromTrash) this.#undoFirst.push({ title, revert: () => backToTrash(client, name, uid) });
+    else this.#undo.push({ title, revert: present ? () => putBack(client, step, present) : remove });
     this.#written.add(title);
     onWritten?.(this.#written.size);
+    if (step.isFromTrash) await this.#awaitData(step, client);
+  }
+
+  /** The trash may have lost the data since the plan was made, or its node may have failed. */
+  async #awaitData({ title, object }: RestoreStep, client: Client): Promise<void> {
+    const { clock, signal } = this.#options;
+    const untilMs = clock.monotonicMs() + volumeMs;
+    const refusal = (message: string) => new Refusal({ reason: 'Refused', object: title, message });
+    for (; clock.monotonicMs() < untilMs; await delay(clock, pauseMs, signal)) {
+      const volume = await ifFound(client.get<PersistentVolume>(persistentVolumes, object.metadata.name));
+      if (volume && isMade(volume)) return;
+      // The PV controller deletes a volume that has failed.
+      if (!volume || volume.status?.phase === 'Failed')
+        throw refusal(volume?.status?.message ?? 'its node could not take the data out of the trash');
+    }
+    throw refusal('its node has not taken the data out of the trash in time');
   }
 
   async #send(step: RestoreStep, object: KubeObject, dryRun: boolean): Promise<KubeObject> {
     this.#options.signal.throwIfAborted();
     try {
-      return await send(this.#options.client, step, object, dryRun);
+      return await send(clientFor(step, this.#options), step, object, dryRun);
     } catch (error) {
       // An answer says that it was not written; the other reasons do not.
       const isUnknown = isReason(error, 'ServiceUnavailable') || isReason(error, 'Timeout');
@@ -197,6 +232,13 @@ const awaitsAccount = ({ verb, object }: RestoreStep, steps: readonly RestoreSte
 function send(client: Client, { verb, resource }: RestoreStep, object: KubeObject, dryRun: boolean): Promise<KubeObject> {
   const options = { namespace: object.metadata.namespace, dryRun };
   return verb === 'create' ? client.create(resource, object, options) : client.update(resource, object, options);
+}
+
+/** The PV controller leaves the retention of a deleted volume alone, so this holds also if the trash was turned off meanwhile. */
+async function backToTrash(client: Client, name: string, uid: string): Promise<void> {
+  await ifFound(client.delete(persistentVolumes, name, { preconditions: { uid } }));
+  const metadata = { uid, annotations: { [trashRetentionAnnotation]: defaultTrashRetention } };
+  await ifFound(client.patch(persistentVolumes, name, 'merge', { metadata }));
 }
 
 async function putBack(client: Client, step: RestoreStep, present: KubeObject): Promise<KubeObject> {

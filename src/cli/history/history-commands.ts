@@ -37,7 +37,7 @@ export function addHistoryCommands(program: Command): void {
     .action(diff);
   command(
     'restore [object]',
-    'bring back an object, or a namespace with everything in it, as it was (restore deploy/web --at 1h); without an object: what became of your latest restorations',
+    'bring back an object, or a namespace with everything in it, as it was (restore deploy/web --at 1h) or before its deletion (restore pvc/data); without an object: what became of your latest restorations',
   )
     .option(...atOption)
     .option('--dry-run', 'only show what would change, and what would be refused')
@@ -87,14 +87,15 @@ interface RestoreOptions extends Omit<Options, 'at'> {
 
 async function bringBack(of: string | undefined, { at, yes, dryRun, full, ...options }: RestoreOptions): Promise<void> {
   if (of === undefined) return withHistory(options, lately);
-  if (at === undefined) throw new CliError('Usage', 'say as of when: --at 1h');
   const { except = [], newPorts } = options;
-  const query = { of, ...queryOf(momentOf(at, Date.now())), except, ...(newPorts && { newPorts: 'true' }) };
+  const given = at === undefined ? undefined : queryOf(momentOf(at, Date.now()));
   await withApi(options, async (api) => {
+    const query = { of, ...(given ?? (await beforeDeletion(api, of))), except, ...(newPorts && { newPorts: 'true' }) };
     const plan = await ask<Restoration>(api, restorationPath, query);
-    const { object, steps, clashes = [] } = plan;
+    const { object, steps, clashes = [], withoutData = [] } = plan;
     process.stdout.write(restorationText(plan, full === true));
     if (steps.length === 0) return;
+    if (clashes.some(({ reason }) => reason === 'volume')) throw new CliError('CommandFailed', volumeFix);
     if (clashes.some(({ isRefused }) => isRefused)) throw new CliError('CommandFailed', clashCure);
     if (plan.plan === undefined) throw new CliError('CommandFailed', olderRelease);
     if (dryRun) {
@@ -120,7 +121,18 @@ async function bringBack(of: string | undefined, { at, yes, dryRun, full, ...opt
     });
     if (run.state !== 'done') throw new CliError('CommandFailed', runText(run));
     process.stdout.write(`${runText(run)}${except.length > 0 ? ', but for what is left out' : ''}\n`);
+    if (withoutData.length > 0)
+      process.stderr.write(`Warning: these PVCs do not have their former data: ${withoutData.join(', ')}\n`);
   });
+}
+
+async function beforeDeletion(api: Api, of: string): Promise<{ revision: string }> {
+  const { revision } = await ask<PastMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
+    // Earlier releases do not know the path.
+    if (!isReason(error.cause, 'NotFound')) throw error;
+    throw new CliError('CommandFailed', `${error.message}; to restore it as of a given time: --at 1h`, {}, error);
+  });
+  return { revision: String(revision) };
 }
 
 /** The machine that was to answer has not. */
@@ -140,6 +152,9 @@ async function lately(api: Api): Promise<void> {
 
 const olderRelease =
   'the machine that answered has an older release, which cannot do this for other computers: run kontiki restore on a machine of the cluster';
+
+const volumeFix =
+  'nothing was changed, so that no PVC comes back empty. If the node is lost for good, remove it (kontiki member remove) and restore again';
 
 const clashCure =
   'nothing was changed, because of what is in the way: leave it out with --except KIND/NAME, or give services other node ports with --new-ports';

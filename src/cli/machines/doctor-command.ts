@@ -1,6 +1,8 @@
 /** `kontiki doctor`: what is wrong with this machine and its ways to the others, and what mends it. */
 import type { Command } from 'commander';
 import type { AccessView } from '../../machinery/access/people.ts';
+import type { TrashedVolume } from '../../machinery/history/deleted-volumes.ts';
+import { agentTrashPath } from '../../machinery/volumes/trash.ts';
 import { loadConfig, type NodeConfig, pathsOf } from '../../node/config/config.ts';
 import { examineBackups } from '../../node/doctor/backups.ts';
 import { type Finding, good, problem, warning } from '../../node/doctor/finding.ts';
@@ -10,6 +12,7 @@ import { type DnsState, examineNames, examineSearches } from '../../node/doctor/
 import { examinePeer } from '../../node/doctor/peers.ts';
 import { examineAccess, examineKubeconfigs, readAccess } from '../../node/doctor/protection.ts';
 import { examineNamedFiles, examineRepositories, examineSettings } from '../../node/doctor/settings.ts';
+import { examineTrash } from '../../node/doctor/volume-trash.ts';
 import { runningDaemon } from '../../node/machine-lock.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
 import type { SettingsReport } from '../../node/settings/in-force.ts';
@@ -83,6 +86,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   const names = await examineNames(dns);
   const searches = names.state === 'good' ? await examineSearches((await dns()).servers, config.agent.resolvConf) : [];
   const left = examineLeftVolumes(await callDaemon<StoredVolume[]>(agentSocket, 'GET', '/volumes').catch(noneOfEarlier));
+  const trash = examineTrash(await callDaemon<TrashedVolume[]>(agentSocket, 'GET', agentTrashPath).catch(noneOfEarlier));
   const late = backups ? examineBackups(backups) : [];
   const isWorker = consensus?.role === 'client';
   const certificates = isWorker ? [] : await callDaemon<AccessView[]>(controlSocket, 'GET', '/access');
@@ -97,6 +101,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
     names,
     ...searches,
     ...left,
+    ...trash,
     ...late,
     ...found.flat(),
     ...weak,

@@ -21,14 +21,20 @@ import { addReplicaCommands } from './replica-commands.ts';
 import { contentPath, found, lookMs, type VolumeOptions as Options, volumeOf, waitText } from './volume-access.ts';
 import { copiesCell, listedCopies } from './volume-copies-text.ts';
 import { importFile, restore } from './volume-restore.ts';
+import { listDeleted, purge } from './volume-trash.ts';
 
 export function addVolumeCommands(program: Command): void {
   const volume = program.command('volume').description('volumes on the disks of the machines');
   const command = (usage: string, description: string) =>
     withAccess(withNamespace(volume.command(usage).description(description), 'claim'));
-  withOutput(withAccess(volume.command('list').description('show the volumes, their machines and how full they are'))).action(
-    list,
-  );
+  withOutput(withAccess(volume.command('list').description('show the volumes, their machines and how full they are')))
+    .option('--deleted', 'show the trash: the volumes of deleted PVCs that can still be restored')
+    .action((options: Options & { deleted?: true }) => (options.deleted ? listDeleted(options) : list(options)));
+  command('purge [name]', 'erase a deleted volume in the trash, or a left-behind one, now')
+    .option('--all', 'empty the trash of all nodes and namespaces')
+    .option('--yes', 'do not ask')
+    .addHelpText('after', purgeHelp)
+    .action(purge);
   command('move <claim>', 'move the volume of a claim, and the pods that use it, to another machine')
     .requiredOption('--to <machine>', 'name of the new node; to cancel a move, name the present one')
     .addHelpText('after', moveHelp)
@@ -55,6 +61,9 @@ export function addVolumeCommands(program: Command): void {
     .addHelpText('after', importHelp + scheduledHelp)
     .action(importFile);
 }
+
+const purgeHelp = `
+NAME is a deleted PVC, or a VOLUME from "kontiki volume list --deleted". A volume that "kontiki volume list" shows as LeftBehind is erased only by its VOLUME name.`;
 
 const scheduledHelp = `
 FILE may also be a scheduled backup: "latest", or a name from "kontiki volume backups", if needed with its folder or s3://BUCKET/PREFIX.
@@ -126,7 +135,9 @@ async function list(options: Options): Promise<void> {
   if (rows.some(({ phase }) => phase === lost))
     say(`\n${lost}: its machine or its file is gone; kontiki why pvc/CLAIM says what helps`);
   if (rows.some(({ phase }) => phase === leftBehind))
-    say(`\n${leftBehind}: ${leftMeaning}; for details, run kontiki doctor on its machine`);
+    say(
+      `\n${leftBehind}: ${leftMeaning}; for details, run kontiki doctor on its machine; to erase it: kontiki volume purge VOLUME`,
+    );
 }
 
 async function move(claim: string, { to, ...options }: Options & { to: string }): Promise<void> {

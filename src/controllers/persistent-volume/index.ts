@@ -1,5 +1,6 @@
 /** Binds claims to volumes, has volumes created and grown, and reclaims those whose claim is gone. */
 
+import { destroy } from '../../lib/removal.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { withoutCondition } from '../../machinery/conditions.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
@@ -7,6 +8,7 @@ import { quantityValue } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, unless } from '../../machinery/status.ts';
+import { storageClassOf } from '../../machinery/storage-classes.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { backupChange } from '../../machinery/volumes/backups.ts';
 import { selectedNode, storageProvisioners } from '../../machinery/volumes/binding.ts';
@@ -20,6 +22,7 @@ import { withoutFinalizer } from '../storage-protection/plan.ts';
 import { type ClaimStep, madeNews, type News, planClaim } from './claim-plan.ts';
 import { localVolumeName } from './local-volume.ts';
 import { claimWith, volumeWith, volumeWithout } from './partners.ts';
+import { retentionChange } from './trash-retention.ts';
 import { planVolume } from './volume-plan.ts';
 
 type Claim = PersistentVolumeClaim;
@@ -188,9 +191,12 @@ export function persistentVolumeController(context: ControllerContext): Controll
       return;
     }
     const claim = await claimOf(volume, signal);
-    const backups = claim && backupChange(volume, claim);
-    if (backups) {
-      await client.patch(r.persistentVolumes, volume.metadata.name, 'merge', { metadata: { annotations: backups } }, { signal });
+    const storageClass = classes.get(undefined, storageClassOf(volume));
+    const annotations =
+      (claim && backupChange(volume, claim)) ?? retentionChange(volume, claim, storageClass, context.options.trashRetention);
+    if (annotations) {
+      const { name, uid } = volume.metadata;
+      await client.patch(r.persistentVolumes, name, 'merge', { metadata: { uid, annotations } }, { signal });
       return;
     }
     const next = planVolume(volume, claim, hasNode);
@@ -204,8 +210,15 @@ export function persistentVolumeController(context: ControllerContext): Controll
         if (news) recorder.record(volume, news.type, news.reason, news.message);
         return;
       }
-      case 'delete':
-        return remove(volume, signal);
+      case 'delete': {
+        const { namespace, name, uid } = volume.spec?.claimRef ?? {};
+        // Otherwise the volume was never bound.
+        if (claim || !uid) return remove(volume, signal);
+        const reason = { type: 'object-deleted', kind: 'PersistentVolumeClaim', name: `${namespace}/${name}` } as const;
+        return destroy(`persistentvolumes/${volume.metadata.name}`, { reason, logger: context.logger }, () =>
+          remove(volume, signal),
+        );
+      }
       case 'unbind':
         await client.update(r.persistentVolumes, volumeWithout(volume), { signal });
         return;

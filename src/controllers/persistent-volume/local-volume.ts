@@ -6,6 +6,8 @@ import { copiesAnnotation, copiesText, firstCopy } from '../../machinery/volumes
 import { localFinalizer, localProvisioner, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
 import { copiesWanted } from '../../machinery/volumes/mirrored.ts';
 import { copyOf, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
+import { trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
+import { ownRetention } from './trash-retention.ts';
 
 /** Derived from the claim, so that a volume is found again if the answer to its creation was lost. */
 export const localVolumeName = ({ metadata }: PersistentVolumeClaim) => `pvc-${metadata.uid}`;
@@ -55,7 +57,9 @@ export function localVolumeFor(
     ...(mountOptions ? { mountOptions } : {}),
   };
   const wanted = copiesWanted(storageClass);
+  const retention = ownRetention(claim, storageClass);
   const annotations = {
+    ...(retention === undefined ? {} : { [trashRetentionAnnotation]: retention }),
     [provisionedBy]: localProvisioner,
     ...(original ? { [copyOf]: original.metadata.name } : {}),
     ...(wanted > 1 ? { [copiesAnnotation]: copiesText(firstCopy(node, wanted)) } : {}),

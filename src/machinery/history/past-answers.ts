@@ -81,6 +81,8 @@ export interface RestoreStep {
   formerUid?: string | undefined;
   /** What is there now. */
   present?: KubeObject;
+  /** It creates a PersistentVolume with data from the trash. The cluster writes that, as it provisions volumes for whoever may create PVCs. */
+  isFromTrash?: true;
   changes: FieldChange[];
 }
 
@@ -92,6 +94,8 @@ export interface Restoration extends PastMoment {
   notes: string[];
   /** What others have got in the meantime. Machines with an older release leave this out. */
   clashes?: Clash[];
+  /** The names of PVCs that do not get their former data back; the notes say why. */
+  withoutData?: string[];
   /** Another one when the steps would change something else. Machines with a release that cannot carry them out leave this out. */
   plan?: string;
 }

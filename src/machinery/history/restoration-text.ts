@@ -9,10 +9,10 @@ export interface Clash {
   object: string;
   /**
    * `nodePort`: another Service has its port now. `path`: an older Ingress serves the same path. `owner`: the present object of its name belongs
-   * to another one. `deletion`: the present object is just being deleted.
+   * to another one. `deletion`: the present object is just being deleted. `volume`: the data of a PVC is on nodes that cannot hand it out now.
    */
-  reason: 'nodePort' | 'path' | 'owner' | 'deletion';
-  /** The port, or the host with the path. */
+  reason: 'nodePort' | 'path' | 'owner' | 'deletion' | 'volume';
+  /** The port, the host with the path, or the nodes. */
   value?: string | undefined;
   /** Who has it now. Left out if the caller may not read it. */
   holder?: { kind: string; namespace?: string | undefined; name: string } | undefined;
@@ -48,6 +48,8 @@ export interface RestorationRun {
 export function clashText({ object, reason, value, holder }: Clash): string {
   const name = holder && `${holder.kind} ${holder.namespace ? `${holder.namespace}/` : ''}${holder.name}`;
   if (reason === 'deletion') return `${object} is being deleted: wait until it is gone`;
+  if (reason === 'volume')
+    return `${object} cannot get its data back now: ${value} is down, or still moving it to the trash; try again when the node is ready`;
   if (reason === 'owner') return `${object} belongs to ${name ?? 'another object'} now, which may change it again`;
   if (reason === 'path') return `${object} gets no requests for ${value}: ${name ?? 'another Ingress'} serves it and is older`;
   return `${object} cannot have its node port ${value}: ${name ?? 'another Service'} has it now`;

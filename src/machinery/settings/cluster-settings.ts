@@ -21,6 +21,7 @@ export const clusterSections: readonly ClusterSection[] = [
   'manifests',
   'openId',
   'scheduler',
+  'volumes',
 ];
 
 /** The only object of its kind has this name. */

@@ -94,6 +94,8 @@ function checkText(text: string, schema: JsonSchema): string[] {
     }
     case 'period':
       return periodMs(text) ? [] : [`must be a period such as 30m, 6h or 1d, of at least a minute; it is "${text}"`];
+    case 'retention':
+      return text === '0' || periodMs(text) ? [] : [`must be "0" or a period such as 30m, 6h or 7d; it is "${text}"`];
     case 'quantity':
       return isQuantity(text) ? [] : [`must be a quantity such as 500m or 256Mi; it is "${text}"`];
     default:

@@ -8,6 +8,7 @@ import type { LabelSelector, Node } from '../types.ts';
 import { copiesOf } from './copies.ts';
 import { isAwaitingBackup } from './local.ts';
 import { placesOf } from './moving.ts';
+import { fromTrash } from './trash.ts';
 
 export const bindCompleted = 'pv.kubernetes.io/bind-completed';
 /** The controller chose the partner, so it may part them again. */
@@ -56,6 +57,8 @@ export function fittingVolumes(claim: Claim, volumes: readonly Volume[]): Volume
     (volume) =>
       !volume.metadata.deletionTimestamp &&
       !isAwaitingBackup(volume) &&
+      // Restored data goes only to a PVC that names the volume, never to a new PVC of the same name.
+      !(volume.metadata.annotations?.[fromTrash] && volume.spec?.claimRef && !volume.spec.claimRef.uid) &&
       modeOf(volume) === modeOf(claim) &&
       !isTooSmall(volume, claim),
   );

@@ -1,5 +1,6 @@
 /** The class of mirrored volumes, and what a StorageClass of volumes on machines' own disks can ask for. Pure. */
 import type { PersistentVolume, StorageClass } from '../kind-types.ts';
+import { trashRetentionFrom, trashRetentionParameter } from './trash.ts';
 
 export const mirroredClassName = 'mirrored';
 /** The parameter with the number of machines that each volume of the class is on. */
@@ -30,7 +31,11 @@ export function replaceAfterFrom(text: string): number | undefined {
 /** The parameters that have a value which cannot be, and those that mean nothing here. */
 export function wrongParameters(parameters: Parameters = {}): { name: string; problem: 'value' | 'unknown' }[] {
   return Object.entries(parameters).flatMap(([name, value]): { name: string; problem: 'value' | 'unknown' }[] => {
-    const read = { [copiesParameter]: copiesFrom, [replaceAfterParameter]: replaceAfterFrom }[name];
+    const read = {
+      [copiesParameter]: copiesFrom,
+      [replaceAfterParameter]: replaceAfterFrom,
+      [trashRetentionParameter]: trashRetentionFrom,
+    }[name];
     if (!read) return [{ name, problem: 'unknown' }];
     return read(value) === undefined ? [{ name, problem: 'value' }] : [];
   });

@@ -102,6 +102,7 @@ export interface NodeConfig {
   manifestsPath: string;
   manifests: ManifestsConfig;
   history: { keep: string; maxSizeMiB: number };
+  volumes: { trashRetention: string };
   audit: {
     enabled: boolean;
     policyFile?: string;

@@ -7,9 +7,12 @@ import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { giveUpOldLogs } from '../../agent/pod-facts/log-rotation.ts';
+import { volumesFolder } from '../../agent/volumes/local/stored-volumes.ts';
+import { yieldTrashSync } from '../../agent/volumes/local/trash-files.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { lowBytesMin, lowBytesOf } from '../../lib/low-disk.ts';
+import { removeDataSync } from '../../lib/removal.ts';
 
 const mib = 2 ** 20;
 /** The disk is fine again at this multiple of the threshold, so that the state does not flap. */
@@ -74,7 +77,7 @@ export class DiskSpace {
 
   /** The history of the state goes first. */
   #giveUpLogs(): void {
-    rmSync(join(this.#dataDir, 'past'), { recursive: true, force: true });
+    removeDataSync(join(this.#dataDir, 'past'), { reason: { type: 'disk-pressure' }, logger: this.#logger });
     const freedBytes = giveUpOldLogs(join(this.#dataDir, 'agent'));
     if (freedBytes === 0) return;
     this.#logger.warn({ freedBytes }, 'the disk is full: old logs of containers were deleted, so that the daemon can start');
@@ -89,6 +92,7 @@ export class DiskSpace {
   look(): void {
     const before = this.#state;
     let figures = this.#measure();
+    if (this.#yieldTrash(figures)) figures = this.#measure();
     const plan = planDisk(figures, before.low, before.reserveBytes);
     let reserveBytes = before.reserveBytes;
     if (plan.reserveBytes !== reserveBytes) {
@@ -99,6 +103,21 @@ export class DiskSpace {
     if (plan.low === before.low) return;
     if (plan.low) this.#logger.error({ ...this.#state }, 'the disk has too little room');
     else this.#logger.info({ ...this.#state }, 'the disk has enough room again');
+  }
+
+  /** The agent does this much earlier, if it runs. Returns whether anything was erased. */
+  #yieldTrash({ totalBytes, freeBytes }: DiskFigures): boolean {
+    const missing = lowBytesOf(totalBytes) * enough - freeBytes;
+    if (missing <= 0) return false;
+    const volumes = join(this.#dataDir, 'agent', volumesFolder);
+    try {
+      // The agent's directory may be on a disk of its own.
+      if (statSync(volumes, { throwIfNoEntry: false })?.dev !== statSync(this.#dataDir).dev) return false;
+      return yieldTrashSync(volumes, missing, this.#logger);
+    } catch (error) {
+      this.#logger.warn({ error }, 'the volume trash could not free disk space');
+      return false;
+    }
   }
 
   #measure(): DiskFigures {

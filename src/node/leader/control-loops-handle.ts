@@ -26,6 +26,8 @@ export interface RunControlLoopsOptions {
   scheduler: SchedulerSettings;
   /** See ControllerOptions. Left out: none. */
   balancerAddresses?: readonly string[];
+  /** See ControllerOptions. */
+  trashRetention?: string;
   keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
   certificates: CertificateSigner;
   /** Keeps what the loops have decided. Left out: nobody does. */
@@ -75,6 +77,7 @@ export async function runControlLoops(options: RunControlLoopsOptions, signal: A
     credentials: keys.credentials,
     scheduler,
     balancerAddresses,
+    trashRetention: options.trashRetention,
     nodeName,
     logLevel,
     reservedNames: certificates.reservedNames,

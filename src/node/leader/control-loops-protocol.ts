@@ -22,6 +22,7 @@ export interface ControlLoopsOptions {
   scheduler: SchedulerSettings;
   /** See ControllerOptions. */
   balancerAddresses: readonly string[];
+  trashRetention: string | undefined;
   nodeName: string;
   logLevel: LogLevel;
 }

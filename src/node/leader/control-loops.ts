@@ -65,6 +65,7 @@ const options: ControllerOptions = {
     return () => void credentialsChange.delete(listener);
   },
   balancerAddresses: given.balancerAddresses,
+  trashRetention: given.trashRetention,
   apiAddresses: () => ask('apiAddresses', null),
   isMachine: (nodeName) => ask('isMachine', nodeName),
   policyWarnings: (policy) => ask('policyWarnings', policy),

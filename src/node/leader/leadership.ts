@@ -29,7 +29,7 @@ export interface LeaderPart {
 /** Options that are set anew in each term. */
 type TermOptions = Pick<RunControlLoopsOptions, 'apiAddresses' | 'isMachine' | 'keepTag' | 'prepared'>;
 /** Options that may change at any time. */
-type LoopSettings = Required<Pick<RunControlLoopsOptions, 'scheduler' | 'balancerAddresses'>>;
+type LoopSettings = Required<Pick<RunControlLoopsOptions, 'scheduler' | 'balancerAddresses' | 'trashRetention'>>;
 
 export interface LeadershipOptions
   extends Omit<RunControlLoopsOptions, keyof TermOptions | keyof LoopSettings | 'setAside' | 'onStarted'> {

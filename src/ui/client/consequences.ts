@@ -3,6 +3,7 @@ import { claimsOf, contentText, made } from './belongings.ts';
 import { call, ServerFailure } from './call.ts';
 import { type Kind, kinds, nameOf, pathOf } from './kinds.ts';
 import type { KubeObject } from './live.ts';
+import { nodeOfVolume } from './local-volumes.ts';
 
 interface Listed {
   metadata: { remainingItemCount?: number };
@@ -18,6 +19,8 @@ export async function deleteQuestion(kind: Kind, object: KubeObject): Promise<st
     return `${question} What goes with it is not known: ${(error as Error).message}`;
   }
 }
+
+const trashText = 'Only local and mirrored volumes can be brought back, while the trash keeps them.';
 
 const about: Record<string, (object: KubeObject) => string | Promise<string>> = {
   namespaces: async ({ metadata: { name } }) => {
@@ -44,8 +47,7 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
     ).join(', ');
     const { whenDeleted } = (set.spec?.persistentVolumeClaimRetentionPolicy ?? {}) as { whenDeleted?: string };
     if (!claims) return 'Its pods end.';
-    if (whenDeleted === 'Delete')
-      return `Its pods end, and its claims are deleted with their data: ${claims}. Nothing brings the data back.`;
+    if (whenDeleted === 'Delete') return `Its pods end, and its claims are deleted with their data: ${claims}. ${trashText}`;
     return `Its pods end. Its claims stay, with their data: ${claims}.`;
   },
   persistentvolumeclaims: async ({ spec }) => {
@@ -55,9 +57,11 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
       if (error instanceof ServerFailure && error.code === 403) return undefined;
       throw error;
     });
-    if (!volume) return 'Its data is deleted, too, unless its class keeps it, and nothing brings that back.';
+    if (!volume) return `Its data is deleted, too, unless its class keeps it. ${trashText}`;
     const isKept = volume.spec?.persistentVolumeReclaimPolicy === 'Retain';
-    return isKept ? 'Its volume stays, with the data.' : 'Its data is deleted, too, and nothing brings that back.';
+    if (isKept) return 'Its volume stays, with the data.';
+    const hasTrash = nodeOfVolume(volume) !== undefined && volume.metadata.annotations?.['kontiki.io/trash-retention'] !== '0';
+    return hasTrash ? `Its data is deleted, too. ${trashText}` : 'Its data is deleted, too, and nothing brings that back.';
   },
   'customresourcedefinitions.apiextensions.k8s.io': () => 'All objects of this kind are deleted with it.',
   ...Object.fromEntries(

@@ -19,6 +19,7 @@ export interface Plan {
   object: string;
   at: string;
   steps: PlannedStep[];
+  withoutData?: string[];
   notes: string[];
   clashes: Clash[];
   /** What the person has seen: nothing else is written. */

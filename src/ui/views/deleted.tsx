@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { useAnswer } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../place.ts';
+import { VolumeTrash } from './deleted-volumes.tsx';
 import { LatestRestorations, Restoration } from './restoration.tsx';
 
 interface Deleted {
@@ -71,6 +72,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
         })}
       </ol>
       {answer?.more && <p class="note">Older ones are not shown.</p>}
+      <VolumeTrash namespace={namespace} />
       <LatestRestorations />
     </>
   );

@@ -44,7 +44,7 @@ export function Restoration({ of, then, onClose }: { of: Restored; then: Then; o
       throw error;
     }
     onClose();
-    return 'It is as it was.';
+    return plan.withoutData?.length ? `It is back, without the data of ${plan.withoutData.join(', ')}.` : 'It is as it was.';
   };
   return (
     <section class="card" aria-label="Way back" aria-live="polite">

@@ -160,6 +160,7 @@ for (let round = 0; round < rounds; round++) {
 
     const name = await lab.ok(['get', 'pvc', 'data-db-0', '-o', 'jsonpath={.spec.volumeName}']);
     await lab.eventually('nothing is left behind', async () => {
+      await execute('./kontiki', ['volume', 'purge', '--all', '--yes'], { env: lab.asAdministrator });
       const files = lab.state.peers.flatMap((peer) => readdirSync(folderOf(peer)).map((each) => `${peer.name}/${each}`));
       const loops = execFileSync('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE'], { encoding: 'utf8' });
       const devices = loops.split('\n').filter((line) => line.includes(lab.dir));

@@ -142,7 +142,10 @@ export function addStorageTests(test: AddTest, lab: Lab): void {
     );
     await lab.ok(['delete', 'statefulset/db', 'pvc/data-db-0', '--timeout=180s']);
     await when(lab, persistentVolumes, volume, (found) => !found);
-    await lab.eventually('the disks are empty', async () => files().length === 0 || undefined);
+    await lab.eventually('the disks are empty', async () => {
+      await volumes('purge', '--all', '--yes');
+      return files().length === 0 || undefined;
+    });
   });
 
   test('a backup of a raw device becomes a raw device again', async () => {

@@ -244,12 +244,7 @@ test('a mirrored volume is copied, saved, restored and kept like any other', asy
     if (!/default\/restored +peer-1 .* LeftBehind/.test(list)) throw new Error(list);
     return true;
   });
-  // Its place is there for some seconds more.
-  await lab.eventually('the removal of its files', async () => {
-    for (const folder of ['volumes', 'volume-copies'].map((name) => join(peerOf(lab.state, '1').dataDir, 'agent', name)))
-      for (const file of readdirSync(folder)) if (file.startsWith(metadata.name)) rmSync(join(folder, file));
-    return true;
-  });
+  await lab.eventually('the removal of its files', () => kontiki('volume', 'purge', metadata.name, '--yes'));
   await lab.ok(['delete', 'pod/reader', 'pvc/saved', 'pvc/copied', 'volumesnapshot/monday']);
 });
 
@@ -269,7 +264,7 @@ test('a raw device grows on all of its machines', async () => {
   await lab.ok(['delete', 'pod/raw', 'pvc/raw']);
 });
 
-test('a pod leaves its volume while the other copy is away, and a deleted volume leaves no files anywhere', async () => {
+test('a pod leaves its volume while the other copy is away, and a purged volume leaves no files anywhere', async () => {
   const machine = await machineOfPod(1);
   const [, copy = ''] = await currentCopies(1);
   const contact = numberOf(machine);
@@ -291,6 +286,7 @@ test('a pod leaves its volume while the other copy is away, and a deleted volume
       );
     });
   await lab.eventually('no file of the volume is left', async () => {
+    await kontiki('volume', 'purge', '--all', '--yes');
     if (files().length > 0) throw new Error(files().join());
     return true;
   });

@@ -39,3 +39,32 @@ export function postgresImage(reference: string): ImageArchive {
     },
   });
 }
+
+/** A StatefulSet of that image. */
+export const postgresSet = (name: string, replicas: number, storageClass: string): string => `apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: ${name} }
+spec:
+  serviceName: ${name}
+  replicas: ${replicas}
+  podManagementPolicy: Parallel
+  selector: { matchLabels: { app: ${name} } }
+  template:
+    metadata: { labels: { app: ${name} } }
+    spec:
+      securityContext: { runAsUser: 70, runAsGroup: 70, fsGroup: 70, fsGroupChangePolicy: OnRootMismatch }
+      containers:
+      - name: db
+        image: postgres:test
+        readinessProbe:
+          exec: { command: [psql, -h, /tmp, -U, postgres, -c, select 1] }
+          periodSeconds: 1
+          timeoutSeconds: 10
+        volumeMounts: [{ name: data, mountPath: /data }]
+  volumeClaimTemplates:
+  - metadata: { name: data }
+    spec:
+      storageClassName: ${storageClass}
+      accessModes: [ReadWriteOnce]
+      resources: { requests: { storage: 256Mi } }
+`;

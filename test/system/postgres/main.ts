@@ -10,7 +10,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { mirroredClassName } from '../../../src/machinery/volumes/mirrored.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { copyAsVersion } from '../../support/programs.ts';
-import { postgresImage } from './image.ts';
+import { postgresImage, postgresSet } from './image.ts';
 import { diskMiB, healed, mirroredFaults } from './mirrored-faults.ts';
 import { Writer } from './writer.ts';
 
@@ -23,34 +23,6 @@ const untilMs = performance.now() + Number(values.minutes) * 60_000;
 const random = seededRandom(seed);
 const databases = [0, 1, 2].map((ordinal) => `db-${ordinal}`);
 const lab = new Lab();
-
-const manifest = `apiVersion: apps/v1
-kind: StatefulSet
-metadata: { name: db }
-spec:
-  serviceName: db
-  replicas: ${databases.length}
-  podManagementPolicy: Parallel
-  selector: { matchLabels: { app: db } }
-  template:
-    metadata: { labels: { app: db } }
-    spec:
-      securityContext: { runAsUser: 70, runAsGroup: 70, fsGroup: 70, fsGroupChangePolicy: OnRootMismatch }
-      containers:
-      - name: db
-        image: postgres:test
-        readinessProbe:
-          exec: { command: [psql, -h, /tmp, -U, postgres, -c, select 1] }
-          periodSeconds: 1
-          timeoutSeconds: 10
-        volumeMounts: [{ name: data, mountPath: /data }]
-  volumeClaimTemplates:
-  - metadata: { name: data }
-    spec:
-      storageClassName: ${values.class}
-      accessModes: [ReadWriteOnce]
-      resources: { requests: { storage: 256Mi } }
-`;
 
 const say = (text: string) => console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
 const psql = (name: string, ...more: string[]) => [
@@ -126,7 +98,7 @@ try {
   await lab.up(3, {}, isMirrored ? diskMiB : undefined);
   writeImageArchive(`${lab.dir}/postgres.tar`, postgresImage('postgres:test'));
   await lab.kontiki('dev', 'image', 'import', `${lab.dir}/postgres.tar`);
-  await lab.ok(['apply', '-f', '-'], { input: manifest });
+  await lab.ok(['apply', '-f', '-'], { input: postgresSet('db', databases.length, values.class) });
   await ready();
   for (const name of databases) await lab.ok(psql(name, '-c', 'create table log (number int primary key)'));
   const kubectl = (words: string[]) => ['kubectl', ...words];

@@ -50,7 +50,9 @@ type Step = 'make' | 'grow' | 'mount' | 'unmount' | 'remove';
 function take(step: Step, disk: LocalDisk, by: Executor, target: string): Promise<unknown> {
   if (step === 'unmount') return removeTree(target, by);
   if (step === 'mount') return disk.mount('db', target);
-  return step === 'remove' ? disk.remove('db') : disk[step]('db', step === 'make' ? before : after);
+  return step === 'remove'
+    ? disk.remove('db', { type: 'command', command: 'test' })
+    : disk[step]('db', step === 'make' ? before : after);
 }
 
 /**
@@ -134,7 +136,7 @@ async function check(disk: LocalDisk, folder: string, target: string, done: Step
     assert.equal([...(await disk.used()).keys()], ['db']);
     await removeTree(target, executor);
     // The kernel keeps the loop device while a container that is being made has a copy of its mount.
-    await until('it is removed', () => disk.remove('db'));
+    await until('it is removed', () => disk.remove('db', { type: 'command', command: 'test' }));
     assert.equal(readdirSync(folder), []);
   }
   assert.equal(mountsOf(target), []);

@@ -164,7 +164,7 @@ test('a volume that is called back as soon as it has left comes back', async () 
   const left = (node: string) => filesOf(node).filter((file) => file.startsWith('back.'));
   await until('only the volume is left', () => `${left('one')} ${left('two')}` === 'back.ext4,back.ext4.grows ');
   await client.delete(persistentVolumes, 'back');
-  await diskOf('one').remove('back');
+  await diskOf('one').remove('back', { type: 'command', command: 'test' });
 });
 
 test('what a volume was when it left never replaces what has come back', async () => {
@@ -177,7 +177,7 @@ test('what a volume was when it left never replaces what has come back', async (
   await until('nothing else is left', () => !existsSync(`${file}.resting`));
   assert.is(readFileSync(file, 'utf8'), 'new');
   await client.delete(persistentVolumes, 'again');
-  await diskOf('one').remove('again');
+  await diskOf('one').remove('again', { type: 'command', command: 'test' });
 });
 
 test('a move that is called off at its last step leaves the volume as it was', async () => {

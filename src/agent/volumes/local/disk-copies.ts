@@ -2,7 +2,11 @@
  * The files of volumes that go to another machine or come from one: `.copying` while it is being written, `.copied` when it is complete,
  * `.resting` where it was, so that nobody can mount it there. All are beside the volumes of local-disk.ts.
  */
+import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { Logger } from '../../../lib/logger.ts';
+import { type RemovalReason, removeData } from '../../../lib/removal.ts';
 import { AgentError } from '../../errors.ts';
 import type { Executor } from '../../host/types.ts';
 import { sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
@@ -15,10 +19,11 @@ export interface DiskCopiesOptions {
   extend: (file: string, bytes: number) => Promise<void>;
   /** AgentError 'Volume' when the disk has less room. */
   checkRoom: (bytes: number) => Promise<void>;
+  logger: Logger;
 }
 
 /** Exit code 3: something is mounted. */
-const restScript = '[ -z "$(losetup --associated "$1")" ] || exit 3; mv "$1" "$1.resting"';
+const restScript = '[ -z "$(losetup --associated "$1")" ] || exit 3; mv "$1" "$1.resting" && sync "$(dirname "$1")"';
 
 export class DiskCopies {
   readonly #options: DiskCopiesOptions;
@@ -48,7 +53,7 @@ export class DiskCopies {
     if (await sizeOf(`${file}.copied`)) return;
     await sync(`${file}.copying`);
     await rename(`${file}.copying`, `${file}.copied`);
-    await sync(file.slice(0, file.lastIndexOf('/')));
+    await sync(dirname(file));
   }
 
   /** The volume belongs to this machine now: its complete copy becomes the volume. Whoever needs it meanwhile waits for the same. */
@@ -62,10 +67,13 @@ export class DiskCopies {
     const file = this.#options.fileOf(handle);
     if ((await sizeOf(`${file}.copied`)) === undefined) return;
     // What the volume was when it left this machine earlier must never take its place again.
-    await rm(`${file}.resting`, { force: true });
+    const superseded = { type: 'superseded', by: `${file}.copied` } as const;
+    await this.#remove(`${file}.resting`, superseded);
     // It may have been copied while it grew.
     await writeFile(unfinishedGrowth(file), '');
+    await this.#setAside(file);
     await rename(`${file}.copied`, file);
+    await sync(dirname(file));
   }
 
   /** Nobody mounts the volume here from then on. False while it is mounted. */
@@ -84,7 +92,9 @@ export class DiskCopies {
   /** The volume stays here after all. */
   async wake(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
+    await this.#setAside(file);
     await rename(`${file}.resting`, file);
+    await sync(dirname(file));
   }
 
   /** Opens the volume for reading, also while pods use it. */
@@ -94,10 +104,25 @@ export class DiskCopies {
   }
 
   /** Deletes what is here of a volume that is on another machine, and does not come here. */
-  async forget(handle: string): Promise<void> {
+  async forget(handle: string, reason: RemovalReason): Promise<void> {
     const file = this.#options.fileOf(handle);
-    const left = ['copying', 'copied', 'resting'].map((kind) => `${file}.${kind}`);
+    for (const kind of ['copied', 'resting']) await this.#remove(`${file}.${kind}`, reason);
     // It may have left again before anybody mounted it.
-    for (const each of [...left, unfinishedGrowth(file)]) await rm(each, { force: true });
+    for (const scratch of [`${file}.copying`, unfinishedGrowth(file)]) await rm(scratch, { force: true });
+  }
+
+  async #remove(file: string, reason: RemovalReason): Promise<void> {
+    if ((await sizeOf(file)) !== undefined) await removeData(file, { reason, logger: this.#options.logger });
+  }
+
+  /**
+   * A volume file that is in the way may be the newer one, as when a restored snapshot of the cluster has forgotten a move. It is kept as a
+   * left-behind volume. An empty file is only the mount point of a mirrored volume.
+   */
+  async #setAside(file: string): Promise<void> {
+    if (!(await sizeOf(file))) return;
+    const kept = file.replace(/\.(ext4|raw)$/, `-orphan-${randomUUID().slice(0, 8)}.$1`);
+    await rename(file, kept);
+    this.#options.logger.warn({ file, kept }, 'kept an unexpected volume file that another copy replaces');
   }
 }

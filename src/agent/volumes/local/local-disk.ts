@@ -6,6 +6,9 @@
  */
 import { mkdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
+import { type Logger, silentLogger } from '../../../lib/logger.ts';
+import { destroy, type RemovalReason } from '../../../lib/removal.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
 import { AgentError } from '../../errors.ts';
@@ -17,6 +20,7 @@ import { DiskSnapshots } from './disk-snapshots.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
 import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
 import { isSparse, roomToBegin, VolumeRoom } from './volume-room.ts';
+import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {
   /** The folder of the files. Nothing else may be in it. */
@@ -28,6 +32,10 @@ export interface LocalDiskOptions {
   keepFree: (capacity: number) => number;
   /** Left out: no volume is mirrored. */
   mirrors?: Pick<Mirrors, 'copyFile' | 'using' | 'has' | 'remove'>;
+  /** The default threshold is `keepFree`. */
+  trash?: Partial<Pick<VolumeTrashOptions, 'threshold' | 'onYield'>>;
+  clock?: Clock;
+  logger?: Logger;
 }
 
 /** A smaller file system would only hold its own metadata. */
@@ -67,7 +75,7 @@ const growScript = `
     setsid --wait sh -c 'e2fsck -f -p "$1"; [ $? -le 1 ] && resize2fs "$1" && debugfs -w -R "rmdir lost+found" "$1"' sh "$1"
   fi`;
 /** The script also keeps a file that is mounted. */
-const giveScript = '[ -z "$(losetup --associated "$1")" ] && mv "$1" "$2" && sync "$2"';
+const giveScript = '[ -z "$(losetup --associated "$1")" ] && mv "$1" "$2" && sync "$2" "$(dirname "$2")" "$(dirname "$1")"';
 /** Keeps a mounted file. */
 const removeScript = '[ -z "$(losetup --associated "$1")" ] && rm "$1"';
 
@@ -76,18 +84,30 @@ export class LocalDisk {
   readonly snapshots: DiskSnapshots;
   readonly devices: RawDevices;
   readonly room: VolumeRoom;
+  readonly trash: VolumeTrash;
+  readonly #logger: Logger;
   readonly #options: LocalDiskOptions;
   readonly #blanks: BlankFileSystems;
   /** Volumes are created and grown one after another, so that each check of free space includes the volumes before. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(options: LocalDiskOptions) {
+    const { clock = systemClock, logger = silentLogger, keepFree, trash } = options;
     this.#options = options;
+    this.#logger = logger;
     const extend = (file: string, bytes: number) => this.#inTurn(() => this.#extend(file, bytes));
     const fileOf = (handle: string) => this.#file(handle);
     const checkRoom = (bytes: number) => this.#checkRoom(bytes);
     this.room = new VolumeRoom({ ...options, free: () => this.#free() });
-    this.copies = new DiskCopies({ executor: options.executor, fileOf, extend, checkRoom });
+    this.trash = new VolumeTrash({
+      ...options,
+      threshold: keepFree,
+      ...trash,
+      volumesInUse: () => this.room.list(),
+      clock,
+      logger,
+    });
+    this.copies = new DiskCopies({ executor: options.executor, fileOf, extend, checkRoom, logger });
     this.#blanks = new BlankFileSystems({ folder: options.blanks, executor: options.executor });
     this.devices = new RawDevices(options);
     this.snapshots = new DiskSnapshots({ ...options, fileOf, checkRoom });
@@ -143,6 +163,23 @@ export class LocalDisk {
     return size;
   }
 
+  /**
+   * Makes a volume from the file that the trash keeps as `trashed`. Returns the size. AgentError 'Volume' when the trash no longer has it, or the
+   * disk cannot hold it.
+   */
+  restore(trashed: string, handle: string, bytes: number): Promise<number> {
+    const file = this.#file(handle);
+    return this.#inTurn(async () => {
+      const isThere = (await sizeOf(file)) !== undefined || (await this.trash.take(validHandle(trashed), file));
+      if (!isThere) throw new AgentError('Volume', 'its data is no longer in the trash');
+      const size = Math.max(sizeFor(bytes), (await stat(file)).size);
+      // This also gives raw and small volumes the space back that the trash took from them.
+      await this.#extend(file, size);
+      if (!isRaw(file) && (await outgrowsFileSystem(file))) await writeFile(unfinishedGrowth(file), '');
+      return size;
+    });
+  }
+
   /** Returns the size. Works while the volume is mounted, and never shrinks it. AgentError 'Volume' when the disk cannot hold it. */
   grow(handle: string, bytes: number): Promise<number> {
     return this.#using(handle, () => this.#inTurn(() => this.#grow(handle, bytes)));
@@ -158,6 +195,8 @@ export class LocalDisk {
       try {
         await writeFile(unfinishedGrowth(file), '');
         await this.#extend(file, size);
+        // A mounted volume needs the added space at once.
+        if (this.room.list().some((used) => used.file === file)) await this.trash.makeRoom(size - before);
       } catch (error) {
         // Gives back what it has got. The file system is not larger yet.
         await executor.check('truncate', ['--size', String(before), file]);
@@ -172,7 +211,9 @@ export class LocalDisk {
   mount(handle: string, target: string, options: readonly string[] = []): Promise<void> {
     return this.#using(handle, async () => {
       const file = await this.#ready(handle);
-      await this.room.mount(file, (await stat(file)).size, target, options).catch((error) => {
+      const { size } = await stat(file);
+      await this.trash.makeRoom(roomToBegin(size));
+      await this.room.mount(file, size, target, options).catch((error) => {
         throw fullDisk(error);
       });
     });
@@ -189,9 +230,7 @@ export class LocalDisk {
     if ((await sizeOf(file)) === undefined) return false;
     await this.room.release();
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    const target = join(folder, basename(file));
-    const { exitCode } = await this.#options.executor.run('flock', [file, 'sh', '-c', giveScript, 'sh', file, target]);
-    return exitCode === 0;
+    return this.#unlessMounted(giveScript, file, join(folder, basename(file)));
   }
 
   /** Whether the volume is on this disk, at least as a complete copy. */
@@ -202,16 +241,56 @@ export class LocalDisk {
     return (await sizeOf(this.#file(handle))) !== undefined || this.copies.isResting(handle);
   }
 
-  /** False while it is mounted anywhere. */
-  async remove(handle: string): Promise<boolean> {
+  /** Erases this node's file of the volume. False while it is mounted anywhere. */
+  remove(handle: string, reason: RemovalReason): Promise<boolean> {
+    return this.#dispose(handle, reason, (file) =>
+      destroy(file, { reason, logger: this.#logger }, () => this.#unlessMounted(removeScript, file)),
+    );
+  }
+
+  /** Moves this node's file of the volume to the trash. False while it is mounted anywhere. */
+  async moveToTrash(handle: string, deleted: DeletedVolume): Promise<boolean> {
+    const reason = { type: 'object-deleted', kind: 'PersistentVolume', name: deleted.volume } as const;
+    // In the middle of a move the data has another name.
+    await this.copies.adopt(handle);
+    if (await this.copies.isResting(handle)) await this.copies.wake(handle);
+    return this.#dispose(handle, reason, (file) =>
+      this.trash.put(handle, deleted, async (target) => {
+        const move = () => this.#unlessMounted(giveScript, file, target);
+        if ((await sizeOf(target)) === undefined) return move();
+        return destroy(target, { reason: { type: 'superseded', by: file }, logger: this.#logger }, move);
+      }),
+    );
+  }
+
+  /** `dispose` takes a file with the volume's data away, or says that it is in use. */
+  async #dispose(handle: string, reason: RemovalReason, dispose: (file: string) => Promise<boolean>): Promise<boolean> {
     const file = this.#file(handle);
-    if ((await this.#options.mirrors?.remove(handle)) === false) return false;
-    for (const left of [`${file}.new`, unfinishedGrowth(file)]) await rm(left, { force: true });
-    await this.copies.forget(handle);
+    const isReleased = await this.#options.mirrors?.remove(handle, async (replica) => {
+      if ((await sizeOf(replica)) === undefined || (await dispose(replica))) return;
+      throw new AgentError('Volume', `${replica} is attached to a loop device`);
+    });
+    if (isReleased === false) return false;
+    await rm(`${file}.new`, { force: true });
+    await this.copies.forget(handle, reason);
     await this.room.forget(file);
-    if ((await sizeOf(file)) === undefined) return true;
-    const { exitCode } = await this.#options.executor.run('flock', [file, 'sh', '-c', removeScript, 'sh', file]);
+    const size = await sizeOf(file);
+    // An empty file is the mount point of a mirrored volume.
+    if (size === 0) return this.#unlessMounted(removeScript, file);
+    return size === undefined || dispose(file);
+  }
+
+  async #unlessMounted(script: string, file: string, ...args: string[]): Promise<boolean> {
+    const { exitCode } = await this.#options.executor.run('flock', [file, 'sh', '-c', script, 'sh', file, ...args], {
+      timeoutMs,
+    });
     return exitCode === 0;
+  }
+
+  /** Lets the trash yield to this node's replica of a mirrored volume, which will take `bytes` in all. */
+  async makeRoomForReplica(handle: string, bytes: number): Promise<void> {
+    const replica = await stat(this.#options.mirrors?.copyFile(handle) ?? this.#file(handle)).catch(ignoreMissing);
+    await this.trash.makeRoom(Math.max(0, bytes - (replica?.blocks ?? 0) * 512));
   }
 
   /** How many bytes each volume holds that is mounted. */
@@ -246,10 +325,7 @@ export class LocalDisk {
   }
 
   #file(handle: string): string {
-    if (!/^[a-z0-9][a-z0-9.-]*$/i.test(handle)) {
-      throw new AgentError('Volume', `volumeHandle "${handle}" may contain only letters, digits, dots and hyphens`);
-    }
-    return join(this.#options.folder, volumeFileName(handle));
+    return join(this.#options.folder, volumeFileName(validHandle(handle)));
   }
 
   /** Makes the file, or makes it larger. */
@@ -289,6 +365,7 @@ export class LocalDisk {
   }
 
   async #checkRoom(bytes: number): Promise<void> {
+    await this.trash.makeRoom(bytes);
     const free = Math.max(0, await this.#free());
     if (bytes <= free) return;
     throw new AgentError('Volume', `the disk has only ${formatBytes(free)} left, but ${formatBytes(bytes)} are needed`);
@@ -318,6 +395,11 @@ export class LocalDisk {
     this.#last = next.catch(() => undefined);
     return next;
   }
+}
+
+function validHandle(handle: string): string {
+  if (/^[a-z0-9][a-z0-9.-]*$/i.test(handle)) return handle;
+  throw new AgentError('Volume', `volumeHandle "${handle}" may contain only letters, digits, dots and hyphens`);
 }
 
 const missing = (handle: string) => new AgentError('Volume', `this machine's disk has no volume ${handle}`);

@@ -5,13 +5,14 @@
 import { type Clock, delay } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Random } from '../../../lib/random.ts';
+import type { Removal, RemovalReason } from '../../../lib/removal.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { Informer } from '../../../machinery/client/informer.ts';
 import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { formatBytes, quantityValue } from '../../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
-import { ifFound } from '../../../machinery/status.ts';
+import { conflict, ifFound, notFound } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 import { copiesOf } from '../../../machinery/volumes/copies.ts';
 import { fillsUpAnnotation, fillsUpValue, fullText } from '../../../machinery/volumes/filling-up.ts';
@@ -28,14 +29,18 @@ import { isMissing, lossEvent, missingFile, volumeLost, wiped } from '../../../m
 import { moveOf } from '../../../machinery/volumes/moving.ts';
 import { copyOf, isSnapshot } from '../../../machinery/volumes/snapshots.ts';
 import { folderToDelete } from '../../../machinery/volumes/temporary-folders.ts';
+import { fromTrash, isDeleted, trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 import type { ReadFromNode, ReadRecipient } from '../../api-questions.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
+import { disposalOf, nodesOf } from './disposal.ts';
 import { FillingUp } from './filling-up.ts';
 import type { LocalDisk } from './local-disk.ts';
+import { isRaw } from './raw-devices.ts';
 import { ScheduledBackups, type ScheduledBackupsOptions } from './scheduled-backups.ts';
 import { type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
 import { VolumeBackups } from './volume-backups.ts';
 import { VolumeMoves } from './volume-moves.ts';
+import { isSparse, roomToBegin } from './volume-room.ts';
 
 export interface LocalVolumesOptions {
   disk: LocalDisk;
@@ -47,7 +52,7 @@ export interface LocalVolumesOptions {
   /** Left out: nobody saves volumes by a schedule. */
   scheduled?: Pick<ScheduledBackupsOptions, 'settings' | 'save'>;
   /** Deletes a folder below /tmp, if it is there. Left out: it stays. */
-  removeTemporary?: (path: string) => Promise<void>;
+  removeTemporary?: (path: string, removal: Removal) => Promise<void>;
   nodeName: string;
   client: Client;
   /** Never throws, never waits. */
@@ -79,6 +84,8 @@ export class LocalVolumes {
   readonly #queue: WorkQueue;
   /** When a snapshot that has failed is tried again (monotonic time), by the name of its volume. */
   readonly #retriesMs = new Map<string, number>();
+  /** Deleted volumes that have left the API while this node still has a replica, by uid. */
+  readonly #goneVolumes = new Map<string, PersistentVolume>();
   readonly moves: VolumeMoves;
   readonly backups: VolumeBackups;
   readonly #scheduled: ScheduledBackups | undefined;
@@ -103,10 +110,19 @@ export class LocalVolumes {
       tellOfVolume: (handle, inMs) => this.#tellOfVolume(handle, inMs),
     });
     this.volumes.onChange(({ type, object }) => {
-      if (type === 'deleted') {
-        this.#retriesMs.delete(object.metadata.name);
-        this.#removeFolder(object);
-      } else if (this.#isOurs(object)) this.#queue.add(object.metadata.name);
+      const { name, uid = '' } = object.metadata;
+      const hasFile = nodesOf(object).includes(options.nodeName);
+      if (type !== 'deleted') {
+        if (hasFile || object.metadata.annotations?.[fromTrash]) this.#queue.add(name);
+        return;
+      }
+      this.#retriesMs.delete(name);
+      // After a snapshot of the cluster was restored, a relist reports volumes as deleted that nobody has deleted.
+      if (!isDeleted(object)) return;
+      this.#removeFolder(object);
+      if (!hasFile || this.#isOurs(object)) return;
+      this.#goneVolumes.set(uid, object);
+      this.#queue.add(uid);
     });
   }
 
@@ -118,6 +134,7 @@ export class LocalVolumes {
     await disk.devices.release();
     await disk.room.release();
     const shared = disk.room.share(clock, logger, signal);
+    const trash = disk.trash.run(signal);
     const followed = this.volumes.start(signal);
     // Two volumes may use the same files, so nothing is removed before all volumes are known.
     const isSynced = await this.volumes.synced(signal).then(
@@ -128,14 +145,28 @@ export class LocalVolumes {
       const work = this.#queue.run(workers, (name) => this.#reconcile(name, signal), signal);
       await Promise.all([work, this.moves.run(signal), this.#followUsage(signal), this.#scheduled?.run(signal)]);
     }
-    await Promise.all([followed, shared]);
+    await Promise.all([followed, shared, trash]);
   }
 
   /** Volumes on this disk that no PersistentVolume speaks of: the cluster never uses or removes them. */
   async left(signal: AbortSignal): Promise<StoredVolume[]> {
     await this.volumes.synced(signal);
     const known = new Set(this.volumes.list().map((volume) => localVolumeOf(volume)?.handle));
-    return storedVolumes(this.#options.dataDir).filter(({ handle }) => !known.has(handle));
+    return storedVolumes(this.#options.dataDir).filter(({ handle, isTrashed }) => !isTrashed && !known.has(handle));
+  }
+
+  /** Erases a volume in the trash, or else a left-behind one. StatusError 404 when it is neither, 409 when it is in use. */
+  async purge(handle: string, signal: AbortSignal): Promise<void> {
+    const { disk, client, dataDir } = this.#options;
+    const reason = { type: 'command', command: 'kontiki volume purge' } as const;
+    if (!storedVolumes(dataDir).some((stored) => stored.handle === handle)) throw notFound(persistentVolumes, handle);
+    if (await disk.trash.erase(handle, reason)) return;
+    // The informer may be behind.
+    const { items } = await client.list(persistentVolumes, { signal });
+    const user = items.find((volume) => localVolumeOf(volume)?.handle === handle);
+    if (user) throw conflict(persistentVolumes, user.metadata.name, 'it uses this file');
+    if (!(await disk.remove(handle, reason))) throw conflict(persistentVolumes, handle, 'its file is mounted');
+    this.#claims.forget(handle);
   }
 
   /** The volume does not say on which machines it has files. */
@@ -143,7 +174,7 @@ export class LocalVolumes {
     const { removeTemporary, logger } = this.#options;
     const path = folderToDelete(volume, this.volumes.list());
     if (path)
-      removeTemporary?.(path).catch((error) =>
+      removeTemporary?.(path, { reason: deletionOf(volume), logger }).catch((error) =>
         logger.warn({ path, error }, 'the files of a deleted volume could not be removed'),
       );
   }
@@ -158,8 +189,8 @@ export class LocalVolumes {
       try {
         await delay(clock, usageEveryMs, signal);
         await this.#tellUsage();
-        const { room } = this.#options.disk;
-        await this.#filling.look(await room.free(), room.list());
+        const { room, trash } = this.#options.disk;
+        await this.#filling.look((await room.free()) + trash.bytes(), room.list());
       } catch (error) {
         if (!signal.aborted) logger.warn({ error }, 'the usage of volumes could not be written; trying again');
       }
@@ -194,28 +225,65 @@ export class LocalVolumes {
     if (inMs !== undefined && volume.spec?.claimRef) this.#warn(volume, fillsUp, `the volume ${fullText(inMs)}`);
   }
 
-  async #reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const volume = this.volumes.get(undefined, name);
-    if (!volume) return;
+  /** `key`: the name of a volume, or the uid of one that is gone. */
+  async #reconcile(key: string, signal: AbortSignal): Promise<void> {
+    const gone = this.#goneVolumes.get(key);
+    if (gone) {
+      if (await this.#dispose(gone)) this.#goneVolumes.delete(key);
+      else this.#queue.addAfter(key, busyRetryMs);
+      return;
+    }
+    const volume = this.volumes.get(undefined, key);
+    if (!volume || !localVolumeOf(volume)) return;
+    await this.#adjustTrash(volume);
+    if (!this.#isOurs(volume)) return;
     if (volume.metadata.deletionTimestamp) return this.#end(volume);
     const { namespace, name: claim } = volume.spec?.claimRef ?? {};
     if (claim) this.#claims.note(localVolumeOf(volume)!.handle, `${namespace}/${claim}`);
-    if (isAwaitingBackup(volume)) return this.#awaitBackup(volume);
+    if (isAwaitingBackup(volume) && !volume.metadata.annotations?.[fromTrash]) return this.#awaitBackup(volume);
     if (!isMade(volume)) return this.#make(volume, signal);
-    if (!moveOf(volume)) await this.#lookForFile(volume);
+    if (!moveOf(volume)) await this.#lookForFile(volume, signal);
     const wanted = volume.metadata.annotations?.[wantedSize];
     if (wanted && !moveOf(volume)) await this.#grow(volume, quantityValue(wanted));
   }
 
+  /** Frees space for a replica that is being built or grown here, and drops the spare trash entries of a restored volume. */
+  async #adjustTrash(volume: PersistentVolume): Promise<void> {
+    const { disk, nodeName } = this.#options;
+    const copies = copiesOf(volume);
+    if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return;
+    const { name, annotations = {} } = volume.metadata;
+    const trashed = annotations[fromTrash];
+    if (trashed && copies.current.length >= copies.wanted && !isMissing(volume))
+      await disk.trash.erase(trashed, { type: 'superseded', by: `PersistentVolume ${name}` });
+    // The process that writes replicas knows no trash.
+    if (!nodesOf(volume).includes(nodeName)) return;
+    const { handle } = localVolumeOf(volume)!;
+    const size = quantityValue(annotations[wantedSize] ?? annotations[localSize] ?? '0');
+    const used = Math.min(size, quantityValue(annotations[usedSize] ?? '0') + roomToBegin(size));
+    await disk.makeRoomForReplica(handle, isRaw(handle) || !isSparse(size) ? size : used);
+  }
+
   /** The disk may have been wiped, or put back to an earlier state. */
-  async #lookForFile(volume: PersistentVolume): Promise<void> {
+  async #lookForFile(volume: PersistentVolume, signal: AbortSignal): Promise<void> {
     // It is not lost while another machine has it.
     if ((copiesOf(volume)?.current.length ?? 0) > 1) return;
-    const isThere = await this.#options.disk.has(localVolumeOf(volume)!.handle);
+    const isThere = (await this.#options.disk.has(localVolumeOf(volume)!.handle)) || (await this.#undelete(volume, signal));
     if (isThere !== isMissing(volume)) return;
     await this.#tell(volume, { metadata: { annotations: { [missingFile]: isThere ? null : 'true' } } });
     const claim = volume.spec?.claimRef?.name;
     if (!isThere && claim) this.#warn(volume, volumeLost, lossEvent(wiped(this.#options.nodeName), claim));
+  }
+
+  /** A restored snapshot of the cluster may have a volume that was deleted later. Returns whether its file came back from the trash. */
+  async #undelete(volume: PersistentVolume, signal: AbortSignal): Promise<boolean> {
+    const { disk, client } = this.#options;
+    const { handle } = localVolumeOf(volume)!;
+    if (copiesOf(volume) || !(await disk.trash.has(handle))) return false;
+    const now = await ifFound(client.get(persistentVolumes, volume.metadata.name, { signal }));
+    if (!now || now.metadata.deletionTimestamp || localVolumeOf(now)?.handle !== handle) return false;
+    await disk.restore(handle, handle, 0);
+    return true;
   }
 
   /** Whoever was to send the backup may have been killed. The leader deletes what has failed. */
@@ -245,12 +313,8 @@ export class LocalVolumes {
       const leftMs = (this.#retriesMs.get(name) ?? 0) - clock.monotonicMs();
       if (leftMs > 0) return this.#queue.addAfter(name, leftMs);
     }
-    const { handle } = localVolumeOf(volume)!;
     try {
-      const bytes = quantityValue(volume.spec?.capacity?.storage ?? '0');
-      const original = volume.metadata.annotations?.[copyOf];
-      const { disk } = this.#options;
-      const size = original ? await disk.clone(this.#handleOf(original), handle, bytes, signal) : await disk.make(handle, bytes);
+      const size = await this.#makeFile(volume, signal);
       await this.#tell(volume, { metadata: { annotations: { [localSize]: String(size) } } });
     } catch (error) {
       if (!isAgentError(error, 'Volume')) throw error;
@@ -262,6 +326,16 @@ export class LocalVolumes {
       if (volume.status?.phase === 'Failed' && volume.status.message === message) return;
       await this.#tell(volume, { status: { phase: 'Failed', reason: 'ProvisioningFailed', message } });
     }
+  }
+
+  /** Returns the size. */
+  #makeFile(volume: PersistentVolume, signal: AbortSignal): Promise<number> {
+    const { disk } = this.#options;
+    const { handle } = localVolumeOf(volume)!;
+    const bytes = quantityValue(volume.spec?.capacity?.storage ?? '0');
+    const { [copyOf]: original, [fromTrash]: trashed } = volume.metadata.annotations ?? {};
+    if (trashed) return disk.restore(trashed, handle, bytes);
+    return original ? disk.clone(this.#handleOf(original), handle, bytes, signal) : disk.make(handle, bytes);
   }
 
   async #grow(volume: PersistentVolume, bytes: number): Promise<void> {
@@ -292,20 +366,28 @@ export class LocalVolumes {
     });
   }
 
-  /** Deletes the files only if no claim is bound to the volume, and no other volume uses them. */
+  /** The node that answers for the volume goes first. Other replicas follow when the object is gone, so that nobody rebuilds them. */
   async #end(volume: PersistentVolume): Promise<void> {
     const { name, finalizers = [] } = volume.metadata;
-    if (!finalizers.includes(localFinalizer) || volume.status?.phase === 'Bound') return;
-    if (this.#isBeingCopied(name)) return this.#queue.addAfter(name, busyRetryMs);
-    const { handle } = localVolumeOf(volume)!;
-    const isShared = this.volumes.list().some((other) => {
-      const { handle: same, node } = localVolumeOf(other) ?? {};
-      return other.metadata.name !== name && same === handle && node === this.#options.nodeName;
-    });
-    const goes = volume.spec?.persistentVolumeReclaimPolicy === 'Delete' && !isShared;
-    if (goes && !(await this.#options.disk.remove(handle))) return this.#queue.addAfter(name, busyRetryMs);
-    if (goes) this.#claims.forget(handle);
+    if (!finalizers.includes(localFinalizer) || !isDeleted(volume)) return;
+    if (this.#isBeingCopied(name) || !(await this.#dispose(volume))) return this.#queue.addAfter(name, busyRetryMs);
     await this.#tell(volume, { metadata: { finalizers: finalizers.filter((each) => each !== localFinalizer) } });
+  }
+
+  /** False while the file is in use. */
+  async #dispose(volume: PersistentVolume): Promise<boolean> {
+    const { disk, nodeName } = this.#options;
+    const disposal = disposalOf(volume, nodeName, this.volumes.list());
+    if (disposal === 'keep') return true;
+    const { handle } = localVolumeOf(volume)!;
+    const { namespace, name } = volume.spec?.claimRef ?? {};
+    const claim = name === undefined ? {} : { claim: `${namespace}/${name}` };
+    const isDone =
+      disposal === 'erase'
+        ? await disk.remove(handle, deletionOf(volume))
+        : await disk.moveToTrash(handle, { volume: volume.metadata.name, ...claim, retentionMs: trashRetentionOf(volume) });
+    if (isDone) this.#claims.forget(handle);
+    return isDone;
   }
 
   /** A measurement is right whatever else has changed, also when the informer does not know it yet. */
@@ -319,3 +401,9 @@ export class LocalVolumes {
     await ifFound(this.#options.client.patch(persistentVolumes, name, 'merge', patch, { subresource: 'status' }));
   }
 }
+
+const deletionOf = ({ metadata: { name } }: PersistentVolume): RemovalReason => ({
+  type: 'object-deleted',
+  kind: 'PersistentVolume',
+  name,
+});

@@ -4,8 +4,8 @@
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorCode } from '../../../lib/errors.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
+import { ifThere, readTrash } from './trash-files.ts';
 
 export interface StoredVolume {
   handle: string;
@@ -13,6 +13,8 @@ export interface StoredVolume {
   claim?: string;
   bytes: number;
   file: string;
+  /** Its PersistentVolume was deleted, and the file is in the trash. */
+  isTrashed?: true;
 }
 
 /** All below the agent's folder. */
@@ -30,7 +32,7 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
   const copies = new Set(namesIn(copiesFolder));
   // Where a mirrored volume is used there is only its place, which nobody may answer for.
   const names = [...copies, ...namesIn(volumesFolder).filter((name) => !copies.has(name))];
-  return names.sort().flatMap((name) => {
+  const live = names.sort().flatMap((name) => {
     const [, start = '', ending = ''] = volumeFile.exec(name) ?? [];
     const file = join(agentDir, copies.has(name) ? copiesFolder : volumesFolder, name);
     const bytes = start === '' ? undefined : ifThere(() => statSync(file).size);
@@ -40,6 +42,10 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
     const claim = claims[handle];
     return { handle, ...(claim !== undefined && { claim }), bytes, file };
   });
+  const trashed = readTrash(join(agentDir, volumesFolder)).map(({ handle, record, bytes, file }): StoredVolume => {
+    return { handle, ...(record?.claim !== undefined && { claim: record.claim }), bytes, file, isTrashed: true };
+  });
+  return [...live, ...trashed];
 }
 
 /** Remembers the claims of volumes beside their files. */
@@ -83,15 +89,6 @@ function readClaims(agentDir: string): Record<string, string> {
     return Object.assign(Object.create(null), JSON.parse(text ?? '{}'));
   } catch (error) {
     if (error instanceof SyntaxError) return Object.create(null);
-    throw error;
-  }
-}
-
-function ifThere<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
     throw error;
   }
 }

@@ -30,6 +30,8 @@ export interface VolumeBackupsOptions {
   annotate: (volume: PersistentVolume, annotations: Record<string, string | null>) => Promise<void>;
 }
 
+const restoring = { type: 'command', command: 'kontiki volume restore' } as const;
+
 export class VolumeBackups {
   readonly #options: VolumeBackupsOptions;
   readonly #filling = new Set<string>();
@@ -85,7 +87,7 @@ export class VolumeBackups {
     const { disk, annotate } = this.#options;
     const { handle, volume } = this.#find(name);
     if (isMade(volume) && !isMissing(volume)) throw conflict(persistentVolumes, name, 'the volume already has content');
-    await disk.copies.forget(handle);
+    await disk.copies.forget(handle, restoring);
     const file = await disk.copies.openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0')).catch(roomless);
     let at = 0;
     try {
@@ -102,7 +104,7 @@ export class VolumeBackups {
         { signal },
       );
     } catch (error) {
-      await disk.copies.forget(handle);
+      await disk.copies.forget(handle, restoring);
       if (isAgentError(fullDisk(error), 'Volume')) roomless(fullDisk(error));
       throw badRequest(`the backup is damaged or incomplete: ${errorMessage(error)}`);
     } finally {

@@ -10,7 +10,9 @@ import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { persistentVolumes } from '../../../machinery/resources.ts';
 import { notFound } from '../../../machinery/status.ts';
 import { localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
+import { isDeleted } from '../../../machinery/volumes/trash.ts';
 import type { ReadFromNode } from '../../api-questions.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { blockBytes, differences, digestsOf, readBlocks } from './blocks.ts';
@@ -50,8 +52,10 @@ export class VolumeMoves {
       const local = localVolumeOf(object);
       if (!local) return;
       if (type !== 'deleted') this.#queue.add(object.metadata.name);
-      else if (local.node !== options.nodeName) {
-        copies.forget(local.handle).catch((error) => logger.warn({ error }, 'the copy of a deleted volume could not be removed'));
+      else if (local.node !== options.nodeName && isDeleted(object)) {
+        copies
+          .forget(local.handle, { type: 'object-deleted', kind: 'PersistentVolume', name: object.metadata.name })
+          .catch((error) => logger.warn({ error }, 'the copy of a deleted volume could not be removed'));
       }
     });
   }
@@ -81,7 +85,10 @@ export class VolumeMoves {
     const present = async () =>
       (await copies.isResting(local.handle)) ? client.get(persistentVolumes, name, { signal }) : volume;
     if (local.node !== nodeName) {
-      if (localVolumeOf(await present())?.node !== nodeName) await copies.forget(local.handle);
+      const now = await present();
+      const { node } = localVolumeOf(now) ?? local;
+      // What is here may be all that is left of a volume that its node has lost.
+      if (node !== nodeName && !isMissing(now)) await copies.forget(local.handle, { type: 'superseded', by: `node ${node}` });
       return;
     }
     // It is adopted even when it is to leave at once: the next machine copies the volume itself.

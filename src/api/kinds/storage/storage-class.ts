@@ -8,6 +8,7 @@ import type { FieldError } from '../../../machinery/status.ts';
 import { descriptionAnnotation, isDefaultClass } from '../../../machinery/storage-classes.ts';
 import { localProvisioner } from '../../../machinery/volumes/local.ts';
 import { copiesMax, copiesParameter, replaceAfterParameter, wrongParameters } from '../../../machinery/volumes/mirrored.ts';
+import { trashRetentionParameter } from '../../../machinery/volumes/trash.ts';
 import { ageColumn, classNameColumn, column, wideColumn } from '../../objects/columns.ts';
 import {
   checkImmutable,
@@ -80,10 +81,11 @@ export const storageClassKind: KindDefinition<StorageClass> = {
   ],
 };
 
-const known = [copiesParameter, replaceAfterParameter].join(' and ');
+const known = `${copiesParameter}, ${replaceAfterParameter} and ${trashRetentionParameter}`;
 const expected: Record<string, string> = {
   [copiesParameter]: `must be a whole number from 1 to ${copiesMax}: on how many machines each volume is`,
   [replaceAfterParameter]: 'must be a time of at least one minute, for example 10m or 2h',
+  [trashRetentionParameter]: 'must be "0" or a period such as 30m, 6h or 7d: how long deleted volumes stay in the trash',
 };
 
 /** Checks the parameters of volumes on the machines' own disks. */

@@ -83,7 +83,7 @@ export class VolumeCluster {
   }
 
   #lead(): void {
-    const options = { apiAddresses: () => [], namespacedResources: [], ownableResources: [] };
+    const options = { apiAddresses: () => [], namespacedResources: [], ownableResources: [], trashRetention: '0' };
     const common = { client: this.client, clock, random: systemRandom, nodeHealth: this.#health, logger, options };
     this.#loops = startControllers({ ...common, clusterCidr: '10.42.0.0/16' }, this.#term.signal);
   }

@@ -40,6 +40,9 @@ async function withVolumes(
   const disk = {
     clone,
     remove: async (handle: string) => removed.push(handle) > 0,
+    moveToTrash: async (handle: string) => removed.push(`${handle} to the trash`) > 0,
+    makeRoomForReplica: async () => {},
+    trash: { run: async () => {}, bytes: () => 0 },
     has: async () => true,
     used: async () => new Map(),
     copies: { adopt: async () => {}, isResting: async () => false, forget: async () => {} },
@@ -92,7 +95,7 @@ test('a volume that is deleted while it is copied keeps its files until the copy
     assert.equal([copying, removed], [['db to snapshot'], []]);
     copied.resolve(1_048_576);
     await clock.until(() => client.find(persistentVolumes, 'db') === undefined, 'it goes');
-    assert.equal([copying, removed], [['db to snapshot'], ['db']]);
+    assert.equal([copying, removed], [['db to snapshot'], ['db to the trash']]);
   });
 });
 
@@ -142,7 +145,7 @@ test('files below /tmp go with their volume, unless another volume has them or t
     async (client, clock, removed) => {
       const add = (name: string, path: string, policy = 'Delete', phase = 'Released') =>
         client.create<PersistentVolume>(persistentVolumes, {
-          metadata: { name },
+          metadata: { name, finalizers: ['kubernetes.io/pv-protection'] },
           spec: { hostPath: { path }, persistentVolumeReclaimPolicy: policy },
           status: { phase },
         });
@@ -151,8 +154,14 @@ test('files below /tmp go with their volume, unless another volume has them or t
       for (const [index, path] of paths.entries()) await add(`v${index}`, path);
       await add('kept', '/tmp/kept', 'Retain');
       await clock.advance(1_000);
-      for (const name of [...paths.keys()].map((index) => `v${index}`).concat('kept'))
+      for (const name of [...paths.keys()].map((index) => `v${index}`).concat('kept')) {
         await client.delete(persistentVolumes, name);
+        await client.patch(persistentVolumes, name, 'merge', { metadata: { finalizers: [] } });
+      }
+      // It vanishes without having been deleted, as after a snapshot of the cluster was restored.
+      await add('vanished', '/tmp/vanished');
+      await client.patch(persistentVolumes, 'vanished', 'merge', { metadata: { finalizers: [] } });
+      await client.delete(persistentVolumes, 'vanished');
       await clock.advance(1_000);
       assert.equal(
         removed.filter((path) => path.startsWith('/')),
@@ -167,7 +176,8 @@ test('a link below /tmp that leads to other files does not have them deleted', a
   const executor = { check: async (_command: string, args: readonly string[]) => removed.push(args.at(-1)!) as never };
   try {
     symlinkSync('/usr', join(folder, 'link'));
-    for (const name of ['link', 'link/share', 'none', '.']) await removeTemporary(executor, join(folder, name));
+    for (const name of ['link', 'link/share', 'none', '.'])
+      await removeTemporary(executor, join(folder, name), { reason: { type: 'command', command: 'test' }, logger: silentLogger });
     assert.equal(removed, [folder]);
   } finally {
     rmSync(folder, { recursive: true });

@@ -1,0 +1,33 @@
+/** Decides what becomes of this node's file of a deleted PersistentVolume. Pure. */
+import type { PersistentVolume } from '../../../machinery/kind-types.ts';
+import { copiesOf, holdersOf, isOnHold } from '../../../machinery/volumes/copies.ts';
+import { localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { isSnapshot } from '../../../machinery/volumes/snapshots.ts';
+import { trashRetentionOf } from '../../../machinery/volumes/trash.ts';
+
+/** The nodes with a file of the volume. */
+export function nodesOf(volume: PersistentVolume): string[] {
+  const [copies, local] = [copiesOf(volume), localVolumeOf(volume)];
+  if (!local) return [];
+  return copies ? holdersOf(copies) : [local.node];
+}
+
+/** `all`: the volumes of the cluster, of which another one may use the same file. */
+export function disposalOf(volume: PersistentVolume, node: string, all: readonly PersistentVolume[]): 'keep' | 'trash' | 'erase' {
+  const { metadata, spec, status } = volume;
+  const isShared = all.some(
+    (other) =>
+      other.metadata.uid !== metadata.uid &&
+      localVolumeOf(other)?.handle === spec?.csi?.volumeHandle &&
+      nodesOf(other).includes(node),
+  );
+  if (spec?.persistentVolumeReclaimPolicy !== 'Delete' || isShared) return 'keep';
+  // The scheduler gave up this node before the PVC was bound, so no pod has written to the volume.
+  const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending';
+  // Rotating snapshots would push deleted volumes out of the trash.
+  if (isUnused || isSnapshot(volume) || trashRetentionOf(volume) === 0) return 'erase';
+  const copies = copiesOf(volume);
+  // Nobody knows which replica is the newest, so a restore could not choose one.
+  if (copies && isOnHold(copies)) return 'keep';
+  return !copies || copies.current.includes(node) ? 'trash' : 'erase';
+}

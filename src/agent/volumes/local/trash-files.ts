@@ -1,0 +1,89 @@
+/**
+ * The trash on disk: `FILE.trash` with the data and `FILE.trash.json` with its record, in the volumes directory. So trashing is a rename, and
+ * whatever keeps that directory keeps the trash. Synchronous, because `kontiki reset` and a daemon that starts on a full disk use it too.
+ */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { errorCode } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { removeDataSync, removeScratchSync } from '../../../lib/removal.ts';
+import { rawSuffix } from '../../../machinery/volumes/local.ts';
+
+export const trashSuffix = '.trash';
+export const recordFile = (trashFile: string): string => `${trashFile}.json`;
+
+export interface TrashRecord {
+  volume: string;
+  claim?: string;
+  /** Wall time, for people only. */
+  deletedAt: string;
+  /** The reading of the trash clock at the deletion. */
+  trashedAtMs: number;
+  retentionMs: number;
+}
+
+export interface TrashEntry {
+  handle: string;
+  file: string;
+  bytes: number;
+  allocatedBytes: number;
+  changedMs: number;
+  /** Undefined when it is damaged, or the disk was too full for it. Such an entry never expires, and counts as the newest. */
+  record: TrashRecord | undefined;
+}
+
+const trashName = /^([^.].*?)(\.ext4|\.raw)\.trash$/;
+
+/** Oldest first. */
+export function readTrash(folder: string): TrashEntry[] {
+  const entries = (ifThere(() => readdirSync(folder)) ?? []).flatMap((name): TrashEntry[] => {
+    const [, start, ending] = trashName.exec(name) ?? [];
+    const file = join(folder, name);
+    const found = start === undefined ? undefined : statSync(file, { throwIfNoEntry: false });
+    if (start === undefined || !found) return [];
+    const handle = ending === rawSuffix ? start + ending : start;
+    const sizes = { bytes: found.size, allocatedBytes: found.blocks * 512 };
+    return [{ handle, file, ...sizes, changedMs: found.ctimeMs, record: readRecord(file) }];
+  });
+  const position = ({ record }: TrashEntry) => record?.trashedAtMs ?? Number.MAX_SAFE_INTEGER;
+  return entries.sort((a, b) => position(a) - position(b) || a.changedMs - b.changedMs);
+}
+
+/** The first entries that together free `bytes`, or all. Pure. */
+export function oldestEntries(entries: readonly TrashEntry[], bytes: number): TrashEntry[] {
+  let missing = bytes;
+  return entries.filter(({ allocatedBytes }) => {
+    const isNeeded = missing > 0;
+    missing -= allocatedBytes;
+    return isNeeded;
+  });
+}
+
+/** Frees `bytes` for the daemon, whose disk may fill up while no agent runs. Returns whether anything was erased. */
+export function yieldTrashSync(folder: string, bytes: number, logger: Logger): boolean {
+  const entries = oldestEntries(readTrash(folder), bytes);
+  for (const { file } of entries) {
+    removeDataSync(file, { reason: { type: 'disk-pressure' }, logger });
+    removeScratchSync(recordFile(file));
+  }
+  return entries.length > 0;
+}
+
+function readRecord(file: string): TrashRecord | undefined {
+  try {
+    const record = JSON.parse(ifThere(() => readFileSync(recordFile(file), 'utf8')) ?? 'null') as TrashRecord | null;
+    return record && Number.isFinite(record.trashedAtMs) && record.retentionMs > 0 ? record : undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+export function ifThere<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,251 @@
+/**
+ * Keeps the files of deleted volumes until their retention ends, the disk runs short, or somebody restores or purges them. See
+ * src/machinery/volumes/trash.ts.
+ */
+import { mkdir, rename, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Clock, delay } from '../../../lib/clock.ts';
+import { errorCode } from '../../../lib/errors.ts';
+import { InTurn } from '../../../lib/in-turn.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
+import type { TrashedVolume } from '../../../machinery/history/deleted-volumes.ts';
+import { volumeFileName } from '../../../machinery/volumes/local.ts';
+import { writeAtomic } from '../../host/atomic-file.ts';
+import { callNumbers } from '../../host/system-calls.ts';
+import type { Executor } from '../../host/types.ts';
+import type { RoomUser } from './room-shares.ts';
+import { TrashClock } from './trash-clock.ts';
+import { oldestEntries, readTrash, recordFile, type TrashEntry, type TrashRecord, trashSuffix } from './trash-files.ts';
+import { trashFloor, trashPollMs } from './trash-space.ts';
+import { sizeOf, sync } from './volume-files.ts';
+
+export interface VolumeTrashOptions {
+  /** The volumes directory. */
+  folder: string;
+  executor: Executor;
+  /** The free bytes that volumes may not use, on a disk with this capacity. */
+  keepFree: (capacity: number) => number;
+  /** The free bytes below which pods are evicted or images removed. */
+  threshold: (capacity: number) => number;
+  volumesInUse: () => readonly RoomUser[];
+  /** Called for each entry that is erased before its time because the disk is short of space. */
+  onYield?: ((entry: TrashEntry) => void) | undefined;
+  clock: Clock;
+  logger: Logger;
+}
+
+export type DeletedVolume = Pick<TrashRecord, 'volume' | 'claim' | 'retentionMs'>;
+
+/** How often entries are checked for expiry. */
+const expiryIntervalMs = 30_000;
+/** A crash delays expiry by at most this. */
+const saveIntervalMs = 10 * 60_000;
+const timeoutMs = 10 * 60_000;
+/** The types of ext4 and tmpfs. Other file systems free the blocks of a deleted file in the background. */
+const freesAtOnce = [0xef53, 0x01021994];
+/**
+ * Frees the blocks that were preallocated and never written. SEEK_HOLE finds them once they are out of the page cache. They read as zeros before
+ * and after. Arguments: the file, the number of fallocate(2).
+ */
+const punchUnwritten = `
+  my ($name, $fallocate) = @ARGV;
+  system('sync', $name) == 0 && system('dd', "if=$name", 'iflag=nocache', 'count=0', 'status=none') == 0 or exit 1;
+  open(my $file, '+<', $name) or die "$name: $!\\n";
+  my ($at, $size) = (0, -s $file);
+  while ($at < $size) {
+    my $hole = sysseek($file, $at, 4) // die "SEEK_HOLE: $!\\n";
+    last if $hole >= $size;
+    $at = sysseek($file, $hole, 3) // ($!{ENXIO} ? $size : die "SEEK_DATA: $!\\n");
+    syscall($fallocate + 0, fileno($file), 3, $hole + 0, $at - $hole) == 0 or die "fallocate: $!\\n";
+  }`;
+
+export class VolumeTrash {
+  readonly #options: VolumeTrashOptions;
+  readonly #clock: TrashClock;
+  readonly #turns = new InTurn();
+  /** Spares a node without trash all polling. */
+  #isEmpty: boolean;
+  #filled = new AbortController();
+
+  constructor(options: VolumeTrashOptions) {
+    this.#options = options;
+    this.#clock = new TrashClock(options.folder, options.clock);
+    this.#isEmpty = readTrash(options.folder).length === 0;
+  }
+
+  /** Oldest first. */
+  list(): TrashedVolume[] {
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#options.clock.wallMs()];
+    return readTrash(this.#options.folder).map(({ record, changedMs, ...entry }) => {
+      if (!record) return { ...entry, volume: entry.handle, deletedAt: new Date(changedMs).toISOString() };
+      const { trashedAtMs, retentionMs, ...known } = record;
+      return { ...entry, ...known, expiresAt: new Date(wallMs + trashedAtMs + retentionMs - nowMs).toISOString() };
+    });
+  }
+
+  /** The disk space that the trash would give up. */
+  bytes(): number {
+    return this.#isEmpty ? 0 : allocated(readTrash(this.#options.folder));
+  }
+
+  async has(handle: string): Promise<boolean> {
+    return (await sizeOf(this.#fileOf(handle))) !== undefined;
+  }
+
+  /** Has `move` put a volume's file at the path that it gets. False when `move` says that the file is in use. */
+  async put(handle: string, deleted: DeletedVolume, move: (target: string) => Promise<boolean>): Promise<boolean> {
+    const { folder, logger, executor } = this.#options;
+    const file = this.#fileOf(handle);
+    await mkdir(folder, { recursive: true, mode: 0o700 });
+    return this.#inTurn(async () => {
+      await this.#writeRecord(file, deleted);
+      if (!(await move(file))) {
+        if (!(await this.has(handle))) await removeScratch(recordFile(file));
+        return false;
+      }
+      this.#isEmpty = false;
+      logger.info({ file, ...deleted }, 'moved a deleted volume to the trash');
+      const args = ['-e', punchUnwritten, file, String(callNumbers().fallocate)];
+      const { exitCode, stderr } = await executor.run('perl', args, { timeoutMs });
+      if (exitCode !== 0) logger.warn({ file, stderr }, 'a volume in the trash keeps its preallocated space');
+      this.#filled.abort();
+      return true;
+    });
+  }
+
+  async #writeRecord(file: string, deleted: DeletedVolume): Promise<void> {
+    const { clock, logger } = this.#options;
+    const record: TrashRecord = {
+      ...deleted,
+      deletedAt: new Date(clock.wallMs()).toISOString(),
+      trashedAtMs: this.#clock.nowMs(),
+    };
+    try {
+      await writeAtomic(recordFile(file), JSON.stringify(record));
+    } catch (error) {
+      // People delete PVCs to free a full disk, so that must not fail.
+      if (errorCode(error) !== 'ENOSPC') throw error;
+      for (const left of [`${recordFile(file)}.new`, recordFile(file)]) await removeScratch(left);
+      logger.warn({ file }, 'the disk is too full for the record of a volume in the trash');
+    }
+  }
+
+  /** Renames the entry to `target`. False when the trash does not have it. */
+  take(handle: string, target: string): Promise<boolean> {
+    return this.#inTurn(async () => {
+      const file = this.#fileOf(handle);
+      if (!(await this.has(handle))) return false;
+      await rename(file, target);
+      await sync(this.#options.folder);
+      await this.#dropRecord(file);
+      this.#options.logger.info({ file, target }, 'restored a volume from the trash');
+      return true;
+    });
+  }
+
+  /** False when the trash does not have it. */
+  async erase(handle: string, reason: RemovalReason): Promise<boolean> {
+    if (this.#isEmpty) return false;
+    return this.#inTurn(async () => {
+      const entry = readTrash(this.#options.folder).find((each) => each.handle === handle);
+      if (entry) await this.#erase(entry.file, reason);
+      return entry !== undefined;
+    });
+  }
+
+  /**
+   * Erases the oldest entries until the disk has enough free space, also after `bytes` more are taken. A request that would not fit into the
+   * emptied trash either, such as a size with a typo, costs nothing. Returns whether anything was erased.
+   */
+  async makeRoom(bytes = 0): Promise<boolean> {
+    if (this.#isEmpty || (await this.#space()).spare >= bytes) return false;
+    return this.#inTurn(async () => {
+      const { folder, executor, onYield } = this.#options;
+      const { spare, usable, type } = await this.#space();
+      const entries = readTrash(folder);
+      const yielding = oldestEntries(entries, (bytes <= usable + allocated(entries) ? bytes : 0) - spare);
+      for (const entry of yielding) {
+        await this.#erase(entry.file, { type: 'disk-pressure' });
+        onYield?.(entry);
+      }
+      if (yielding.length > 0 && !freesAtOnce.includes(type))
+        await executor.check('sync', ['--file-system', folder], { timeoutMs });
+      return yielding.length > 0;
+    });
+  }
+
+  /** Expires entries and watches the free space. Resolves after the signal was aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
+    const onError = (error: unknown) => logger.warn({ error }, 'maintaining the volume trash failed; trying again');
+    let [expiredMs, savedMs] = [Number.NEGATIVE_INFINITY, clock.monotonicMs()];
+    while (!signal.aborted) {
+      if (this.#filled.signal.aborted) this.#filled = new AbortController();
+      let waitMs = expiryIntervalMs;
+      try {
+        await this.makeRoom();
+        if (!this.#isEmpty) waitMs = trashPollMs((await this.#space()).spare);
+        if (clock.monotonicMs() - expiredMs >= expiryIntervalMs) {
+          expiredMs = clock.monotonicMs();
+          await this.#expire();
+        }
+        if (clock.monotonicMs() - savedMs >= saveIntervalMs) {
+          savedMs = clock.monotonicMs();
+          await this.#saveClock();
+        }
+      } catch (error) {
+        onError(error);
+      }
+      await delay(clock, waitMs, AbortSignal.any([signal, this.#filled.signal])).catch(() => undefined);
+    }
+    await this.#saveClock().catch(onError);
+  }
+
+  #expire(): Promise<void> {
+    return this.#inTurn(async () => {
+      const entries = readTrash(this.#options.folder);
+      // The daemon or a person may have removed files.
+      this.#isEmpty = entries.length === 0;
+      for (const { file, record } of entries) {
+        if (record && this.#clock.nowMs() - record.trashedAtMs >= record.retentionMs)
+          await this.#erase(file, { type: 'retention', setting: 'volumes.trashRetention' });
+      }
+    });
+  }
+
+  #saveClock(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (!this.#isEmpty) await this.#clock.save();
+    });
+  }
+
+  async #erase(file: string, reason: RemovalReason): Promise<void> {
+    await removeData(file, { reason, logger: this.#options.logger });
+    await this.#dropRecord(file);
+  }
+
+  async #dropRecord(file: string): Promise<void> {
+    await removeScratch(recordFile(file));
+    this.#isEmpty = readTrash(this.#options.folder).length === 0;
+    if (this.#isEmpty) await this.#clock.discard();
+  }
+
+  /** `spare`: the free bytes above the trash's floor. `usable`: those that volumes may take. */
+  async #space(): Promise<{ spare: number; usable: number; type: number }> {
+    const { folder, keepFree, threshold, volumesInUse } = this.#options;
+    const { bavail, blocks, bsize, type } = await statfs(folder);
+    const [free, capacity] = [bavail * bsize, blocks * bsize];
+    return { spare: free - trashFloor(capacity, threshold(capacity), volumesInUse()), usable: free - keepFree(capacity), type };
+  }
+
+  #fileOf(handle: string): string {
+    return join(this.#options.folder, volumeFileName(handle) + trashSuffix);
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run('trash', work);
+  }
+}
+
+const allocated = (entries: readonly TrashEntry[]): number => entries.reduce((sum, entry) => sum + entry.allocatedBytes, 0);

@@ -1,0 +1,84 @@
+/** `kontiki volume list --deleted` and `purge`: the trash, and volumes that are left behind. */
+import { stdin, stdout } from 'node:process';
+import { errorMessage } from '../../lib/errors.ts';
+import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/history/deleted-volumes.ts';
+import { formatBytes } from '../../machinery/quantity.ts';
+import { isReason } from '../../machinery/status.ts';
+import { type Api, withApi } from '../client/api-access.ts';
+import { timeText } from '../history/history-text.ts';
+import { readableBytes } from '../images/image-text.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { CliError } from '../terminal/errors.ts';
+import { print, say, textTable, wantsJson } from '../terminal/output.ts';
+import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
+import type { VolumeOptions } from './volume-access.ts';
+
+const deleted = 'Deleted';
+
+/** A file that can be purged. */
+export interface PurgeTarget extends Pick<ListedVolume, 'claim' | 'volume' | 'machine' | 'size' | 'phase'> {
+  handle: string;
+}
+
+function readTrash(api: Api): Promise<DeletedVolumes> {
+  return api.ask<DeletedVolumes>('GET', deletedVolumesPath).catch((error: Error) => {
+    if (!isReason(error.cause, 'NotFound')) throw error;
+    throw new CliError('CommandFailed', 'the node that answered runs an earlier release without a volume trash', {}, error);
+  });
+}
+
+const rowsOf = ({ items }: DeletedVolumes) =>
+  items.map(({ claim = null, bytes, allocatedBytes, expiresAt = null, ...item }) => {
+    return { claim, ...item, size: formatBytes(bytes), allocatedBytes, expiresAt, phase: deleted };
+  });
+
+export async function listDeleted(options: VolumeOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  const trash = await withApi(options, readTrash);
+  for (const node of trash.unreachable) process.stderr.write(`the trash of ${node} is not shown: the node does not answer\n`);
+  const rows = rowsOf(trash);
+  if (isJson) return print(rows);
+  const cells = rows.map(({ claim, machine, size, allocatedBytes, deletedAt, expiresAt, volume }) => {
+    const times = [timeText(deletedAt), expiresAt ? timeText(expiresAt) : '-'];
+    return [claim ?? '-', machine, size, readableBytes(allocatedBytes), ...times, volume];
+  });
+  stdout.write(textTable([['CLAIM', 'MACHINE', 'SIZE', 'ON DISK', 'DELETED', 'EXPIRES', 'VOLUME'], ...cells]));
+  if (rows.length > 0) say('\nTo bring one back: kontiki restore pvc/NAME -n NAMESPACE, or kontiki restore namespace/NAME');
+}
+
+/** A name selects by VOLUME, or in the trash by PVC. Nobody has deleted a left-behind volume, so only its own name selects it. Pure. */
+export function purgeTargets(all: readonly PurgeTarget[], name: string | undefined, namespace: string): PurgeTarget[] {
+  const claim = name?.replace(/^pvc\//, '');
+  const claims = [claim, `${namespace}/${claim}`];
+  return all.filter(
+    (one) => one.volume === name || (one.phase === deleted && (name === undefined || claims.includes(one.claim ?? undefined))),
+  );
+}
+
+export async function purge(name: string | undefined, options: VolumeOptions & { all?: true; yes?: true }): Promise<void> {
+  if ((name === undefined) === !options.all)
+    throw new CliError('Usage', 'name a deleted PVC or a volume, or pass --all to empty the whole trash');
+  await withApi(options, async (api) => {
+    const [trash, left] = await Promise.all([readTrash(api), name === undefined ? [] : leftVolumes(api)]);
+    const targets = purgeTargets([...rowsOf(trash), ...left.map((one) => ({ ...one, handle: one.volume }))], name, api.namespace);
+    const failures = trash.unreachable.map(
+      (node) => `${node} does not answer, and may still have data: run this again when it is back`,
+    );
+    if (targets.length === 0 && name !== undefined) {
+      const lists = `kontiki volume list --deleted shows the trash, and kontiki volume list what is ${leftBehind}`;
+      failures.unshift(`there is no deleted PVC ${name} in namespace ${api.namespace}, and no such volume: ${lists}`);
+    } else if (targets.length === 0) say('there is nothing to erase');
+    else {
+      const cells = targets.map(({ claim, machine, size, phase, volume }) => [claim ?? '-', machine, size, phase, volume]);
+      stdout.write(`This data is erased for good:\n${textTable([['CLAIM', 'MACHINE', 'SIZE', 'STATUS', 'VOLUME'], ...cells])}`);
+      if (!(await confirmed(options.yes, 'Erase it?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
+    }
+    for (const { machine, handle, volume } of targets) {
+      await api.ask('POST', `/api/v1/nodes/${machine}/proxy/volumes/${encodeURIComponent(handle)}/purge`).then(
+        () => say(`erased ${volume} on ${machine}`),
+        (error: unknown) => failures.push(`${volume} on ${machine} was not erased: ${errorMessage(error)}`),
+      );
+    }
+    if (failures.length > 0) throw new CliError('CommandFailed', failures.join('\n'));
+  });
+}

@@ -1,0 +1,13 @@
+/** Reports what the volume trash takes of this node's disk. */
+import type { TrashedVolume } from '../../machinery/history/deleted-volumes.ts';
+import { formatBytes } from '../../machinery/quantity.ts';
+import { type Finding, good } from './finding.ts';
+
+export function examineTrash(trash: readonly TrashedVolume[]): Finding[] {
+  if (trash.length === 0) return [];
+  const bytes = trash.reduce((sum, { allocatedBytes }) => sum + allocatedBytes, 0);
+  const count = trash.length === 1 ? '1 deleted volume takes' : `${trash.length} deleted volumes take`;
+  return [
+    good('volume trash', `${count} ${formatBytes(bytes)}, freed when the disk runs short; see kontiki volume list --deleted`),
+  ];
+}

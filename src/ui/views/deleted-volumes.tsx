@@ -1,0 +1,30 @@
+/** The volume trash: the data of deleted PVCs that the nodes still keep. */
+import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/history/deleted-volumes.ts';
+import { useAnswer } from '../client/asked.ts';
+import { Ago } from '../parts/times.tsx';
+
+/** Each refresh asks every node. */
+const refreshMs = 30_000;
+
+export function VolumeTrash({ namespace }: { namespace: string | undefined }) {
+  const { answer, failure } = useAnswer<DeletedVolumes>(deletedVolumesPath, refreshMs);
+  const items = answer?.items.filter(({ claim }) => !namespace || claim?.startsWith(`${namespace}/`)) ?? [];
+  const unreachable = answer?.unreachable ?? [];
+  if (items.length === 0 && unreachable.length === 0 && !failure) return null;
+  return (
+    <section aria-label="Volume trash">
+      <h2>Volumes in the trash</h2>
+      {failure && <p class="note">The trash cannot be read: {failure}</p>}
+      {items.length > 0 && <p class="note">Bring back the PVC or its namespace, and it has its data again.</p>}
+      <ol class="events">
+        {items.map(({ claim, volume, handle, machine, deletedAt, expiresAt }) => (
+          <li key={`${machine}/${handle}`}>
+            <Ago at={deletedAt} /> <strong>{claim ?? volume}</strong> on {machine}
+            {expiresAt && `, kept until ${new Date(expiresAt).toLocaleString()}`}
+          </li>
+        ))}
+      </ol>
+      {unreachable.length > 0 && <p class="note">No answer from {unreachable.join(', ')}.</p>}
+    </section>
+  );
+}

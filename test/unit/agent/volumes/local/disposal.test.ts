@@ -1,0 +1,50 @@
+/** Which files of a deleted volume go to the trash. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { disposalOf } from '../../../../../src/agent/volumes/local/disposal.ts';
+import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
+import { copiesAnnotation, copiesText, firstCopy } from '../../../../../src/machinery/volumes/copies.ts';
+import { localSource } from '../../../../../src/machinery/volumes/local.ts';
+import { trashRetentionAnnotation } from '../../../../../src/machinery/volumes/trash.ts';
+
+const volume = (annotations = {}, spec = {}, phase = 'Released', uid = 'v') =>
+  ({
+    metadata: { name: 'pvc-1', uid, annotations },
+    spec: { csi: localSource('pvc-1', 'one'), persistentVolumeReclaimPolicy: 'Delete', claimRef: { uid: '1' }, ...spec },
+    status: { phase },
+  }) as unknown as PersistentVolume;
+const of = (deleted: PersistentVolume, node = 'one', others: PersistentVolume[] = []) =>
+  disposalOf(deleted, node, [deleted, ...others]);
+
+test('data goes to the trash unless its retention is exactly 0', () => {
+  const retained = (text: string) => of(volume({ [trashRetentionAnnotation]: text }));
+  assert.equal(
+    [of(volume()), retained('1h'), retained(''), retained('0x'), retained('0')],
+    ['trash', 'trash', 'trash', 'trash', 'erase'],
+  );
+});
+
+test('retained and shared files stay; snapshots and volumes that were never bound are erased', () => {
+  assert.is(of(volume({}, { persistentVolumeReclaimPolicy: 'Retain' })), 'keep');
+  assert.is(of(volume(), 'one', [volume({}, {}, 'Bound', 'other')]), 'keep');
+  assert.is(of(volume({}, { claimRef: { kind: 'VolumeSnapshot' } })), 'erase');
+  assert.is(of(volume({}, {}, 'Pending')), 'erase');
+  assert.is(of(volume({}, { claimRef: { name: 'restored' } }, 'Pending')), 'trash');
+});
+
+test('only in-sync replicas are kept', () => {
+  const copies = { ...firstCopy('one', 3), current: ['one', 'two'], behind: { three: { since: '2026-01-01T00:00:00Z' } } };
+  const mirrored = volume({ [copiesAnnotation]: copiesText(copies) });
+  assert.equal(
+    ['one', 'two', 'three'].map((node) => of(mirrored, node)),
+    ['trash', 'trash', 'erase'],
+  );
+});
+
+test('replicas stay outside the trash while nobody knows which is the newest', () => {
+  const copies = { ...firstCopy('one', 2), behind: { two: { since: '2026-01-01T00:00:00Z' } }, unverified: ['one', 'two'] };
+  const restored = volume({ [copiesAnnotation]: copiesText(copies) });
+  assert.equal([of(restored, 'one'), of(restored, 'two')], ['keep', 'keep']);
+});
+
+test.run();
