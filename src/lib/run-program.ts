@@ -2,7 +2,16 @@
  * Runs a program of the build with what V8 compiled of it at earlier starts, since half of a start's time would go into that. Node's own
  * compile cache holds no function that is compiled when it is first called, as most are.
  */
-import { accessSync, constants as constantsOfFiles, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants as constantsOfFiles,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -74,7 +83,8 @@ function readCompiled(file: string, source: Buffer): Compiled | undefined {
 function keeper(file: string, script: Script, starts: number, sourceSum: number): () => void {
   return () => {
     try {
-      mkdirSync(dirname(file), { recursive: true });
+      // Not recursive: `kontiki uninstall` has removed the program's directory by now.
+      if (!existsSync(dirname(file))) mkdirSync(dirname(file));
       accessSync(dirname(file), constantsOfFiles.W_OK);
       // Other processes may read it or write their own right now.
       const own = `${file}.${process.pid}`;

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -91,6 +91,17 @@ test('the bytes of a program are not kept while it runs', () => {
     console.log(String(process.memoryUsage().arrayBuffers - before));`;
   const kept = execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '-e', code], { encoding: 'utf8' });
   assert.ok(Number.parseInt(kept, 10) < padding / 2, kept);
+});
+
+test('a program that has removed its own directory does not create it again at its end', () => {
+  const own = join(folder, 'dist');
+  mkdirSync(own);
+  const program = `(async (require) => require('node:fs').rmSync(${JSON.stringify(own)}, { recursive: true }))`;
+  writeFileSync(join(own, 'main.program.js'), program);
+  const module = import.meta.resolve('../../../src/lib/run-program.ts');
+  const start = `await (await import('${module}')).runProgram('${pathToFileURL(join(own, 'main.js'))}')`;
+  execFileSync(process.execPath, ['--disable-warning=ExperimentalWarning', '--input-type=module', '-e', start]);
+  assert.not.ok(existsSync(own));
 });
 
 test.run();
