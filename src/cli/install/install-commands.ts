@@ -2,17 +2,26 @@
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { configVariable } from '../../node/config/config.ts';
+import { configVariable, loadConfig } from '../../node/config/config.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
+import { replicasOf } from '../../node/members/leaving/machine-reset.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { reset } from '../machines/reset-command.ts';
+import { askCluster, judgeReset } from '../machines/reset-guard.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
-import { install, removeFiles, removeService } from './install.ts';
+import { demandMachine, install, removeFiles, removeService } from './install.ts';
 
 interface InstallOptions extends GivenToken {
   join?: string;
   witness?: boolean;
+}
+
+/** Refuses as `kontiki reset` does, but while the daemon still runs and the replicas can move. */
+async function guardReplicas(): Promise<void> {
+  const config = loadConfig(undefined);
+  const replicas = replicasOf(config);
+  if (replicas.length > 0) stdout.write(judgeReset(config.nodeName, replicas, await askCluster(config), false));
 }
 
 export function addInstallCommands(program: Command): void {
@@ -36,13 +45,16 @@ export function addInstallCommands(program: Command): void {
     .command('uninstall')
     .description('undo install: stop the daemon and all containers, and remove the program; the volumes of claims stay')
     .option('--yes', 'do not ask')
-    .action(async ({ yes }: { yes?: boolean }) => {
+    .option('--abandon-replicas', 'continue even if this node has the last in-sync replica of a volume')
+    .action(async ({ yes, abandonReplicas }: { yes?: boolean; abandonReplicas?: boolean }) => {
       // It would remove the service of this computer, and the data of another daemon.
       if (process.env[configVariable])
         throw new CliError(
           'Usage',
           `uninstall is about the installed service, which has its own configuration: unset ${configVariable}`,
         );
+      demandMachine();
+      if (!abandonReplicas) await guardReplicas();
       const question = 'All containers of this machine end, and it leaves its place in the cluster. Continue?';
       if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
       removeService();

@@ -81,7 +81,7 @@ export async function removeFiles(): Promise<void> {
   for (const cache of cacheDirectories) await removeUnpackedBuilds(cache);
 }
 
-function demandMachine(): void {
+export function demandMachine(): void {
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'services belong to root: run it as root');
   if (process.env.KONTIKI_CONTAINER) throw new CliError('Usage', 'this is a container, which starts Kontiki by itself');
 }

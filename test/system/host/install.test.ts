@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { copiesFolder } from '../../../src/agent/volumes/local/stored-volumes.ts';
 
 const test = suite('install');
 
@@ -55,6 +56,13 @@ test("uninstall removes the unpacked builds, but not a user's files beside them"
     mkdir /opt/kontiki/{2-0123456789ab,data}; touch /opt/kontiki/2-0123456789ab/LICENSE
     call 'removeFiles()'; ls /opt/kontiki; find /var/cache /usr/local/bin /etc/systemd/system -mindepth 1`);
   assert.equal(lines, ['2-0123456789ab', 'data']);
+});
+
+test('uninstall checks the replicas on this node before it changes anything', () => {
+  const lines = onHost(`install_from /run/download; mount -t tmpfs tmpfs /var/lib
+    mkdir -p /var/lib/kontiki/agent/${copiesFolder}; echo data >/var/lib/kontiki/agent/${copiesFolder}/pvc-1.ext4
+    unshare --net env -u KUBECONFIG HOME=/run KONTIKI_BUILT=1 /mnt/kontiki uninstall </dev/null | grep -c pvc-1 || true; ls /usr/local/bin`);
+  assert.equal(lines, ['1', 'kontiki']);
 });
 
 test.run();
