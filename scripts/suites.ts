@@ -77,7 +77,7 @@ export const computing: Suite[] = [
 
 /** These run programs or whole machines. Those that mostly wait come first, then the longest. */
 const ofMachines = [
-  ...['network', 'system/agent', 'volumes', 'host', 'lab', 'protection', 'membership', 'released', 'cluster'],
+  ...['network', 'system/agent', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster'],
   ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery', 'system/compose'],
 ];
 
