@@ -75,10 +75,10 @@ function print(files: string[], options: FileOptions): void {
 const inspectionMsMin = 60_000;
 
 /** Converts with the `VOLUME`s of the images, and applies the result. */
-async function deploy(api: Api, offline: Converted, files: string[], options: UpOptions): Promise<Converted> {
-  const { project } = offline;
+async function deploy(api: Api, inContainer: Converted, files: string[], options: UpOptions): Promise<Converted> {
+  const { project } = inContainer;
   const before = await madeBefore(api, project);
-  const inContainer = converted(files, options, () => 'in-container');
+  const offline = converted(files, options);
   const limitMs = Math.max(durationMs(options.timeout), inspectionMsMin);
   const plan = await withProgress('pulling images', planVolumes(api, { offline, inContainer, limitMs }));
   const found = converted(files, options, (name) => {
@@ -86,7 +86,7 @@ async function deploy(api: Api, offline: Converted, files: string[], options: Up
     if (!volumes) throw new CliError('CommandFailed', 'nothing was changed: the files were edited meanwhile; run it again');
     return volumes;
   });
-  const printed = new Set(offline.notes.map((note) => notesText({ notes: [note] })));
+  const printed = new Set(inContainer.notes.map((note) => notesText({ notes: [note] })));
   process.stderr.write(notesText({ notes: found.notes.filter((note) => !printed.has(notesText({ notes: [note] }))) }));
   for (const warning of plan.warnings) process.stderr.write(`${warning}\n`);
   for (const directory of new Set(before.flatMap((made) => otherDirectory(made, found) ?? []))) {
@@ -106,10 +106,11 @@ const keysOf = (made: readonly Made[]) => made.map(({ object }) => keyOf(object)
 async function up(files: string[], options: UpOptions): Promise<void> {
   const limitMs = durationMs(options.timeout);
   if (limitMs <= 0) throw new CliError('Usage', `"${options.timeout}" is no duration, such as 5m`);
-  const offline = converted(files, options);
-  process.stderr.write(notesText(offline));
+  // The notes about anonymous volumes follow when the images are known.
+  const inContainer = converted(files, options, () => 'in-container');
+  process.stderr.write(notesText(inContainer));
   await withApi(options, async (api) => {
-    const found = await deploy(api, offline, files, options);
+    const found = await deploy(api, inContainer, files, options);
     const names = new Set(found.objects.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`));
     let progress: Progress[] = [];
     const waiting = waitReady(api, found.project, limitMs, (now) => {

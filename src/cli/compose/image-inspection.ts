@@ -12,7 +12,7 @@ import { ifFound, isReason } from '../../machinery/status.ts';
 import type { Pod, PodSpec } from '../../machinery/types.ts';
 import type { Api } from '../client/api-access.ts';
 
-export type Inspection = { paths: string[] } | { failure: string };
+export type Inspection = { paths: string[] } | { failure: string; isEarlierNode?: true };
 
 const inspectionLabel = 'kontiki.io/compose-inspection';
 const podsAtOnce = 8;
@@ -110,7 +110,8 @@ export function resultOf({ spec, status }: Pod, ageMs: number): Inspection | und
   const { waiting, running, terminated } = status?.containerStatuses?.[0]?.state ?? {};
   if (waiting?.reason === imageInspectedReason) return { paths: JSON.parse(waiting.message ?? '') as string[] };
   if (status?.phase === 'Failed' && status.message) return { failure: status.message };
-  if (running || terminated) return { failure: `node ${spec?.nodeName} runs an earlier release, which cannot report it` };
+  if (running || terminated)
+    return { failure: `node ${spec?.nodeName} runs an earlier release, which cannot report it`, isEarlierNode: true };
   if (waiting?.reason && waiting.reason !== 'ContainerCreating') return { failure: waiting.message ?? waiting.reason };
   const unschedulable = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
   return unschedulable && ageMs >= unschedulableMsMax ? { failure: unschedulable.message ?? 'no node can run it' } : undefined;

@@ -1,7 +1,7 @@
 /** Decides for each service what `up` takes to be its image's `VOLUME`s, from the inspection and from what already runs. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Converted } from '../../compose/convert.ts';
-import { directoryAnnotation, projectLabel, serviceLabel } from '../../compose/names.ts';
+import { anonymousLabel, directoryAnnotation, projectLabel, serviceLabel } from '../../compose/names.ts';
 import type { ImageVolumes } from '../../compose/sections/scope.ts';
 import { anonymousVolumesAnnotation, uncoveredPaths } from '../../machinery/pods/anonymous-volumes.ts';
 import * as r from '../../machinery/resources.ts';
@@ -17,6 +17,8 @@ export interface ServiceFacts {
   wanted: KubeObject;
   inspection: Inspection;
   present?: KubeObject | undefined;
+  /** A PVC for its anonymous volumes exists. */
+  hasClaim?: boolean;
   /** Only if an earlier release has deployed it, which kept anonymous volumes in the container's writable layer. */
   earlier?: { isUnchanged: boolean; isRunning: boolean } | undefined;
 }
@@ -45,6 +47,9 @@ export function decide(facts: ServiceFacts): Decision {
   if (forEarlier) return forEarlier;
   if ('paths' in inspection) return { volumes: { paths: inspection.paths, isComplete: true } };
   const unread = unreadText(wanted, inspection.failure);
+  // Such a node would leave the PVC unused, and a later `up` would take the container for replaceable.
+  if (inspection.isEarlierNode && !facts.hasClaim && (!present || earlier))
+    return { volumes: 'in-container', warning: `${unread}; data in anonymous volumes is LOST when the container ends` };
   // A misspelt image must not stop a service that runs.
   if (present && imageOf(present) !== imageOf(wanted)) return { refusal: unread };
   const paths = present && anonymousPaths(present);
@@ -115,7 +120,10 @@ export async function planVolumes(api: Api, { offline, inContainer, limitMs }: P
     const earlier = isEarlier
       ? { isUnchanged: await isUnchanged(api, present, inContainer, before), isRunning: await isRunning(api, offline, name) }
       : undefined;
-    const decision = decide({ wanted, inspection: inspections[index]!, present, earlier });
+    const hasClaim = before.some(
+      ({ object: { metadata } }) => metadata.labels?.[anonymousLabel] && metadata.labels[serviceLabel] === name,
+    );
+    const decision = decide({ wanted, inspection: inspections[index]!, present, hasClaim, earlier });
     if ('refusal' in decision) refusals.push(`${name}: ${decision.refusal}`);
     else {
       plan.imageVolumes.set(name, decision.volumes);

@@ -1,5 +1,5 @@
 /** Pods run by Debian's containerd instead of the built-in runtime. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -13,7 +13,7 @@ import { configMaps } from '../../../src/machinery/resources.ts';
 import type { PodStatus } from '../../../src/machinery/types.ts';
 import { examineContainerRuntime } from '../../../src/node/doctor/container-runtime.ts';
 import { getText, Session } from './support/agent-client.ts';
-import { busyboxArchive } from './support/busybox-archive.ts';
+import { busyboxArchive, dockerArchive } from './support/busybox-archive.ts';
 import { Containerd } from './support/containerd.ts';
 import { image, Lab, until } from './support/lab.ts';
 
@@ -67,6 +67,15 @@ test('a pod runs, shows its log, takes commands, and goes', async () => {
   assert.is(await lab.shell('web', 'echo out; echo err >&2; hostname'), 'out\nweb\nerr\n');
   await lab.deletePod('web', 1);
   await until('nothing is left', () => containerd.containers().length === 0);
+});
+
+test("an image's VOLUMEs are known, as kontiki compose needs them", async () => {
+  const directory = mkdtempSync(join(folder, 'image-'));
+  mkdirSync(join(directory, 'root'));
+  containerd.import(dockerArchive(directory, 'registry.test/db:1', { Volumes: { '/db': {} } }));
+  const volumesOf = (name: string) => until(name, async () => (await lab.parts.images?.find(name))?.config.volumes);
+  assert.equal(await volumesOf('registry.test/db:1'), ['/db']);
+  assert.equal(await volumesOf(image), []);
 });
 
 test('commands get input and its end, and a terminal', async () => {

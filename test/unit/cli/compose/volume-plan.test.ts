@@ -26,6 +26,12 @@ test('an unreadable image never means that it has no VOLUME', () => {
   assert.is(of(workload('image: b')), 'refused');
 });
 
+test('on a node of an earlier release a new service runs as it did then, unless it already has a PVC', () => {
+  const facts: ServiceFacts = { wanted: workload('image: a'), inspection: { ...failure, isEarlierNode: true } };
+  assert.equal(outcome(facts), ['in-container', 'warned']);
+  assert.equal(outcome({ ...facts, hasClaim: true }), [{ paths: [], isComplete: false }, 'warned']);
+});
+
 test('a running container of an earlier release is not replaced while it may have data outside volumes', () => {
   for (const [fields, inspection] of [
     ['image: a', { paths: ['/db'] }],
