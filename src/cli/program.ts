@@ -13,6 +13,7 @@ import { addMachineCommands } from './machines/machine-commands.ts';
 import { addMemberCommands } from './machines/member-commands.ts';
 import { addResetCommand } from './machines/reset-command.ts';
 import { addUpgradeCommand } from './machines/upgrade-command.ts';
+import { addManifestsCommands } from './manifests/manifests-commands.ts';
 import { addAlertsCommand } from './monitoring/alerts-command.ts';
 import { addLogCommands } from './monitoring/log-commands.ts';
 import { addTopCommand } from './monitoring/top-command.ts';
@@ -44,6 +45,7 @@ export function kontikiProgram(): Command {
   addUiCommand(program);
   addHistoryCommands(program);
   addComposeCommands(program);
+  addManifestsCommands(program);
   addTopCommand(program);
   addDevCommands(program);
   return program;

@@ -39,6 +39,8 @@ export type NodeErrorCode =
   | 'AccessRefused'
   /** A new version of Kontiki cannot be brought to the machines, or does not run on one. */
   | 'UpgradeRefused'
+  /** A confirmation of `kontiki manifests prune` was not carried out. */
+  | 'PruneRefused'
   | 'Stopped';
 
 export class NodeError extends KontikiError<NodeErrorCode> {}

@@ -7,8 +7,7 @@ const pauses = {
   unreadable: 'cannot be read; what it has made stays',
   large: 'is too large (3 MiB compressed); what was there before stays',
   open: 'can be written by every user of its machine, so it does not count: chmod o-w the file and its folders',
-  missing:
-    'is missing, but its folder is missing or another one: what it has made stays. To remove that, put an empty file there',
+  missing: 'is missing, but its folder is missing or another one: what it has made stays. To prune that, put an empty file there',
 };
 
 export function manifestLines(all: readonly ManifestStatus[]): string[] {
@@ -21,33 +20,42 @@ export function manifestLines(all: readonly ManifestStatus[]): string[] {
   ];
 }
 
-const isCalm = ({ isDone, pause, differing, changed, problems, trouble }: ManifestStatus) =>
-  isDone && !pause && !trouble && !differing && changed.length === 0 && problems.length === 0;
+const isCalm = ({ isDone, objects, pause, differing, changed, problems, trouble, unread, pending }: ManifestStatus) =>
+  isDone &&
+  objects > 0 &&
+  !pause &&
+  !trouble &&
+  !differing &&
+  !unread &&
+  !pending &&
+  changed.length === 0 &&
+  problems.length === 0;
 
-function troubleLines({
-  name,
-  title,
-  on,
-  differing,
-  pause,
-  isDone,
-  objects,
-  problems,
-  changed,
-  trouble,
-}: ManifestStatus): string[] {
-  const state = pause
-    ? pauses[pause]
-    : problems.length > 0
-      ? 'is wrong; what was there before stays'
-      : isDone
-        ? `applied, ${counted(objects, 'object')}`
-        : trouble
-          ? 'is not applied'
-          : 'is being applied';
+function stateText({ pause, problems, isDone, isRemoved, objects, trouble }: ManifestStatus): string {
+  if (pause) return pauses[pause];
+  if (problems.length > 0) return 'is wrong; what was there before stays';
+  if (isRemoved) return 'was removed';
+  if (!isDone) return trouble ? 'is not applied' : 'is being applied';
+  return objects > 0 ? `applied, ${counted(objects, 'object')}` : 'has no objects, so nothing is pruned without a confirmation';
+}
+
+function pruneLines({ pending = [], pruneErrors = [] }: ManifestStatus): string[] {
+  const groups = Map.groupBy(
+    pending,
+    ({ action, why }) => `${action === 'stay' ? 'not pruned' : 'waiting for kontiki manifests prune'} (${why})`,
+  );
   return [
-    `manifests: ${name}${title ? ` at ${title}` : ''} ${state}`,
+    ...[...groups].map(([state, all]) => `  ${state}: ${listed(all.map(({ object }) => object))}`),
+    ...pruneErrors.map((error) => `    ${error}`),
+  ];
+}
+
+function troubleLines(status: ManifestStatus): string[] {
+  const { name, title, on, differing, problems, changed, trouble, unread = [] } = status;
+  return [
+    `manifests: ${name}${title ? ` at ${title}` : ''} ${stateText(status)}`,
     ...(trouble ? [`  the repository cannot be read: ${trouble}`] : []),
+    ...unread.map((entry) => `  not read, so nothing is pruned: ${entry}`),
     ...problems.map((problem) => `  ${problem}`),
     ...(differing
       ? [
@@ -57,5 +65,6 @@ function troubleLines({
     ...changed.map(
       ({ object, fields }) => `  ${object} was ${fields === 'deleted' ? 'deleted' : `changed by hand: ${listed(fields)}`}`,
     ),
+    ...pruneLines(status),
   ];
 }

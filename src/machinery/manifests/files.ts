@@ -4,6 +4,14 @@ export interface Files {
   read(path: string): Uint8Array | undefined;
   /** The names in a folder; that of the root is empty. Undefined: there is no such folder. */
   list(folder: string): readonly string[] | undefined;
+  /** Why an entry that `list` names cannot be read. */
+  gap?(path: string): Gap | undefined;
+}
+
+export interface Gap {
+  /** The reason goes on from the path: `is a symlink`. */
+  why: string;
+  mayBeDirectory: boolean;
 }
 
 /** `path` as seen from `folder`. Undefined when it leads out of the root. */

@@ -15,6 +15,7 @@ export const administratorCalls: readonly string[] = [
   ],
   ...['GET /access', 'POST /access/add', 'POST /access/renew', 'POST /access/revoke', 'POST /kubeconfig', 'POST /snapshot'],
   ...['POST /upgrade', 'POST /upgrade/part', 'POST /upgrade/change'],
+  ...['GET /manifests/prune', 'POST /manifests/prune'],
 ];
 
 /** The calls that only tell how the cluster is. Root may ask them on workers, too; the API answers them to the same people as the others. */

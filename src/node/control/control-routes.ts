@@ -8,6 +8,7 @@ import { backupSettings, savesVolumes } from '../backup/settings.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { ControlRoutes } from '../control-server.ts';
 import type { DaemonContext } from '../daemon-context.ts';
+import { pruneRoutes } from '../manifests/pruning/routes.ts';
 import type { OpenedCluster } from '../members/entering/founding.ts';
 import type { OwnMembership } from '../members/entering/own-membership.ts';
 import type { HealthTable } from '../members/health-table.ts';
@@ -47,6 +48,7 @@ export function controlRoutes(context: DaemonContext, controlled: ControlledPart
       () => controlled.people,
       () => serverUrl(config, shared.sharedAddress),
     ),
+    ...pruneRoutes(store, clock),
     ...bookRoutes(controlled.book),
     ...controlled.past?.routes,
     ...controlled.upgrade,

@@ -5,6 +5,7 @@ import type { Api } from '../../api/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
 import { secrets } from '../../machinery/resources.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { pathsOf } from '../config/config.ts';
@@ -31,11 +32,16 @@ export function clusterOf({ api, store, clock }: Pick<Parts, 'api' | 'store'> & 
     client: (program) => api.client(user, program),
     suppose: (signal) => api.suppose(signal),
     kinds: () => api.kinds(),
-    live({ resource: { group, resource }, namespace, name }) {
+    live({ resource: { group: served, resource }, namespace, name }) {
+      // An old version may be served in another group than the one that the kind is stored in.
+      const isMoved = ({ plural, versions }: KindDefinition) =>
+        plural === resource && versions.some((one) => one.group === served);
+      const group = api.kinds().find(isMoved)?.group ?? served;
       const record = store.local.get(`/registry/${group || 'core'}/${resource}/${namespace ? `${namespace}/` : ''}${name}`);
       return (
         record && {
           revision: record.modRevision,
+          createRevision: record.createRevision,
           get object() {
             return objectOf(record);
           },
@@ -66,9 +72,8 @@ export function manifestsParts(
       const keeper = new ManifestsKeeper({
         store,
         cluster: clusterOf({ api, store, clock }),
-        // Without the object, or its section, nobody has decided which there are.
-        repositories: () => ({ all: repositories.states(), isComplete: shared.report().held.includes('manifests') }),
-        onRepositories(listener) {
+        repositories,
+        onChange(listener) {
           const ends = [
             repositories.onChange(listener),
             shared.onChange(() => {
@@ -80,7 +85,7 @@ export function manifestsParts(
             for (const end of ends) end();
           };
         },
-        undo: () => shared.now.manifests.undoChanges,
+        settings: () => shared.now.manifests,
         events: new EventRecorder({ client: api.client(), component: 'kontiki-manifests', host: nodeName, clock, logger }),
         clock,
         logger,

@@ -1,19 +1,34 @@
 /** Tells the cluster what this machine has in its folder of manifests, once each change has settled. */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
-import { type FoundFile, foldersTo, isRemoved, type Look, lookAt } from './folder.ts';
-import { forgetting, hashOf, type Pause, packed, type SavedFile, savedFiles, saving } from './saved-files.ts';
+import { appliedSources, fileId } from './applied-sources.ts';
+import { type FoundFile, foldersTo, isRemoved, isRenamed, type Look, lookAt } from './folder.ts';
+import {
+  forgetting,
+  hashOf,
+  type Pause,
+  packed,
+  type SavedDirectory,
+  type SavedFile,
+  savedDirectories,
+  savedFiles,
+  saving,
+  savingDirectory,
+} from './saved-files.ts';
 
 /** What is the same in two looks has been written completely. */
 const lookMs = 2_000;
 const fileBytesMax = 16 << 20;
 /** What fits into a transaction. */
 const contentBytesMax = 3 << 20;
+const operationsMax = 128;
+const problemsMax = 10;
 
 export interface FolderKeeperOptions {
   folder: string;
@@ -43,6 +58,12 @@ export function folderKeeper(options: FolderKeeperOptions): RepeatingTask {
   });
 }
 
+interface Changes extends Omit<SavedDirectory, 'nodeName'> {
+  operations: Operation[];
+  /** The states of the files that are saved once the operations are written. */
+  told: Map<string, string>;
+}
+
 export class FolderKeeper {
   readonly #options: FolderKeeperOptions;
   /** The stamps of the last look; `gone` for what was missing. */
@@ -55,22 +76,53 @@ export class FolderKeeper {
   }
 
   async look(signal: AbortSignal): Promise<void> {
+    const { store, nodeName } = this.#options;
+    const calm: SavedDirectory = { nodeName, isChanging: false, problems: [], renamed: [] };
+    const before = savedDirectories(store.local).find((one) => one.nodeName === nodeName) ?? calm;
+    const save = async (operations: Operation[], directory: SavedDirectory) => {
+      if (operations.length === 0 && isDeepStrictEqual(directory, before)) return;
+      const batches = batchesOf([...operations, savingDirectory(directory)]);
+      // The leader must not prune on half of a change.
+      if (batches.length > 1) batches.unshift([savingDirectory({ ...before, isChanging: true })]);
+      for (const batch of batches) await store.write({ conditions: [], operations: batch }, signal);
+    };
+    const { operations, told, ...state } = await this.#changes(before.renamed).catch(async (error: unknown) => {
+      await save([], { ...before, problems: [`the directory cannot be read: ${errorMessage(error)}`] });
+      throw error;
+    });
+    await save(operations, { nodeName, ...state });
+    for (const [name, stamp] of told) this.#told.set(name, stamp);
+  }
+
+  async #changes(renamedBefore: readonly string[]): Promise<Changes> {
     const { folder, store, nodeName, logger } = this.#options;
     const look = await lookAt(folder);
     const known = new Map(savedFiles(store.local, nodeName).map((file) => [file.name, file]));
-    if (!look && known.size === 0) return;
     const before = this.#before;
     this.#before = new Map();
+    let isChanging = false;
     const hasSettled = (name: string, state: string) => {
       this.#before.set(name, state);
+      isChanging ||= before.get(name) !== state;
       return before.get(name) === state;
     };
+    const operations: Operation[] = [];
+    const told = new Map<string, string>();
     for (const [name, found] of look?.files ?? []) {
       const state = `${found.stamp}/${found.isSkipped}/${found.isOpen}/${foldersTo(name, look!)}`;
       if (this.#told.get(name) === state && known.has(name)) this.#before.set(name, state);
-      else if (hasSettled(name, state) && (await this.#tell(name, found, look!, known.get(name), signal)))
-        this.#told.set(name, state);
+      else if (hasSettled(name, state)) {
+        const file = await this.#fileOf(name, found, look!, known.get(name));
+        if (!file) isChanging = true;
+        else told.set(name, state);
+        if (!file || isDeepStrictEqual(file, known.get(name))) continue;
+        logger.info({ name, ...(file.pause && { pause: file.pause }) }, 'a manifest in the folder is new or has changed');
+        operations.push(saving(file));
+      }
     }
+    // A rename matters as long as the old name has an inventory.
+    const inventories = renamedBefore.length > 0 ? appliedSources(store.local).map(({ source }) => source.id) : [];
+    const renamed = renamedBefore.filter((name) => inventories.includes(fileId(name)) && !look?.files.has(name));
     for (const [name, file] of known) {
       if (look?.files.has(name)) continue;
       this.#told.delete(name);
@@ -78,19 +130,21 @@ export class FolderKeeper {
       if (!hasSettled(name, isGone ? 'removed' : 'missing')) continue;
       if (isGone) {
         logger.info({ name }, 'a manifest was removed from the folder');
-        await this.#write(forgetting(file), signal);
+        operations.push(forgetting(file));
+        if (isRenamed(file, look!)) renamed.push(name);
       } else if (file.pause !== 'missing') {
         logger.warn({ name, folder }, 'a manifest is missing, but its folder is missing or another one: its objects stay');
-        await this.#write(saving({ ...file, pause: 'missing' }), signal);
+        operations.push(saving({ ...file, pause: 'missing' }));
       }
     }
+    return { operations, told, isChanging, problems: [...(look?.problems ?? [])].slice(0, problemsMax), renamed };
   }
 
-  /** False: it has changed meanwhile. */
-  async #tell(name: string, found: FoundFile, look: Look, known: SavedFile | undefined, signal: AbortSignal): Promise<boolean> {
-    const { nodeName, logger } = this.#options;
+  /** Undefined: it has changed meanwhile. */
+  async #fileOf(name: string, found: FoundFile, look: Look, known: SavedFile | undefined): Promise<SavedFile | undefined> {
+    const { nodeName } = this.#options;
     const source = found.stamp === undefined || found.bytes > fileBytesMax ? undefined : await this.#read(name, found.stamp);
-    if (source === 'changed') return false;
+    if (source === 'changed') return undefined;
     const content = source && packed(source);
     const isLarge = found.bytes > fileBytesMax || (content !== undefined && content.length > contentBytesMax);
     const reasons: [Pause, boolean][] = [
@@ -101,7 +155,7 @@ export class FolderKeeper {
     ];
     const pause = reasons.find(([, applies]) => applies)?.[0];
     const isKept = content === undefined || isLarge || found.isOpen;
-    const file: SavedFile = {
+    return {
       nodeName,
       name,
       hash: isKept ? (known?.hash ?? '') : hashOf(source as Buffer),
@@ -110,10 +164,6 @@ export class FolderKeeper {
       ...(pause && { pause }),
       content: isKept ? (known?.content ?? packed(Buffer.alloc(0))) : content,
     };
-    if (JSON.stringify(file) === JSON.stringify(known)) return true;
-    logger.info({ name, ...(pause && { pause }) }, 'a manifest in the folder is new or has changed');
-    await this.#write(saving(file), signal);
-    return true;
   }
 
   async #read(name: string, stamp: string): Promise<Buffer | 'changed' | undefined> {
@@ -128,8 +178,19 @@ export class FolderKeeper {
       throw error;
     }
   }
+}
 
-  async #write(operation: Operation, signal: AbortSignal): Promise<void> {
-    await this.#options.store.write({ conditions: [], operations: [operation] }, signal);
+/** Splits operations into as few transactions as possible, so that the leader usually sees a rename as one change. */
+function batchesOf(operations: readonly Operation[]): Operation[][] {
+  const batches: Operation[][] = [];
+  let bytes = 0;
+  for (const operation of operations) {
+    const size = operation.type === 'put' ? operation.value.length : 0;
+    const last = batches.at(-1);
+    const fits = last !== undefined && last.length < operationsMax && bytes + size <= contentBytesMax;
+    if (fits) last.push(operation);
+    else batches.push([operation]);
+    bytes = fits ? bytes + size : size;
   }
+  return batches;
 }

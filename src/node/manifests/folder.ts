@@ -1,11 +1,11 @@
 /** Looks at the folder of manifests of this machine: which files it has, and whether one that is missing was removed. */
 import { readdir, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { errorCode } from '../../lib/errors.ts';
 import { isManifestFile } from '../../machinery/manifests/reading.ts';
 import type { SavedFile } from './saved-files.ts';
 
-/** Further files and deeper folders are left out. */
+/** Further files and deeper directories are not read, and nothing is pruned while there are any. */
 const filesMax = 500;
 const depthMax = 5;
 const skipEnding = '.skip';
@@ -25,11 +25,15 @@ export interface Look {
   files: Map<string, FoundFile>;
   /** The folders, by path; that of the folder itself is empty. */
   folders: Map<string, { identity: string; entries: ReadonlySet<string>; isOpen: boolean }>;
+  /** The modification times of the files that are ignored because of their names. */
+  ignored: Map<string, number>;
+  /** Why there may be manifests that were not found. */
+  problems: Set<string>;
 }
 
 /** Undefined: there is no such folder. */
 export async function lookAt(root: string): Promise<Look | undefined> {
-  const look: Look = { files: new Map(), folders: new Map() };
+  const look: Look = { files: new Map(), folders: new Map(), ignored: new Map(), problems: new Set() };
   try {
     await lookInto(root, '', look, 0);
   } catch (error) {
@@ -47,14 +51,24 @@ async function lookInto(root: string, path: string, look: Look, depth: number): 
   // The place where a disk is mounted is another folder than the one on the disk.
   look.folders.set(path, { identity: `${ino}/${Math.round(birthtimeMs)}`, entries, isOpen });
   for (const entry of [...entries].sort()) {
-    if (entry.startsWith('.') || look.files.size >= filesMax) continue;
     const name = path === '' ? entry : `${path}/${entry}`;
     const found = await statOf(join(root, name));
+    const isHidden = entry.startsWith('.');
     if (found?.isDirectory()) {
+      if (isHidden) continue;
       if (depth < depthMax) await lookInto(root, name, look, depth + 1);
+      else look.problems.add(`${name} is more than ${depthMax} directories deep`);
       continue;
     }
-    if (!isManifestFile(entry)) continue;
+    if (isHidden || !isManifestFile(entry)) {
+      if (found) look.ignored.set(name, found.mtimeMs);
+      else if (!isHidden) look.problems.add(`${name} is a broken symlink or cannot be read`);
+      continue;
+    }
+    if (look.files.size >= filesMax) {
+      look.problems.add(`the directory has more than ${filesMax} manifest files`);
+      return;
+    }
     const { mtimeMs = 0, size: bytes = 0, mode: own = 0 } = found ?? {};
     const stamp = found?.isFile() ? `${mtimeMs}/${bytes}/${found.ino}` : undefined;
     const isSkipped = entries.has(`${entry}${skipEnding}`);
@@ -88,4 +102,17 @@ export function isRemoved({ name, folders: known }: Pick<SavedFile, 'name' | 'fo
     if (!folder.entries.has(part)) return true;
   }
   return false;
+}
+
+const stemOf = (name: string) =>
+  join(
+    dirname(name),
+    basename(name)
+      .replace(/^\./, '')
+      .replace(/\.[^.]*$/, ''),
+  );
+
+/** Whether a removed file seems to have a name now that is ignored, such as `shop.ymal` or `shop.yaml.bak`. A rename keeps the time. */
+export function isRenamed({ name, mtimeMs }: Pick<SavedFile, 'name' | 'mtimeMs'>, { ignored }: Look): boolean {
+  return [...ignored].some(([other, otherMs]) => otherMs === mtimeMs || [name, stemOf(name)].includes(stemOf(other)));
 }

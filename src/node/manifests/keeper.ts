@@ -5,89 +5,86 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
-import { ManifestMistake } from '../../machinery/errors.ts';
-import { manifestsIn } from '../../machinery/manifests/reading.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
 import { settingsName } from '../../machinery/settings/cluster-settings.ts';
+import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
 import { counted } from '../../machinery/words.ts';
-import type { ClusterStore, StoreReader } from '../../store/types.ts';
-import { holdsState } from '../records/cluster-records.ts';
+import type { ClusterStore } from '../../store/types.ts';
 import { followRecords } from '../records/followed-records.ts';
-import { membersIn } from '../records/recorded-members.ts';
-import { type AppliedSource, appliedSources, noteApplied } from './applied-sources.ts';
-import { type Cluster, keyOf, madeOf, SourceWork, type WantedSource } from './applying.ts';
-import { type FileSource, fileSources, superseded } from './file-sources.ts';
-import { filesPrefix, forgetting, savedFiles, sourceOf } from './saved-files.ts';
+import { type AppliedSource, appliedSources, fileId, type Inventory, keyOf, noteApplied, sourceName } from './applied-sources.ts';
+import { type Cluster, SourceWork, type WantedSource, type Wishes } from './applying.ts';
+import { fileSources, superseded } from './file-sources.ts';
+import { afterRestore, dropping, Lineages } from './inventory.ts';
+import { Pruner } from './pruning/pruner.ts';
+import { confirmationKey } from './pruning/records.ts';
+import { directoriesPrefix, filesPrefix, forgetting, savedFiles } from './saved-files.ts';
+import { clusterIdOf, controlPlane, type RepositoryState, Summaries, survey, wantedFile } from './survey.ts';
 
 const roundMs = 10_000;
+const urgentRoundMs = 2_000;
 /** What the cluster refuses is tried again after this time, doubled each time. A change is tried at once. */
 const retryMsMin = 10_000;
 const retryMsMax = 300_000;
 /** What fits into a transaction. */
 const forgottenAtOnceMax = 128;
 
-export interface RepositoryState {
-  id: string;
-  /** Undefined until it was read once: then its objects stay as they are. */
-  wanted?: WantedSource;
-  /** Why it cannot be read now. */
-  trouble?: string;
-}
-
-export interface RepositoryStates {
-  all: readonly RepositoryState[];
-  /** Whether somebody has taken away those that are missing. Else their objects stay. */
-  isComplete: boolean;
-}
-
 export interface ManifestsKeeperOptions {
   /** Shows the records of this folder decrypted. */
   store: ClusterStore;
   cluster: Cluster;
-  repositories: () => RepositoryStates;
-  /** Calls `listener` when they say something else, or other ones are wanted. Returns the function that stops it. */
-  onRepositories: (listener: () => void) => () => void;
-  /** Whether to put back what somebody has changed by hand. */
-  undo: () => boolean;
+  repositories: {
+    states(): readonly RepositoryState[];
+    /** Fetches all of them soon. */
+    now(): void;
+  };
+  /** Calls `listener` when a repository or the settings have changed. Returns the function that stops it. */
+  onChange: (listener: () => void) => () => void;
+  settings: () => Pick<ManifestsConfig, 'undoChanges' | 'directory'>;
   events: EventRecorder;
   clock: Clock;
   logger: Logger;
 }
 
-/** The machines that hold the state. */
-export function controlPlane(store: StoreReader): Set<string> {
-  const members = membersIn(store);
-  return new Set(members.filter(holdsState).map(({ nodeName }) => nodeName));
-}
-
-export const fileId = (name: string) => `file/${name}`;
-export const gitPrefix = 'git/';
+/** What all sources share in one round. */
+type Round = Omit<Wishes, 'note'>;
 
 /** Runs on the leader. */
 export class ManifestsKeeper {
   readonly #options: ManifestsKeeperOptions;
   readonly #task: RepeatingTask;
-  /** The keys of the objects that each version of a source has. */
-  readonly #keys = new Map<string, { version: string; keys: string[] }>();
+  readonly #summaries: Summaries;
+  readonly #pruner: Pruner;
   readonly #refused = new Map<string, { version: string; againMs: number; waitMs: number }>();
   readonly #compared = new Map<string, number>();
   #unfollow: (() => void)[] = [];
 
   constructor(options: ManifestsKeeperOptions) {
     this.#options = options;
-    const { clock, logger } = options;
+    const { store, cluster, repositories, clock, logger } = options;
+    this.#summaries = new Summaries(cluster.kinds);
+    this.#pruner = new Pruner({
+      store,
+      cluster,
+      clock,
+      logger,
+      refetch: () => repositories.now(),
+      record: (type, reason, text) => this.#record(type, reason, text),
+    });
     this.#task = new RepeatingTask({
       clock,
-      intervalMs: roundMs,
-      run: (signal) => this.#round(signal),
+      intervalMs: () => (this.#pruner.isUrgent ? urgentRoundMs : roundMs),
+      run: async (signal) => {
+        await this.#applyAll(signal);
+        await this.#prune(signal);
+      },
       onError: (error) => logger.warn({ error }, 'manifests could not be applied now; trying again'),
     });
   }
 
   start(): void {
-    const { store, onRepositories } = this.#options;
+    const { store, onChange } = this.#options;
     const again = () => this.#task.now();
-    this.#unfollow = [followRecords(store.local, [filesPrefix], again), onRepositories(again)];
+    this.#unfollow = [followRecords(store.local, [filesPrefix, directoriesPrefix, confirmationKey], again), onChange(again)];
     this.#task.start();
   }
 
@@ -96,39 +93,48 @@ export class ManifestsKeeper {
     await this.#task.stop();
   }
 
-  async #round(signal: AbortSignal): Promise<void> {
-    const { store, repositories } = this.#options;
+  async #applyAll(signal: AbortSignal): Promise<void> {
+    const { store, repositories, settings } = this.#options;
     await store.barrier(signal);
-    const [saved, present] = [savedFiles(store), controlPlane(store)];
+    const [saved, present, revision] = [savedFiles(store), controlPlane(store), store.revision];
     const old = superseded(saved, present).slice(0, forgottenAtOnceMax);
     if (old.length > 0) await store.write({ conditions: [], operations: old.map(forgetting) }, signal);
     const files = fileSources(saved, present);
-    const { all, isComplete } = repositories();
-    const known = appliedSources(store);
-    if (files.length + all.length + known.length === 0) return;
+    const all = repositories.states();
+    const known = new Map(appliedSources(store).map((inventory) => [inventory.source.id, inventory]));
     const wanted = [...files.filter(({ pause }) => !pause).map(wantedFile), ...all.flatMap((one) => one.wanted ?? [])];
     const unread = all.filter((one) => !one.wanted);
-    const resting = new Set([
-      ...files.filter(({ pause }) => pause).map(({ name }) => fileId(name)),
-      ...unread.map(({ id }) => id),
-    ]);
-    for (const { source } of known) if (!isComplete && source.id.startsWith(gitPrefix)) resting.add(source.id);
-    const knownOf = (id: string) => known.find(({ source }) => source.id === id);
-    for (const { id, trouble } of unread) await this.#noteTrouble(id, trouble, knownOf(id), signal);
-    const applied = known.map(({ source }) => source);
-    const owners = this.#owners(wanted, applied, resting);
+    const resting = [...files.filter(({ pause }) => pause).map(({ name }) => fileId(name)), ...unread.map(({ id }) => id)];
+    for (const { id, trouble } of unread) await this.#noteTrouble(id, trouble, known.get(id), signal);
+    const applied = [...known.values()].map(({ source }) => source);
+    const round: Round = {
+      owners: this.#owners(wanted, applied, resting),
+      lineages: new Lineages(applied, revision),
+      revision,
+      clusterId: clusterIdOf(store),
+      undo: settings().undoChanges,
+      compared: this.#compared,
+    };
     for (const source of wanted) {
-      await this.#apart(source.id, signal, () => this.#bringUp(source, knownOf(source.id), owners, signal));
+      await this.#apart(source.id, signal, () => this.#bringUp(source, known.get(source.id), round, signal));
     }
     const ids = new Set([...resting, ...wanted.map(({ id }) => id)]);
-    for (const { source, revision } of known) {
-      if (ids.has(source.id)) continue;
-      await this.#apart(source.id, signal, async () => {
-        const left = await this.#work(owners, source.id, revision, signal).work.takeDown(source);
-        await this.#note(source, left, revision, signal);
-      });
-    }
-    for (const id of this.#keys.keys()) if (!ids.has(id)) this.#keys.delete(id);
+    for (const [id, inventory] of known)
+      if (!ids.has(id)) await this.#apart(id, signal, () => this.#dropAll(inventory, round, signal));
+    this.#summaries.keepOnly(ids);
+    for (const id of this.#refused.keys()) if (!ids.has(id)) this.#refused.delete(id);
+    for (const key of this.#compared.keys()) if (!round.owners.has(key)) this.#compared.delete(key);
+  }
+
+  /** Applying can take long, so pruning reads all sources again. */
+  async #prune(signal: AbortSignal): Promise<void> {
+    const { store, repositories, settings } = this.#options;
+    await store.barrier(signal);
+    const directoryMode = settings().directory.prune;
+    await this.#pruner.round(
+      survey({ store, repositories: repositories.states(), directoryMode, summaries: this.#summaries }),
+      signal,
+    );
   }
 
   /** What goes wrong with one source must not keep the others back. It is tried again in the next round. */
@@ -141,121 +147,78 @@ export class ManifestsKeeper {
     }
   }
 
-  async #noteTrouble(
-    id: string,
-    trouble: string | undefined,
-    known: { source: AppliedSource; revision: number } | undefined,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #noteTrouble(id: string, trouble: string | undefined, known: Inventory | undefined, signal: AbortSignal): Promise<void> {
     // It is read for the first time now.
     if (trouble === undefined || trouble === known?.source.trouble) return;
-    const nothing = { id, version: '', sinceMs: this.#options.clock.wallMs(), isDone: false, objects: [] };
+    const nothing = { id, version: '', sinceMs: this.#options.clock.wallMs(), isDone: false, objects: [], dropped: [] };
     await noteApplied(this.#options.store, id, { ...(known?.source ?? nothing), trouble }, known?.revision ?? 0, signal);
   }
 
-  async #bringUp(
-    wanted: WantedSource,
-    before: { source: AppliedSource; revision: number } | undefined,
-    owners: ReadonlyMap<string, string>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { clock } = this.#options;
+  async #bringUp(wanted: WantedSource, before: Inventory | undefined, round: Round, signal: AbortSignal): Promise<void> {
+    const { cluster, store, clock } = this.#options;
     const { id, version } = wanted;
     const refused = this.#refused.get(id);
     const isWaiting = refused?.version === version && clock.monotonicMs() < refused.againMs;
     if (isWaiting && before?.source.version === version && !before.source.isDone) return;
-    const { work, revision } = this.#work(owners, id, before?.revision ?? 0, signal);
-    const after = await work.bringUp(wanted, before?.source);
+    let revision = before?.revision ?? 0;
+    const note = async (source: AppliedSource) => {
+      const written = await noteApplied(store, id, source, revision, signal);
+      revision = written ?? revision;
+      return written !== undefined;
+    };
+    const work = new SourceWork(cluster, { ...round, note }, signal);
+    const after = await work.bringUp(wanted, this.#summaries.of(wanted), before && afterRestore(before.source, round.clusterId));
     if (!after) return;
     if (after.isDone) this.#refused.delete(id);
     else {
       const waitMs = refused?.version === version ? Math.min(retryMsMax, refused.waitMs * 2) : retryMsMin;
       this.#refused.set(id, { version, againMs: clock.monotonicMs() + waitMs, waitMs });
     }
-    await this.#note(before?.source, after, revision(), signal);
+    if (!isDeepStrictEqual(before?.source, after) && (await note(after))) this.#announce(before?.source, after);
   }
 
-  #work(owners: ReadonlyMap<string, string>, id: string, first: number, signal: AbortSignal) {
-    const { cluster, store, undo } = this.#options;
-    let revision = first;
-    const note = async (source: AppliedSource) => {
-      const written = await noteApplied(store, id, source, revision, signal);
-      revision = written ?? revision;
-      return written !== undefined;
-    };
-    return {
-      work: new SourceWork(cluster, { owners, undo: undo(), compared: this.#compared, note }, signal),
-      revision: () => revision,
-    };
+  /** A source that is gone drops all its objects. Whether they are pruned is for the plan to decide. */
+  async #dropAll({ source, revision }: Inventory, round: Round, signal: AbortSignal): Promise<void> {
+    const { problems: _, trouble: _trouble, unread: _unread, ...rest } = source;
+    const gone = afterRestore(
+      dropping({ ...rest, version: '', isDone: true }, new Set(), round.revision, undefined),
+      round.clusterId,
+    );
+    const after = gone.dropped.length > 0 ? gone : undefined;
+    if (!isDeepStrictEqual(source, after)) await noteApplied(this.#options.store, source.id, after, revision, signal);
   }
 
-  async #note(
-    before: AppliedSource | undefined,
-    after: AppliedSource | undefined,
-    revision: number,
-    signal: AbortSignal,
-  ): Promise<void> {
-    if (isDeepStrictEqual(before, after)) return;
-    const id = (after ?? before)!.id;
-    if ((await noteApplied(this.#options.store, id, after, revision, signal)) === undefined) return;
-    this.#tell(id, before, after);
-  }
-
-  #tell(id: string, before: AppliedSource | undefined, after: AppliedSource | undefined): void {
-    const { events, logger } = this.#options;
-    const name = id.slice(id.indexOf('/') + 1);
-    const { apiVersion, kind } = {
-      apiVersion: `${clusterSettings.group}/${clusterSettings.version}`,
-      kind: clusterSettings.kind,
-    };
-    const about = { apiVersion, kind, metadata: { name: settingsName } };
-    const say = (type: 'Normal' | 'Warning', reason: string, text: string) => {
-      events.record(about, type, reason, text);
-      logger[type === 'Normal' ? 'info' : 'warn']({ source: id }, text);
-    };
-    const [problem] = after?.problems ?? [];
-    const isNew = before?.version !== after?.version || !before?.isDone;
-    if (!after) say('Normal', 'ManifestsRemoved', `${name} is gone, and what it had made was removed`);
-    else if (problem !== undefined) {
-      if (problem !== before?.problems?.[0]) say('Warning', 'ManifestsRefused', `${problem}; what was there before stays`);
-    } else if (isNew && after.isDone && after.version !== '') {
+  #announce(before: AppliedSource | undefined, after: AppliedSource): void {
+    const [problem] = after.problems ?? [];
+    if (problem !== undefined) {
+      if (problem !== before?.problems?.[0])
+        this.#record('Warning', 'ManifestsRefused', `${problem}; what was there before stays`);
+    } else if (after.isDone && (before?.version !== after.version || !before.isDone)) {
       const title = after.title ? ` at ${after.title}` : '';
-      say('Normal', 'ManifestsApplied', `${name}${title} is applied: ${counted(after.objects.length, 'object')}`);
+      this.#record(
+        'Normal',
+        'ManifestsApplied',
+        `${sourceName(after.id)}${title} is applied: ${counted(after.objects.length, 'object')}`,
+      );
     }
+  }
+
+  #record(type: 'Normal' | 'Warning', reason: string, text: string): void {
+    const { events, logger } = this.#options;
+    const { group, version, kind } = clusterSettings;
+    events.record({ apiVersion: `${group}/${version}`, kind, metadata: { name: settingsName } }, type, reason, text);
+    logger[type === 'Normal' ? 'info' : 'warn']({ reason }, text);
   }
 
   /** The first source by name has an object. What rests, or has a mistake, keeps what it has made. */
-  #owners(wanted: readonly WantedSource[], known: readonly AppliedSource[], resting: ReadonlySet<string>): Map<string, string> {
+  #owners(wanted: readonly WantedSource[], known: readonly AppliedSource[], resting: readonly string[]): Map<string, string> {
     const owners = new Map<string, string>();
-    const own = (id: string, keys: readonly string[]) => {
-      for (const key of keys) if (!owners.has(key)) owners.set(key, id);
+    const made = new Map(known.map(({ id, objects }) => [id, objects]));
+    const own = (id: string, objects = made.get(id) ?? []) => {
+      for (const key of objects.map(keyOf)) if (!owners.has(key)) owners.set(key, id);
     };
-    const made = new Map(known.map((source) => [source.id, source.objects.filter(({ leaving }) => !leaving).map(keyOf)]));
-    for (const id of resting) own(id, made.get(id) ?? []);
-    for (const source of wanted.toSorted((a, b) => (a.id < b.id ? -1 : 1)))
-      own(source.id, this.#keysOf(source) ?? made.get(source.id) ?? []);
+    for (const id of resting) own(id);
+    for (const source of wanted.toSorted((a, b) => (a.id < b.id ? -1 : 1))) own(source.id, this.#summaries.of(source)?.objects);
     return owners;
   }
-
-  /** Undefined: it has a mistake. */
-  #keysOf(source: WantedSource): readonly string[] | undefined {
-    const known = this.#keys.get(source.id);
-    if (known?.version === source.version) return known.keys;
-    try {
-      const kinds = this.#options.cluster.kinds();
-      const keys = source.manifests().map((manifest) => keyOf(madeOf(manifest, kinds)));
-      this.#keys.set(source.id, { version: source.version, keys });
-      return keys;
-    } catch (error) {
-      if (error instanceof ManifestMistake) return undefined;
-      throw error;
-    }
-  }
 }
-
-const wantedFile = ({ name, file }: FileSource): WantedSource => ({
-  id: fileId(name),
-  version: file.hash,
-  program: name,
-  manifests: () => manifestsIn(sourceOf(file), name),
-});

@@ -1,9 +1,11 @@
 /** What `kontiki status` tells of manifests that the cluster follows. */
 import type { StoreReader } from '../../store/types.ts';
-import { appliedSources, type MadeObject } from './applied-sources.ts';
+import { appliedSources, fileId, isRepository, nameOf, sourceName } from './applied-sources.ts';
 import { fileSources } from './file-sources.ts';
-import { controlPlane, fileId, gitPrefix } from './keeper.ts';
+import { reasonText } from './pruning/reasons.ts';
+import { type PendingObject, pruneReport } from './pruning/records.ts';
 import { type Pause, savedFiles } from './saved-files.ts';
+import { controlPlane } from './survey.ts';
 
 export interface ManifestStatus {
   /** The name of the file in the folder, or of the repository. */
@@ -24,17 +26,41 @@ export interface ManifestStatus {
   trouble?: string;
   /** Objects that somebody has changed, and which fields; `deleted` for those that are gone. */
   changed: { object: string; fields: string[] | 'deleted' }[];
+  /** Entries of a repository that may hold manifests and were not read. */
+  unread?: string[];
+  /** The file or repository is gone, and only dropped objects are left. */
+  isRemoved?: true;
+  /** The objects that the source has dropped and that are not pruned. `why` is `reason` as text. */
+  pending?: (Pick<PendingObject, 'object' | 'action' | 'reason'> & { why: string })[];
+  /** The errors, of any source, that keep them from being pruned. */
+  pruneErrors?: string[];
 }
-
-const nameOf = ({ resource: { kind }, namespace, name }: MadeObject) => `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
 
 /** `store` shows these records decrypted. */
 export function manifestStatus(store: StoreReader): ManifestStatus[] {
   const applied = new Map(appliedSources(store).map(({ source }) => [source.id, source]));
+  const report = pruneReport(store);
+  const errors = [...report.blockers, ...report.failures];
+  const pendingOf = Map.groupBy(report.pending, ({ source }) => source);
   const about = (id: string) => {
-    const { objects = [], problems = [], isDone = false, title, trouble } = applied.get(id) ?? {};
+    const { objects = [], dropped = [], problems = [], isDone = false, title, trouble, unread, version } = applied.get(id) ?? {};
     const changed = objects.flatMap((made) => (made.changed ? [{ object: nameOf(made), fields: made.changed }] : []));
-    return { ...(title && { title }), ...(trouble && { trouble }), isDone, objects: objects.length, problems, changed };
+    const pending = (dropped.length > 0 ? (pendingOf.get(id) ?? []) : []).map((one) => {
+      const { object, action, reason } = one;
+      return { object, action, reason, why: reasonText(one, report) };
+    });
+    return {
+      ...(title && { title }),
+      ...(trouble && { trouble }),
+      isDone,
+      objects: objects.length,
+      problems,
+      changed,
+      ...(unread && { unread }),
+      ...(version === '' && isDone && !trouble && { isRemoved: true as const }),
+      ...(pending.length > 0 && { pending }),
+      ...(pending.length > 0 && errors.length > 0 && { pruneErrors: errors }),
+    };
   };
   const files = fileSources(savedFiles(store), controlPlane(store));
   const ofFiles = files.map(
@@ -47,10 +73,9 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
       ...about(fileId(name)),
     }),
   );
-  // What a removed file has made is about to go.
   const others = [...applied.keys()].filter((id) => !files.some(({ name }) => fileId(name) === id));
   const rest = others.map((id): ManifestStatus => {
-    return { name: id.slice(id.indexOf('/') + 1), kind: id.startsWith(gitPrefix) ? 'git' : 'file', ...about(id) };
+    return { name: sourceName(id), kind: isRepository(id) ? 'git' : 'file', ...about(id) };
   });
   return [...ofFiles, ...rest];
 }

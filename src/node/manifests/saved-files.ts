@@ -8,6 +8,7 @@ import type { Operation, StoreReader, StoreRecord } from '../../store/types.ts';
 import { manifestsPrefix } from '../records/cluster-records.ts';
 
 export const filesPrefix = `${manifestsPrefix}files/`;
+export const directoriesPrefix = `${manifestsPrefix}directories/`;
 
 /**
  * Why a file is not followed now: somebody wants it so (`NAME.skip`), it cannot be read, it is too large, anybody on its machine could write it, or
@@ -52,6 +53,27 @@ export const saving = (file: SavedFile): Operation => ({
 });
 
 export const forgetting = (file: SavedFile): Operation => ({ type: 'delete', key: keyOf(file) });
+
+/** What a node's files alone do not show. The record is missing while there is nothing to report. */
+export interface SavedDirectory {
+  nodeName: string;
+  /** Whether the node has seen changes that it has not saved yet. */
+  isChanging: boolean;
+  /** Why the directory may have manifests that were not read. */
+  problems: string[];
+  /** Removed files that seem to live on under a name that is ignored. */
+  renamed: string[];
+}
+
+export const savedDirectories = (store: StoreReader): SavedDirectory[] =>
+  store.list(directoriesPrefix).records.map(({ value }) => JSON.parse(Buffer.from(value).toString()) as SavedDirectory);
+
+export function savingDirectory(directory: SavedDirectory): Operation {
+  const { nodeName, isChanging, problems, renamed } = directory;
+  const key = directoriesPrefix + nodeName;
+  const isNeeded = isChanging || problems.length + renamed.length > 0;
+  return isNeeded ? { type: 'put', key, value: Buffer.from(JSON.stringify(directory)) } : { type: 'delete', key };
+}
 
 /** They are looked at every few seconds. */
 const decoded = new WeakMap<StoreRecord, SavedFile>();

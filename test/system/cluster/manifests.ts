@@ -21,7 +21,7 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     return (JSON.parse(told) as { manifests: ManifestStatus[] }).manifests;
   };
 
-  test('a folder and a repository are followed, whoever leads, and take back what they have made', async () => {
+  test('a folder and a repository are followed, whoever leads, and are pruned after a confirmation', async () => {
     // Earlier tests leave one dead.
     for (const peer of lab.state.peers) if (!isAlive(peer)) await lab.startPeer(peer.name);
     const first = await lab.leader();
@@ -74,6 +74,16 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     await has('of-file', 'one', next);
     await configure([], next);
     rmSync(join(folder, 'shop.yaml'));
+    await lab.eventually('the objects that wait to be pruned', async () => {
+      const pending = (await status(holder)).flatMap((source) => source.pending ?? []);
+      return pending.filter(({ action }) => action === 'delete').length === 3 || undefined;
+    });
+    const prune = (...flags: string[]) => execute('./kontiki', ['manifests', 'prune', ...flags], { env: lab.asAdministrator });
+    const unconfirmed = await prune();
+    assert.ok(unconfirmed.code !== 0 && unconfirmed.stdout.includes(`Namespace ${namespace}`), unconfirmed.stderr);
+    await has('git-map', 'two', next);
+    const confirmed = await prune('--yes');
+    assert.is(confirmed.code, 0, confirmed.stderr);
     await lab.prints('', ['get', 'namespace', namespace, '--ignore-not-found'], { peer: next });
     await lab.startPeer(String(first));
   });

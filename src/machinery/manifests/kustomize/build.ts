@@ -110,9 +110,11 @@ class Build {
     if (name === undefined) throw new ManifestMistake({ file: where }, 'there is no kustomization.yaml');
     const file = folder === '' ? name : `${folder}/${name}`;
     if (depth > depthMax) throw new ManifestMistake({ file }, 'this kustomization contains itself');
+    const content = this.#files.read(file);
+    if (!content) throw new ManifestMistake({ file }, `this ${this.#files.gap?.(file)?.why ?? 'is no file'}`);
     let read: ReturnType<typeof readYaml>;
     try {
-      read = readYaml(this.#files.read(file) ?? '', { places: true });
+      read = readYaml(content, { places: true });
     } catch (error) {
       if (!(error instanceof YamlComplaint)) throw error;
       throw new ManifestMistake({ file }, error.message);
@@ -124,6 +126,9 @@ class Build {
     if (unknown[0] !== undefined) {
       const why = `${listed(unknown)} ${unknown.length > 1 ? 'are' : 'is'} not supported here: write down what kubectl kustomize makes of it`;
       throw new ManifestMistake({ file, line: place!.at(unknown[0]).line }, why);
+    }
+    if (Object.entries(said).every(([key, member]) => about.includes(key) || member === null)) {
+      throw new ManifestMistake({ file }, 'this kustomization is empty');
     }
     for (const [key, member] of Object.entries(said)) {
       const { line } = place!.at(key);
@@ -150,8 +155,9 @@ class Build {
   }
 
   #file(path: string, context: Context, field: string, index?: number): Uint8Array {
-    const content = this.#files.read(this.#pathOf(path, context, field, index));
-    if (!content) throw this.#mistake(context, field, `${path} does not exist, or is larger than 1 MiB`, index);
+    const found = this.#pathOf(path, context, field, index);
+    const content = this.#files.read(found);
+    if (!content) throw this.#mistake(context, field, `${path} ${this.#files.gap?.(found)?.why ?? 'does not exist'}`, index);
     return content;
   }
 

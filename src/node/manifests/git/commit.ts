@@ -1,5 +1,5 @@
 /** Finds and reads the latest commit of a branch. Nothing of it is checked out, so no file of it means anything to git or to this machine. */
-import type { Files } from '../../../machinery/manifests/files.ts';
+import type { Files, Gap } from '../../../machinery/manifests/files.ts';
 import { isManifestFile } from '../../../machinery/manifests/reading.ts';
 import { NodeError } from '../../errors.ts';
 import type { Git } from './program.ts';
@@ -15,9 +15,12 @@ export interface Commit extends Head {
 }
 
 const branches = 'refs/heads/';
-/** Larger files are left out, and what does not fit into the whole. Manifests come first. */
-const fileBytesMax = 1 << 20;
+/** Larger files are not read, nor those that exceed the total. The source reports them if they may hold its manifests. */
+const fileBytesMax = 16 << 20;
 const allBytesMax = 32 << 20;
+/** Files up to this size are read first, so that a few large ones cannot crowd them out. */
+const smallBytesMax = 1 << 20;
+const lfsPointer = Buffer.from('version https://git-lfs.github.com/spec/');
 const subjectMax = 72;
 
 /** `branch`: left out for the repository's own. */
@@ -38,11 +41,19 @@ export async function fetchCommit(git: Git, url: string, { branch }: Head, signa
   const about = (await git.run([...here, 'log', '-1', '--format=%H %s', 'refs/kontiki/head'], signal)).toString();
   const [, hash = '', subject = ''] = /^(\S+) (.*)$/m.exec(about) ?? [];
   const tree = (await git.run([...here, 'ls-tree', '-r', '-l', '-z', '--full-tree', hash], signal)).toString();
-  const entries = chosen(tree);
+  const { entries, gaps } = chosen(tree);
   const names = entries.map(({ blob }) => `${blob}\n`).join('');
-  const contents = blobsIn(await git.run([...here, 'cat-file', '--batch'], signal, names));
+  const blobs = blobsIn(await git.run([...here, 'cat-file', '--batch'], signal, names));
+  if (blobs.length !== entries.length) throw new NodeError('GitFailed', `git gave ${blobs.length} of ${entries.length} files`);
+  const contents = new Map<string, Buffer>();
+  for (const [index, { path }] of entries.entries()) {
+    const blob = blobs[index]!;
+    if (blob.subarray(0, lfsPointer.length).equals(lfsPointer))
+      gaps.set(path, { why: 'is stored in Git LFS', mayBeDirectory: false });
+    else contents.set(path, blob);
+  }
   const shown = subject.replace(/\p{Cc}/gu, ' ').slice(0, subjectMax);
-  return { branch, hash, subject: shown, files: filesOf(new Map(entries.map(({ path }, index) => [path, contents[index]!]))) };
+  return { branch, hash, subject: shown, files: filesOf(contents, gaps) };
 }
 
 interface Entry {
@@ -51,19 +62,31 @@ interface Entry {
   bytes: number;
 }
 
-/** The files, without links and submodules. */
-function chosen(tree: string): Entry[] {
-  const files = tree.split('\0').flatMap((line) => {
-    const [, blob = '', size, path = ''] = /^100\d{3} blob (\S+) +(\d+)\t([\s\S]*)$/.exec(line) ?? [];
-    return blob && Number(size) <= fileBytesMax ? [{ path, blob, bytes: Number(size) }] : [];
-  });
-  let room = allBytesMax;
-  return files
-    .toSorted((a, b) => Number(isManifestFile(b.path)) - Number(isManifestFile(a.path)))
-    .filter(({ bytes }) => {
-      room -= bytes;
-      return room >= 0;
-    });
+/** Splits the output of `ls-tree` into the files to read and the rest. */
+function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
+  const gaps = new Map<string, Gap>();
+  const files: Entry[] = [];
+  for (const line of tree.split('\0').filter(Boolean)) {
+    const [, mode, blob = '', size, path = ''] = /^(\d+) \S+ (\S+) +(\S+)\t([\s\S]*)$/.exec(line) ?? [];
+    const bytes = Number(size);
+    if (mode === '120000') gaps.set(path, { why: 'is a symlink', mayBeDirectory: true });
+    else if (mode === '160000') gaps.set(path, { why: 'is a submodule', mayBeDirectory: true });
+    else if (!Number.isInteger(bytes)) throw new NodeError('GitFailed', `git cannot list a file of the commit: ${line}`);
+    else if (bytes > fileBytesMax) gaps.set(path, { why: `is larger than ${fileBytesMax >> 20} MiB`, mayBeDirectory: false });
+    else files.push({ path, blob, bytes });
+  }
+  const rank = ({ path, bytes }: Entry) => 2 * Number(bytes > smallBytesMax) + Number(!isManifestFile(path));
+  const entries: Entry[] = [];
+  let free = allBytesMax;
+  for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
+    if (file.bytes > free) {
+      gaps.set(file.path, { why: `exceeds the ${allBytesMax >> 20} MiB that are read of a commit`, mayBeDirectory: false });
+      continue;
+    }
+    free -= file.bytes;
+    entries.push(file);
+  }
+  return { entries, gaps };
 }
 
 /** `HASH blob SIZE`, a line break, the content and another line break for each. */
@@ -72,15 +95,16 @@ function blobsIn(output: Buffer): Buffer[] {
   for (let at = 0; at < output.length; ) {
     const end = output.indexOf(10, at);
     const size = Number(output.toString('latin1', at, end).split(' ')[2]);
+    if (end < 0 || !Number.isInteger(size)) throw new NodeError('GitFailed', 'git cannot read a file of the commit');
     blobs.push(output.subarray(end + 1, end + 1 + size));
     at = end + 1 + size + 1;
   }
   return blobs;
 }
 
-export function filesOf(contents: ReadonlyMap<string, Uint8Array>): Files {
+export function filesOf(contents: ReadonlyMap<string, Uint8Array>, gaps: ReadonlyMap<string, Gap> = new Map()): Files {
   const folders = new Map<string, Set<string>>([['', new Set()]]);
-  for (const path of contents.keys()) {
+  for (const path of [...contents.keys(), ...gaps.keys()]) {
     const parts = path.split('/');
     for (const [depth, name] of parts.entries()) {
       const folder = parts.slice(0, depth).join('/');
@@ -89,6 +113,7 @@ export function filesOf(contents: ReadonlyMap<string, Uint8Array>): Files {
   }
   return {
     read: (path) => contents.get(path),
+    gap: (path) => gaps.get(path),
     list: (folder) => folders.get(folder) && [...folders.get(folder)!],
   };
 }

@@ -1,8 +1,9 @@
 /** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules and the settings of people. */
 import { spawn } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorCode } from '../../../lib/errors.ts';
+import { removeScratchSync } from '../../../lib/removal.ts';
 import { NodeError } from '../../errors.ts';
 
 /** What a server needs to know of us. */
@@ -97,7 +98,7 @@ export class Git {
   }
 
   close(): void {
-    rmSync(this.#home, { recursive: true, force: true });
+    removeScratchSync(this.#home);
   }
 
   /** What it prints. Rejects with NodeError 'GitFailed' and its complaint, or with the signal's reason. */

@@ -4,12 +4,13 @@ import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
-import { manifestsBelow } from '../../../machinery/manifests/below.ts';
+import { contentsBelow } from '../../../machinery/manifests/below.ts';
 import { pathFrom } from '../../../machinery/manifests/files.ts';
 import { type RepositoryConfig, repositoryName } from '../../../machinery/settings/repositories.ts';
 import type { Secret } from '../../../machinery/types.ts';
 import type { WantedSource } from '../applying.ts';
-import type { RepositoryState } from '../keeper.ts';
+import { hashOf } from '../saved-files.ts';
+import type { RepositoryState } from '../survey.ts';
 import { type Commit, fetchCommit, latestHead } from './commit.ts';
 import { type Access, Git } from './program.ts';
 
@@ -29,6 +30,7 @@ export interface RepositoriesOptions {
 interface Known {
   config: RepositoryConfig;
   commit?: Commit;
+  fetchedMs?: number;
   trouble?: string;
 }
 
@@ -53,7 +55,7 @@ export class Repositories {
     this.#task.start();
   }
 
-  /** Other repositories may be configured. */
+  /** Fetches all repositories without waiting for the next poll. */
   now(): void {
     this.#task.now();
   }
@@ -71,14 +73,15 @@ export class Repositories {
     return this.#options.configured().map((config) => {
       const name = repositoryName(config);
       const known = this.#known.get(name);
-      const { commit, trouble } = isDeepStrictEqual(known?.config, config) ? known! : ({} as Partial<Known>);
+      const { commit, trouble, fetchedMs } = isDeepStrictEqual(known?.config, config) ? known! : ({} as Partial<Known>);
       const told = trouble && { trouble };
-      return { id: `git/${name}`, ...(commit && { wanted: { ...wantedOf(name, config, commit), ...told } }), ...told };
+      const read = commit && fetchedMs !== undefined && { wanted: { ...wantedCommit(name, config, commit), ...told }, fetchedMs };
+      return { id: `git/${name}`, mode: config.prune ?? 'confirm', ...read, ...told };
     });
   }
 
   async #look(signal: AbortSignal): Promise<void> {
-    const { configured, logger } = this.#options;
+    const { configured, logger, clock } = this.#options;
     const configs = configured();
     const names = configs.map(repositoryName);
     for (const name of this.#known.keys()) if (!names.includes(name)) this.#known.delete(name);
@@ -88,7 +91,9 @@ export class Repositories {
       const known: Known = isDeepStrictEqual(last?.config, config) ? { ...last!, config } : { config };
       const late = AbortSignal.timeout(fetchMsMax);
       try {
+        const startMs = clock.monotonicMs();
         known.commit = await this.#latest(config, known.commit, AbortSignal.any([signal, late]));
+        known.fetchedMs = startMs;
         delete known.trouble;
       } catch (error) {
         signal.throwIfAborted();
@@ -133,13 +138,19 @@ export class Repositories {
   }
 }
 
-function wantedOf(name: string, { path }: RepositoryConfig, { branch, hash, subject, files }: Commit): WantedSource {
+export function wantedCommit(
+  name: string,
+  { git, path }: RepositoryConfig,
+  { branch, hash, subject, files }: Commit,
+): WantedSource {
   const short = hash.slice(0, 8);
   return {
     id: `git/${name}`,
     version: `${hash}:${path}`,
     title: `${branch} ${short} (${subject})`,
     program: `${name} ${short}`,
-    manifests: () => manifestsBelow(files, pathFrom('', path) ?? ''),
+    // A URL may contain a token.
+    origins: [hashOf(Buffer.from(JSON.stringify([git, branch, path])))],
+    read: () => contentsBelow(files, pathFrom('', path) ?? ''),
   };
 }

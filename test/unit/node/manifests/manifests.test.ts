@@ -1,101 +1,12 @@
 /** Folders of manifests on two machines, and what the leader makes of them in a whole cluster. */
-import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { manifestLines } from '../../../../src/cli/machines/manifests-text.ts';
-import { silentLogger } from '../../../../src/lib/logger.ts';
-import { EventRecorder } from '../../../../src/machinery/client/events.ts';
 import * as r from '../../../../src/machinery/resources.ts';
-import { isReason } from '../../../../src/machinery/status.ts';
-import type { Deployment, KubeObject } from '../../../../src/machinery/types.ts';
-import { clusterOf } from '../../../../src/node/manifests/daemon-part.ts';
-import { FolderKeeper } from '../../../../src/node/manifests/folder-keeper.ts';
-import { ManifestsKeeper } from '../../../../src/node/manifests/keeper.ts';
-import { manifestStatus } from '../../../../src/node/manifests/report.ts';
+import type { Deployment } from '../../../../src/machinery/types.ts';
 import { memberKey } from '../../../../src/node/records/cluster-records.ts';
-import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
-
-const { signal } = new AbortController();
-const namespace = 'shop';
-
-interface Machine {
-  folder: string;
-  isAway?: boolean;
-  write(name: string, text: string, ageSeconds?: number): void;
-  /** Looks as often as it takes until a change counts. */
-  look(): Promise<void>;
-}
-
-interface World extends WholeCluster {
-  machines: Record<'a' | 'b', Machine>;
-  settings: { undo: boolean };
-  /** The machines look, and the leader does what there is to do. */
-  settle(): Promise<void>;
-  lines(): string[];
-}
-
-async function withFolders(run: (world: World) => Promise<void>): Promise<void> {
-  const root = mkdtempSync(join(tmpdir(), 'kontiki-manifests-'));
-  try {
-    await withWholeCluster(async (world) => {
-      const { store, clock, api, client } = world;
-      const machine = (nodeName: string): Machine => {
-        const folder = join(root, nodeName);
-        mkdirSync(folder);
-        const keeper = new FolderKeeper({ folder, nodeName, store, clock, logger: silentLogger });
-        return {
-          folder,
-          write(name, text, ageSeconds = 0) {
-            mkdirSync(dirname(join(folder, name)), { recursive: true });
-            writeFileSync(join(folder, name), text);
-            const seconds = clock.wallMs() / 1_000 - ageSeconds;
-            utimesSync(join(folder, name), seconds, seconds);
-          },
-          async look() {
-            for (let time = 0; time < 2; time++) await keeper.look(signal);
-          },
-        };
-      };
-      const machines = { a: machine('a'), b: machine('b') };
-      const members = Object.keys(machines).map((nodeName) => ({
-        type: 'put' as const,
-        key: memberKey(nodeName),
-        value: Buffer.from(JSON.stringify({ id: nodeName, nodeName, log: 'held' })),
-      }));
-      await store.write({ conditions: [], operations: members });
-      await client.create(r.namespaces, { metadata: { name: namespace } });
-      const settings = { undo: false };
-      const keeper = new ManifestsKeeper({
-        store,
-        cluster: clusterOf({ api, store, clock }),
-        repositories: () => ({ all: [], isComplete: true }),
-        onRepositories: () => () => undefined,
-        undo: () => settings.undo,
-        events: new EventRecorder({ client, component: 'manifests', clock, logger: silentLogger }),
-        clock,
-        logger: silentLogger,
-      });
-      keeper.start();
-      const settle = async () => {
-        for (const one of Object.values(machines)) if (!one.isAway) await one.look();
-        await clock.advance(25_000);
-      };
-      const lines = () => manifestLines(manifestStatus(store));
-      try {
-        await run({ ...world, machines, settings, settle, lines });
-      } finally {
-        await keeper.stop();
-      }
-    });
-  } finally {
-    rmSync(root, { recursive: true });
-  }
-}
-
-const map = (name: string, value = '1') =>
-  `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}, namespace: ${namespace}}\ndata:\n  value: "${value}"\n---\n`;
+import { map, namespace, withGitOps } from './gitops-world.ts';
 
 const deployment = (replicas: number, image = 'web:1') => `apiVersion: apps/v1
 kind: Deployment
@@ -109,17 +20,8 @@ spec:
 ---
 `;
 
-async function find<T extends KubeObject>({ client }: World, resource: r.Resource<T>, name: string): Promise<T | undefined> {
-  try {
-    return await client.get(resource, name, { namespace });
-  } catch (error) {
-    if (isReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
-}
-
 test('a definition, its objects and their namespace in one file, in any order', async () => {
-  await withFolders(async (world) => {
+  await withGitOps(async (world) => {
     const { machines, settle, lines, store } = world;
     const boat = 'apiVersion: example.com/v1\nkind: Boat\nmetadata: {name: one, namespace: sea}\n---\n';
     const definition = `apiVersion: apiextensions.k8s.io/v1
@@ -138,6 +40,7 @@ spec:
     assert.ok(store.get('/registry/example.com/boats/sea/one'));
     rmSync(join(machines.a.folder, 'sea.yaml'));
     await settle();
+    await world.confirm();
     await world.clock.advance(30_000);
     assert.is(store.get('/registry/example.com/boats/sea/one'), undefined);
     assert.equal(lines(), []);
@@ -145,17 +48,17 @@ spec:
 });
 
 test('what leaves a file goes, unless another file has it; a mistake changes nothing', async () => {
-  await withFolders(async (world) => {
+  await withGitOps(async (world) => {
     const { machines, settle, lines, client } = world;
     machines.a.write('one.yaml', map('a') + map('b') + map('c'));
     await settle();
-    const before = await find(world, r.configMaps, 'b');
+    const before = await world.find(r.configMaps, 'b');
     machines.a.write('one.yaml', map('a', '2'));
     machines.a.write('apps/two.yaml', map('b'));
     await settle();
-    assert.equal((await find(world, r.configMaps, 'a'))?.data, { value: '2' });
-    assert.is((await find(world, r.configMaps, 'b'))?.metadata.uid, before?.metadata.uid, 'it has only moved');
-    assert.is(await find(world, r.configMaps, 'c'), undefined);
+    assert.equal((await world.find(r.configMaps, 'a'))?.data, { value: '2' });
+    assert.is((await world.find(r.configMaps, 'b'))?.metadata.uid, before?.metadata.uid, 'it has only moved');
+    assert.is(await world.find(r.configMaps, 'c'), undefined);
 
     machines.a.write('one.yaml', `${map('d')}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: e: f\n`);
     await settle();
@@ -166,7 +69,7 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
     );
     await settle();
     assert.match(lines().join('\n'), /\n {2}one\.yaml:13: Service default\/web: .*99999/);
-    assert.ok((await find(world, r.configMaps, 'a')) && !(await find(world, r.configMaps, 'd')), 'nothing half done');
+    assert.ok((await world.find(r.configMaps, 'a')) && !(await world.find(r.configMaps, 'd')), 'nothing half done');
     const events = (await client.list(r.events, { namespace: 'default' })).items;
     assert.ok(events.some(({ reason, message }) => reason === 'ManifestsRefused' && message?.startsWith('one.yaml:13: ')));
 
@@ -177,13 +80,13 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
 });
 
 test('a Job that has changed runs again; one that the cluster refuses stays', async () => {
-  await withFolders(async (world) => {
+  await withGitOps(async (world) => {
     const { machines, settle, lines } = world;
     const job = (image: string, more = '') =>
       `apiVersion: batch/v1\nkind: Job\nmetadata: {name: once, namespace: ${namespace}}\nspec: {${more} template: {spec: {restartPolicy: Never, containers: [{name: c, image: "${image}"}]}}}\n`;
     const now = async () => {
       await settle();
-      const found = await find(world, r.jobs, 'once');
+      const found = await world.find(r.jobs, 'once');
       return [found?.metadata.uid, found?.spec?.template.spec?.containers[0]?.image];
     };
     machines.a.write('job.yaml', job('one'));
@@ -198,7 +101,7 @@ test('a Job that has changed runs again; one that the cluster refuses stays', as
 });
 
 test('changes by hand are shown, and put back if somebody wants it', async () => {
-  await withFolders(async (world) => {
+  await withGitOps(async (world) => {
     const { machines, settle, lines, client, settings, clock } = world;
     machines.a.write('web.yaml', deployment(2) + map('a') + map('b'));
     await settle();
@@ -220,27 +123,27 @@ test('changes by hand are shown, and put back if somebody wants it', async () =>
     machines.a.write('web.yaml', deployment(2) + map('a', '2') + map('b'));
     await settle();
     assert.equal(lines(), shown, 'a change elsewhere in the file brings nothing back');
-    const replicas = async () => ((await find(world, r.deployments, 'web')) as Deployment).spec?.replicas;
+    const replicas = async () => ((await world.find(r.deployments, 'web')) as Deployment).spec?.replicas;
     assert.is(await replicas(), 5);
     machines.a.write('web.yaml', deployment(2, 'web:2') + map('a', '2') + map('b'));
     await settle();
     assert.is(await replicas(), 2, 'a new manifest counts');
-    settings.undo = true;
+    settings.undoChanges = true;
     await client.patch(r.deployments, 'web', 'merge', { spec: { replicas: 7 } }, { namespace, fieldManager: 'kubectl-edit' });
     await clock.advance(25_000);
     assert.is(await replicas(), 2);
-    assert.ok(await find(world, r.configMaps, 'b'));
+    assert.ok(await world.find(r.configMaps, 'b'));
     assert.equal(lines(), ['manifests: web.yaml applied, 3 objects']);
     const scale = { namespace, subresource: 'scale' };
     await client.patch(r.deployments, 'web', 'merge', { spec: { replicas: 4 } }, scale);
     await clock.advance(25_000);
     assert.equal([await replicas(), lines().length], [4, 1], 'an autoscaler may do so');
-    assert.is((await find(world, r.configMaps, 'a'))?.metadata.labels?.mine, 'yes', 'what the file does not say is free');
+    assert.is((await world.find(r.configMaps, 'a'))?.metadata.labels?.mine, 'yes', 'what the file does not say is free');
   });
 });
 
 test('nothing is removed because a disk is not mounted, or a machine is away', async () => {
-  await withFolders(async (world) => {
+  await withGitOps(async (world) => {
     const { machines, settle, lines, store } = world;
     machines.a.write('apps/a.yaml', map('a'));
     machines.b.write('b.yaml', map('b'));
@@ -252,28 +155,31 @@ test('nothing is removed because a disk is not mounted, or a machine is away', a
     machines.b.isAway = true;
     await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('b') }] });
     await settle();
-    assert.ok((await find(world, r.configMaps, 'a')) && (await find(world, r.configMaps, 'b')));
+    assert.ok((await world.find(r.configMaps, 'a')) && (await world.find(r.configMaps, 'b')));
     assert.match(lines().join('\n'), /apps\/a\.yaml is missing, but its folder is missing or another one/);
     machines.a.write('b.yaml', '');
+    machines.a.write('apps/a.yaml', map('a'));
     await settle();
-    assert.is(await find(world, r.configMaps, 'b'), undefined, 'an empty file removes what another one had made');
+    await world.confirm();
+    assert.is(await world.find(r.configMaps, 'b'), undefined, 'an empty file drops what another one had made');
     rmSync(join(machines.a.folder, 'b.yaml'));
     await settle();
-    assert.is(await find(world, r.configMaps, 'b'), undefined, 'and the old one is forgotten');
+    assert.is(await world.find(r.configMaps, 'b'), undefined, 'and the old one is forgotten');
     rmSync(machines.a.folder, { recursive: true });
     renameSync(hidden, machines.a.folder);
     await settle();
     assert.equal(lines().at(0), 'manifests: apps/a.yaml applied, 1 object');
     rmSync(join(machines.a.folder, 'apps'), { recursive: true });
     await settle();
-    assert.is(await find(world, r.configMaps, 'a'), undefined);
+    await world.confirm();
+    assert.is(await world.find(r.configMaps, 'a'), undefined);
   });
 });
 
 test('the same file on several machines is one; of others the latest counts', async () => {
-  await withFolders(async (world) => {
+  await withGitOps(async (world) => {
     const { machines, settle, lines } = world;
-    const valueOfA = async () => (await find(world, r.configMaps, 'a'))?.data?.value;
+    const valueOfA = async () => (await world.find(r.configMaps, 'a'))?.data?.value;
     for (const one of Object.values(machines)) one.write('a.yaml', map('a'), 100);
     await settle();
     assert.equal(lines(), ['manifests: a.yaml applied, 1 object']);

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
-import { manifestsBelow } from '../../../../../src/machinery/manifests/below.ts';
+import { contentsBelow } from '../../../../../src/machinery/manifests/below.ts';
 import { filesOf } from '../../../../../src/node/manifests/git/commit.ts';
 
 const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n';
@@ -11,8 +11,8 @@ function build(kustomization: string, others: Record<string, string> = {}): stri
   const contents = Object.entries({ 'app/kustomization.yaml': kustomization, 'app/a.yaml': map, ...others });
   try {
     const files = filesOf(new Map(contents.map(([path, text]) => [path, Buffer.from(text)])));
-    return manifestsBelow(files, 'app')
-      .map(({ object, file, line }) => `${file}:${line} ${object.metadata.name}`)
+    return contentsBelow(files, 'app')
+      .manifests.map(({ object, file, line }) => `${file}:${line} ${object.metadata.name}`)
       .join(', ');
   } catch (error) {
     return errorMessage(error);
@@ -39,7 +39,7 @@ test('mistakes name the line, and what is not supported is no surprise', () => {
       '3: https://example.com/b.yaml is somewhere else: only files of the same repository are used',
     ],
     ['resources: [../../b.yaml]\n', '1: ../../b.yaml leads out of the repository'],
-    ['resources:\n- a.yaml\n- b.yaml\n', '3: b.yaml does not exist, or is larger than 1 MiB'],
+    ['resources:\n- a.yaml\n- b.yaml\n', '3: b.yaml does not exist'],
     ['resources: [../app]\n', ' this kustomization contains itself'],
     ['resources: [a.yaml]\npatches:\n- patch: "[{op: remove, path: /data}]"\n', '3: this patch needs a target'],
     ['resources: [a.yaml]\npatches:\n- target: {name: a}\n  patch: "[{op: remove, path: /data}]"\n', '3: '],

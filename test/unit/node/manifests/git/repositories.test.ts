@@ -9,7 +9,7 @@ import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import type { RepositoryConfig } from '../../../../../src/machinery/settings/repositories.ts';
 import { Repositories } from '../../../../../src/node/manifests/git/repositories.ts';
-import type { RepositoryState } from '../../../../../src/node/manifests/keeper.ts';
+import type { RepositoryState } from '../../../../../src/node/manifests/survey.ts';
 
 const map = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`;
 
@@ -82,7 +82,7 @@ test('the latest commit of a branch, as manifests or as a kustomization', async 
       'built/kustomization.yaml': 'resources: [../plain/a.yaml]\nnamePrefix: new-\n',
     });
     const names = ([state]: RepositoryState[]) =>
-      state?.wanted?.manifests().map(({ object, file }) => `${file} ${object.metadata.name}`);
+      state?.wanted?.read().manifests.map(({ object, file }) => `${file} ${object.metadata.name}`);
     const states = await next();
     assert.equal(names(states), ['plain/a.yaml a', 'plain/deeper/b.yaml b']);
     assert.is(states[0]?.id, 'git/home');
@@ -102,18 +102,56 @@ test('the latest commit of a branch, as manifests or as a kustomization', async 
   });
 });
 
+test('files up to 16 MiB are read; larger ones, symlinks, submodules and LFS pointers are reported', async () => {
+  const configs: RepositoryConfig[] = [{ git: '', path: 'app' }];
+  await withRepositories(configs, async (root, next) => {
+    const home = repositoryAt(join(root, 'home'));
+    const git = `file://${join(root, 'home')}`;
+    configs[0]!.git = git;
+    const comment = (mebibytes: number) => `#${'x'.repeat(mebibytes << 20)}\n`;
+    const first = home.commit('Begin', {
+      'app/large.yaml': map('large') + comment(2),
+      'app/huge.yaml': map('huge') + comment(16),
+      'app/video.mp4': comment(16),
+      'app/stored.yaml': 'version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n',
+      'built/kustomization.yaml': 'resources: [../app/link.yaml]\n',
+      'linked/a.yaml': map('a'),
+    });
+    symlinkSync('large.yaml', join(root, 'home', 'app', 'link.yaml'));
+    symlinkSync('../built/kustomization.yaml', join(root, 'home', 'linked', 'kustomization.yaml'));
+    home.git('add', '--all');
+    home.git('update-index', '--add', '--cacheinfo', `160000,${home.git('rev-parse', first)},app/vendor`);
+    home.git('commit', '--quiet', '--message', 'Link');
+    const { manifests, unread } = (await next())[0]!.wanted!.read();
+    assert.equal(
+      manifests.map(({ file }) => file),
+      ['app/large.yaml'],
+    );
+    assert.equal(unread, [
+      'app/huge.yaml is larger than 16 MiB',
+      'app/link.yaml is a symlink',
+      'app/stored.yaml is stored in Git LFS',
+      'app/vendor is a submodule',
+    ]);
+    for (const path of ['built', 'linked']) {
+      const [state] = await next(() => configs.splice(0, 1, { git, path }));
+      assert.throws(() => state?.wanted?.read(), /is a symlink/);
+    }
+  });
+});
+
 test('what cannot be read is told, without the password', async () => {
   const configs: RepositoryConfig[] = [{ git: 'http://127.0.0.1/a.git', path: '', secret: 'default/word' }];
   await withRepositories(configs, async (root, next) => {
     mkdirSync(join(root, 'own'));
-    assert.equal(await next(), [{ id: 'git/a', trouble: 'a password is only sent to https' }]);
+    assert.equal(await next(), [{ id: 'git/a', mode: 'confirm', trouble: 'a password is only sent to https' }]);
     repositoryAt(join(root, 'empty'));
     const git = `file://${join(root, 'empty')}`;
     assert.equal(await next(() => configs.splice(0, 1, { git, path: '' })), [
-      { id: 'git/empty', trouble: 'the repository is empty' },
+      { id: 'git/empty', mode: 'confirm', trouble: 'the repository is empty' },
     ]);
     const branch = await next(() => configs.splice(0, 1, { git, path: '', branch: 'none' }));
-    assert.equal(branch, [{ id: 'git/empty', trouble: 'there is no branch none' }]);
+    assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', trouble: 'there is no branch none' }]);
   });
 });
 

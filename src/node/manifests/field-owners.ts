@@ -1,0 +1,51 @@
+/** What the managed fields of a live object say about who wrote it. Pure. */
+import type { KubeObject } from '../../machinery/types.ts';
+import { hashOf } from './saved-files.ts';
+
+export const fieldManager = 'kontiki-manifests';
+/** Kontiki's own controllers write under this name, people under that of their client. */
+const controllers = 'kontiki';
+
+interface Entry {
+  manager?: string;
+  operation?: string;
+  subresource?: string;
+  time?: string;
+  fieldsV1?: { 'f:spec'?: Record<string, unknown> };
+}
+
+const entriesOf = ({ metadata }: KubeObject) => (metadata.managedFields ?? []) as readonly Entry[];
+
+const ownEntry = (live: KubeObject) =>
+  entriesOf(live).find(
+    ({ manager, operation, subresource }) => manager === fieldManager && operation === 'Apply' && !subresource,
+  );
+
+/** The hash of the fields that belong to us. Undefined: none do. */
+export function ownedBy(live: KubeObject): string | undefined {
+  const own = ownEntry(live);
+  return own && hashOf(Buffer.from(JSON.stringify(own.fieldsV1)));
+}
+
+/** The members of `spec` in which we own fields. */
+export const ownedSpec = (live: KubeObject): string[] =>
+  Object.keys(ownEntry(live)?.fieldsV1?.['f:spec'] ?? {}).flatMap((step) => (step.startsWith('f:') ? [step.slice(2)] : []));
+
+/** What an autoscaler decides is no change by hand. */
+export const isAutoscaled = (live: KubeObject): boolean =>
+  entriesOf(live).some(
+    ({ manager, subresource, fieldsV1 }) =>
+      manager === controllers && subresource === 'scale' && fieldsV1?.['f:spec']?.['f:replicas'] !== undefined,
+  );
+
+/** Whether a person or another tool owns fields. */
+export const hasOtherOwner = (live: KubeObject): boolean =>
+  entriesOf(live).some(({ manager, subresource }) => !subresource && manager !== fieldManager && manager !== controllers);
+
+/** Whether the cluster wrote the object when it was created and a manifest only later, as for the Namespace `default`. */
+export function isBuiltIn(live: KubeObject): boolean {
+  const isFirst = (entry: Entry | undefined) => entry?.time === live.metadata.creationTimestamp;
+  return (
+    !isFirst(ownEntry(live)) && entriesOf(live).some((one) => one.manager === controllers && !one.subresource && isFirst(one))
+  );
+}

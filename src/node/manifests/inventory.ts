@@ -1,0 +1,66 @@
+/** Changes of an inventory: who created an object, and which objects a new version drops. Pure. */
+import {
+  type AppliedSource,
+  type Doubt,
+  type DroppedObject,
+  keyOf,
+  type MadeObject,
+  type Provenance,
+} from './applied-sources.ts';
+
+export type Lineage = Pick<MadeObject, 'uid' | 'isCreated' | 'addedAt'>;
+
+/** Looks objects up in all inventories, so that an object keeps its lineage when it moves between files or sources. */
+export class Lineages {
+  readonly #byUid = new Map<string, MadeObject>();
+  /** The entries that have no UID. */
+  readonly #byKey = new Map<string, MadeObject>();
+  readonly #revision: number;
+
+  constructor(sources: readonly AppliedSource[], revision: number) {
+    this.#revision = revision;
+    for (const entry of sources.flatMap(({ objects, dropped }) => [...objects, ...dropped])) {
+      if (entry.uid === undefined) this.#byKey.set(keyOf(entry), entry);
+      else this.#byUid.set(entry.uid, entry);
+    }
+  }
+
+  /** The lineage of the object that exists with `uid`, or of one that does not exist yet. */
+  of(object: MadeObject, uid: string | undefined): Lineage {
+    if (uid === undefined) return { addedAt: this.#revision };
+    const known = this.#byUid.get(uid) ?? this.#byKey.get(keyOf(object));
+    if (!known) return { uid, isCreated: false, addedAt: this.#revision };
+    const { isCreated, addedAt = 0 } = known;
+    return { uid, addedAt, ...(isCreated !== undefined && { isCreated }) };
+  }
+}
+
+/** Why a version that came from `now` may not be the intended successor of the one from `before`. */
+export function doubtBetween(before: Provenance | undefined, now: Provenance): Doubt | undefined {
+  if (!before) return undefined;
+  if (before.clusterId !== now.clusterId) return 'restored';
+  if (!now.origins.some((origin) => before.origins.includes(origin))) return 'other-origin';
+  if ((now.mtimeMs ?? 0) < (before.mtimeMs ?? 0)) return 'older-file';
+  return now.emptyFiles.some((file) => !before.emptyFiles.includes(file)) ? 'emptied-file' : undefined;
+}
+
+/** Moves the objects whose keys are not in `wanted` to `dropped`, and forgets dropped objects that are wanted again. */
+export function dropping(
+  source: AppliedSource,
+  wanted: ReadonlySet<string>,
+  droppedAt: number,
+  doubt: Doubt | undefined,
+): AppliedSource {
+  const isWanted = (object: MadeObject) => wanted.has(keyOf(object));
+  const dropped = new Map(source.dropped.filter((object) => !isWanted(object)).map((object) => [keyOf(object), object]));
+  for (const { changed: _, ...object } of source.objects.filter((one) => !isWanted(one))) {
+    dropped.set(keyOf(object), { ...object, droppedAt, ...(doubt && { doubt }) });
+  }
+  return { ...source, objects: source.objects.filter(isWanted), dropped: [...dropped.values()] };
+}
+
+/** A restored inventory may list objects as dropped that the restore was meant to bring back. */
+export function afterRestore(source: AppliedSource, clusterId: string): AppliedSource {
+  if (!source.provenance || source.provenance.clusterId === clusterId) return source;
+  return { ...source, dropped: source.dropped.map((object): DroppedObject => ({ ...object, doubt: 'restored' })) };
+}

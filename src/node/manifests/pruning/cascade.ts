@@ -1,0 +1,58 @@
+/** Finds the objects that the cluster deletes along with another one. */
+import { mayBeOwned, objectOf, parseOwnership, prefixOf } from '../../../api/objects/stored-objects.ts';
+import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
+import type { KindDefinition } from '../../../machinery/kind.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
+import type { KubeObject } from '../../../machinery/types.ts';
+import type { StoreReader, StoreRecord } from '../../../store/types.ts';
+import { crdType, typeOf } from './protection.ts';
+
+/** The function is good for one plan: it indexes the owners of all objects at its first call. `store` shows values decrypted. */
+export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): (object: KubeObject) => KubeObject[] {
+  let owned: Map<string, StoreRecord[]> | undefined;
+  const below = (prefix: string) => store.list(prefix).records;
+
+  function contentOf(object: KubeObject): StoreRecord[] {
+    switch (typeOf(object)) {
+      case 'Namespace':
+        return kinds.filter(({ namespaced }) => namespaced).flatMap((kind) => below(prefixOf(kind, object.metadata.name)));
+      case crdType: {
+        const { group, names } = (object as CustomResourceDefinition).spec;
+        return below(`/registry/${group}/${names.plural}/`);
+      }
+      case 'PersistentVolumeClaim': {
+        const record = store.get(`/registry/core/persistentvolumes/${(object as PersistentVolumeClaim).spec?.volumeName}`);
+        const policy = record && (objectOf(record) as PersistentVolume).spec?.persistentVolumeReclaimPolicy;
+        return record && policy !== 'Retain' ? [record] : [];
+      }
+      default:
+        return [];
+    }
+  }
+
+  return (root) => {
+    owned ??= byOwner(below('/registry/'));
+    // The loop also visits the entries that it adds.
+    const found = new Map([[root.metadata.uid, root]]);
+    for (const [uid = '', object] of found) {
+      for (const record of [...contentOf(object), ...(owned.get(uid) ?? [])]) {
+        const dependent = objectOf(record);
+        found.set(dependent.metadata.uid, dependent);
+      }
+    }
+    return [...found.values()].slice(1);
+  };
+}
+
+function byOwner(records: readonly StoreRecord[]): Map<string, StoreRecord[]> {
+  const owned = new Map<string, StoreRecord[]>();
+  for (const record of records) {
+    if (!mayBeOwned(record.value)) continue;
+    for (const { uid } of parseOwnership(record.value, record.modRevision).ownerReferences ?? []) {
+      const dependents = owned.get(uid) ?? [];
+      owned.set(uid, dependents);
+      dependents.push(record);
+    }
+  }
+  return owned;
+}

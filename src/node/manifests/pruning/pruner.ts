@@ -1,0 +1,130 @@
+/** The leader's pruning: carries out the plan and confirmations, and reports what is left. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { inOrder } from '../../../machinery/manifests/order.ts';
+import { listed } from '../../../machinery/words.ts';
+import type { ClusterStore } from '../../../store/types.ts';
+import { type Inventory, nameOf, noteApplied, sourceName } from '../applied-sources.ts';
+import type { Cluster } from '../applying.ts';
+import type { Survey } from '../survey.ts';
+import { cascades } from './cascade.ts';
+import { type Action, type Decision, isAction, planPruning } from './plan.ts';
+import { planId, reportOf, waiting } from './plan-report.ts';
+import {
+  type Confirmation,
+  confirmationIn,
+  confirmationKey,
+  emptyReport,
+  type PruneReport,
+  pruneReport,
+  reportKey,
+  writeRecord,
+} from './records.ts';
+import { carryOut } from './removing.ts';
+import { Settling } from './settling.ts';
+
+/** A plan reads the owners of all objects. The next one waits for this multiple of the time that it took. */
+const pauseFactor = 20;
+const failuresMax = 10;
+
+export interface PrunerOptions {
+  store: ClusterStore;
+  cluster: Cluster;
+  /** Has all repositories fetched soon. */
+  refetch(): void;
+  record(type: 'Normal' | 'Warning', reason: string, text: string): void;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class Pruner {
+  readonly #options: PrunerOptions;
+  readonly #settling: Settling;
+  #nextPlanMs = 0;
+  /** Whether the next round should come soon. */
+  isUrgent = false;
+
+  constructor(options: PrunerOptions) {
+    this.#options = options;
+    this.#settling = new Settling(options.refetch);
+  }
+
+  async round(survey: Survey, signal: AbortSignal): Promise<void> {
+    const { store, cluster, clock } = this.#options;
+    const startMs = clock.monotonicMs();
+    const gate = this.#settling.check(survey, startMs);
+    const confirmation = confirmationIn(store);
+    const request = confirmation?.value.state === 'requested' ? confirmation : undefined;
+    const isPaused = !request && startMs < this.#nextPlanMs;
+    this.isUrgent = isPaused || (gate.isSettling && survey.sources.some(({ dropped }) => dropped.length > 0));
+    if (isPaused) return;
+    const plan = planPruning({
+      sources: survey.sources,
+      isComplete: gate.blockers.length === 0 && !gate.isSettling,
+      live: (object) => cluster.live(object)?.object,
+      cascade: cascades(store.local, cluster.kinds()),
+    });
+    this.#nextPlanMs = startMs + pauseFactor * (clock.monotonicMs() - startMs);
+
+    const id = request?.value.id ?? '';
+    const answer = (modRevision: number, value: Confirmation) =>
+      writeRecord(store, { key: confirmationKey, modRevision }, value, signal);
+    const isCurrent = id === planId(plan, survey.clusterId);
+    // A request is used up either way, so it never applies to a later plan. The write fails if the request was withdrawn.
+    const taken = request && (await answer(request.revision, { id, state: isCurrent ? 'running' : 'outdated' }));
+    const confirmed = isCurrent && taken !== undefined ? waiting(plan) : [];
+
+    const automatic = plan.filter(isAction).filter(({ hold }) => !hold);
+    const { finished, failures } = await this.#carryOut([...automatic, ...confirmed], signal);
+    const rest = plan.filter((decision) => decision.action !== 'forget' && !finished.has(decision));
+    await this.#store(survey.inventories, rest, signal);
+    await this.#report(rest.length > 0 ? reportOf(rest, survey, { ...gate, failures }) : emptyReport, signal);
+    const pruned = confirmed.filter((action) => finished.has(action)).length;
+    if (isCurrent && taken !== undefined) await answer(taken, { id, state: 'done', pruned, failures });
+  }
+
+  async #carryOut(actions: readonly Action[], signal: AbortSignal): Promise<{ finished: Set<Decision>; failures: string[] }> {
+    const { cluster, logger, record } = this.#options;
+    const finished = new Set<Decision>();
+    const failures: string[] = [];
+    const pruned: string[] = [];
+    // Objects go in the reverse order of applying, so a Namespace is last.
+    for (const { action } of inOrder(actions.map((action) => ({ object: action.live, action }))).reverse()) {
+      const outcome = await carryOut(action, cluster, logger, signal);
+      if (typeof outcome === 'object') failures.push(outcome.failure);
+      else finished.add(action);
+      if (outcome === 'done')
+        pruned.push(`${action.action === 'release' ? "the manifest's fields of " : ''}${nameOf(action.object)}`);
+    }
+    if (pruned.length > 0) record('Normal', 'ManifestsPruned', `pruned ${listed(pruned)}`);
+    return { finished, failures: failures.slice(0, failuresMax) };
+  }
+
+  async #store(inventories: readonly Inventory[], rest: readonly Decision[], signal: AbortSignal): Promise<void> {
+    const { store, record } = this.#options;
+    const bySource = Map.groupBy(rest, ({ source }) => source.id);
+    for (const { source, revision } of inventories) {
+      const dropped = (bySource.get(source.id) ?? []).map(({ object }) => object);
+      if (isDeepStrictEqual(dropped, source.dropped)) continue;
+      const isOver = source.version === '' && source.objects.length + dropped.length === 0;
+      const written = await noteApplied(store, source.id, isOver ? undefined : { ...source, dropped }, revision, signal);
+      if (isOver && written !== undefined)
+        record('Normal', 'ManifestsRemoved', `${sourceName(source.id)} is gone, and nothing of it is left to prune`);
+    }
+  }
+
+  async #report(report: PruneReport, signal: AbortSignal): Promise<void> {
+    const { store, record } = this.#options;
+    const before = pruneReport(store);
+    if (isDeepStrictEqual(report, before)) return;
+    await writeRecord(store, { key: reportKey }, report.pending.length > 0 ? report : undefined, signal);
+    const errorOf = ({ blockers, failures }: PruneReport) => blockers[0] ?? failures[0];
+    if (errorOf(report) !== undefined && errorOf(report) !== errorOf(before)) {
+      record('Warning', 'ManifestsNotPruned', `dropped objects are not pruned: ${errorOf(report)}`);
+    } else if (report.id !== '' && report.id !== before.id) {
+      const objects = report.pending.filter(({ action }) => action !== 'stay').map(({ object }) => object);
+      record('Warning', 'ManifestsNotPruned', `waiting for kontiki manifests prune: ${listed(objects)}`);
+    }
+  }
+}

@@ -1,0 +1,51 @@
+/** Carries out one decision of the plan. */
+import type { Logger } from '../../../lib/logger.ts';
+import { destroy, type RemovalReason } from '../../../lib/removal.ts';
+import { isReason, StatusError } from '../../../machinery/status.ts';
+import type { KubeObject } from '../../../machinery/types.ts';
+import { plain } from '../../../machinery/words.ts';
+import { nameOf } from '../applied-sources.ts';
+import type { Cluster } from '../applying.ts';
+import { fieldManager } from '../field-owners.ts';
+import type { Action } from './plan.ts';
+import { isKept } from './protection.ts';
+
+/** The action fails after this many conflicts with other writers, and a later plan has it again. */
+const attemptsMax = 5;
+
+/** `untouched`: the object is gone, replaced or kept by now, or would be invalid without the source's fields. */
+export type Outcome = 'done' | 'untouched' | { failure: string };
+
+export async function carryOut(action: Action, cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<Outcome> {
+  const { object, source, hold } = action;
+  const reason: RemovalReason = hold
+    ? { type: 'command', command: 'kontiki manifests prune' }
+    : { type: 'pruned', source: source.id };
+  const target = action.action === 'delete' ? nameOf(object) : `the fields of ${source.id} in ${nameOf(object)}`;
+  for (let attempt = 1; ; attempt++) {
+    const live = cluster.live(object)?.object;
+    if (!live || live.metadata.uid !== action.live.metadata.uid || isKept(live)) return 'untouched';
+    try {
+      await destroy(target, { reason, logger }, () => write(action, live, cluster, signal));
+      return 'done';
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      const failure = `${nameOf(object)}: ${plain(error.message)}`;
+      if (isReason(error, 'NotFound') || (action.action === 'release' && isReason(error, 'Invalid'))) return 'untouched';
+      if (!isReason(error, 'Conflict') || attempt === attemptsMax) return { failure };
+    }
+  }
+}
+
+/** The preconditions make sure that nobody has replaced the object or marked it as kept since it was checked. */
+function write({ action, object }: Action, live: KubeObject, cluster: Cluster, signal: AbortSignal): Promise<unknown> {
+  const { resource, namespace, name } = object;
+  const { uid = '', resourceVersion = '' } = live.metadata;
+  const preconditions = { uid, resourceVersion };
+  const options = { ...(namespace && { namespace }), signal };
+  const client = cluster.client('manifests');
+  if (action === 'delete') return client.delete(resource, name, { ...options, preconditions, propagationPolicy: 'Background' });
+  const apiVersion = resource.group ? `${resource.group}/${resource.version}` : resource.version;
+  const noFields = { apiVersion, kind: resource.kind, metadata: { name, ...(namespace && { namespace }), ...preconditions } };
+  return client.patch(resource, name, 'apply', noFields, { ...options, fieldManager });
+}

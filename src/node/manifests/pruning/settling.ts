@@ -1,0 +1,51 @@
+/** Decides when the sources are known to be current, so that a dropped object cannot be on its way to another one. */
+import { keyOf } from '../applied-sources.ts';
+import type { Survey } from '../survey.ts';
+import type { PruneReport } from './records.ts';
+
+/** The time for a dropped object to show up in another file or repository. */
+const settleMs = 10_000;
+/** What is still under way after this time is reported as an error. */
+const busyMsMax = 130_000;
+const blockersMax = 10;
+
+/** Pruning is allowed when there is neither. */
+export type Gate = Pick<PruneReport, 'blockers' | 'isSettling'>;
+
+/** Its state is only in memory, so a new leader waits and fetches again. */
+export class Settling {
+  readonly #refetch: () => void;
+  #dropped = new Set<string>();
+  #situation = '';
+  #settledMs = 0;
+  #refetchedFor: number | undefined;
+  #busySinceMs: number | undefined;
+
+  /** `refetch` has all repositories fetched soon. */
+  constructor(refetch: () => void) {
+    this.#refetch = refetch;
+  }
+
+  /** The wait starts over with each drop, each source that comes or goes, and when the last error is fixed. After it all repositories must be fetched. */
+  check({ sources, blockers, busy, fetchedMs }: Survey, nowMs: number): Gate {
+    const dropped = sources.flatMap(({ id, dropped }) => dropped.map((object) => `${id} ${keyOf(object)} ${object.droppedAt}`));
+    const situation = JSON.stringify([
+      blockers.length > 0,
+      sources.filter(({ state }) => state === 'present').map(({ id }) => id),
+    ]);
+    const isDisturbed = situation !== this.#situation || dropped.some((one) => !this.#dropped.has(one));
+    if (isDisturbed) this.#settledMs = nowMs + settleMs;
+    this.#dropped = new Set(dropped);
+    this.#situation = situation;
+    this.#busySinceMs = busy.length > 0 ? (this.#busySinceMs ?? nowMs) : undefined;
+    const errors = nowMs - (this.#busySinceMs ?? nowMs) > busyMsMax ? [...blockers, ...busy] : blockers;
+    if (errors.length > 0) return { blockers: errors.slice(0, blockersMax), isSettling: false };
+    const isFetched = fetchedMs >= this.#settledMs;
+    const isDue = nowMs >= this.#settledMs;
+    if (isDue && !isFetched && dropped.length > 0 && this.#refetchedFor !== this.#settledMs) {
+      this.#refetchedFor = this.#settledMs;
+      this.#refetch();
+    }
+    return { blockers: [], isSettling: !isDue || !isFetched || busy.length > 0 };
+  }
+}
