@@ -16,6 +16,7 @@ import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import { addReplicaCommands } from './replica-commands.ts';
 import { contentPath, found, lookMs, type VolumeOptions as Options, volumeOf, waitText } from './volume-access.ts';
@@ -40,6 +41,7 @@ export function addVolumeCommands(program: Command): void {
     .addHelpText('after', moveHelp)
     .action(move);
   addReplicaCommands(command);
+  addEvacuateCommand(volume);
   command('backup <claim> <file>', "save the content of a claim's volume while pods use it (-: to standard output)")
     .addHelpText('after', backupHelp)
     .action(backup);

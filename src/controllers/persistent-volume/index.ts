@@ -195,8 +195,8 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const annotations =
       (claim && backupChange(volume, claim)) ?? retentionChange(volume, claim, storageClass, context.options.trashRetention);
     if (annotations) {
-      const { name, uid } = volume.metadata;
-      await client.patch(r.persistentVolumes, name, 'merge', { metadata: { uid, annotations } }, { signal });
+      const { name, resourceVersion } = volume.metadata;
+      await client.patch(r.persistentVolumes, name, 'merge', { metadata: { resourceVersion, annotations } }, { signal });
       return;
     }
     const next = planVolume(volume, claim, hasNode);

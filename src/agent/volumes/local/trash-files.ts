@@ -34,9 +34,13 @@ export interface TrashEntry {
 
 const trashName = /^([^.].*?)(\.ext4|\.raw)\.trash$/;
 
+const namesIn = (folder: string) => ifThere(() => readdirSync(folder)) ?? [];
+
+export const isTrashEmpty = (folder: string): boolean => !namesIn(folder).some((name) => trashName.test(name));
+
 /** Oldest first. */
 export function readTrash(folder: string): TrashEntry[] {
-  const entries = (ifThere(() => readdirSync(folder)) ?? []).flatMap((name): TrashEntry[] => {
+  const entries = namesIn(folder).flatMap((name): TrashEntry[] => {
     const [, start, ending] = trashName.exec(name) ?? [];
     const file = join(folder, name);
     const found = start === undefined ? undefined : statSync(file, { throwIfNoEntry: false });

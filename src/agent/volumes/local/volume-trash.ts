@@ -16,7 +16,7 @@ import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
 import type { RoomUser } from './room-shares.ts';
 import { TrashClock } from './trash-clock.ts';
-import { oldestEntries, readTrash, recordFile, type TrashEntry, type TrashRecord, trashSuffix } from './trash-files.ts';
+import { isTrashEmpty, oldestEntries, readTrash, recordFile, type TrashEntry, type TrashRecord, trashSuffix } from './trash-files.ts';
 import { trashFloor, trashPollMs } from './trash-space.ts';
 import { sizeOf, sync } from './volume-files.ts';
 
@@ -37,8 +37,8 @@ export interface VolumeTrashOptions {
 
 export type DeletedVolume = Pick<TrashRecord, 'volume' | 'claim' | 'retentionMs'>;
 
-/** How often entries are checked for expiry. */
-const expiryIntervalMs = 30_000;
+/** The pause while the trash is empty, and after a failure. */
+const idleMs = 30_000;
 /** A crash delays expiry by at most this. */
 const saveIntervalMs = 10 * 60_000;
 const timeoutMs = 10 * 60_000;
@@ -66,12 +66,14 @@ export class VolumeTrash {
   readonly #turns = new InTurn();
   /** Spares a node without trash all polling. */
   #isEmpty: boolean;
+  /** When the next entry expires, by the trash clock. 0: unknown. */
+  #nextExpiryMs = 0;
   #filled = new AbortController();
 
   constructor(options: VolumeTrashOptions) {
     this.#options = options;
     this.#clock = new TrashClock(options.folder, options.clock);
-    this.#isEmpty = readTrash(options.folder).length === 0;
+    this.#isEmpty = isTrashEmpty(options.folder);
   }
 
   /** Oldest first. */
@@ -105,6 +107,7 @@ export class VolumeTrash {
         return false;
       }
       this.#isEmpty = false;
+      this.#nextExpiryMs = 0;
       logger.info({ file, ...deleted }, 'moved a deleted volume to the trash');
       const args = ['-e', punchUnwritten, file, String(callNumbers().fallocate)];
       const { exitCode, stderr } = await executor.run('perl', args, { timeoutMs });
@@ -146,7 +149,7 @@ export class VolumeTrash {
 
   /** False when the trash does not have it. */
   async erase(handle: string, reason: RemovalReason): Promise<boolean> {
-    if (this.#isEmpty) return false;
+    if (!(await this.has(handle))) return false;
     return this.#inTurn(async () => {
       const entry = readTrash(this.#options.folder).find((each) => each.handle === handle);
       if (entry) await this.#erase(entry.file, reason);
@@ -164,6 +167,8 @@ export class VolumeTrash {
       const { folder, executor, onYield } = this.#options;
       const { spare, usable, type } = await this.#space();
       const entries = readTrash(folder);
+      // The daemon or a person may have removed them.
+      this.#isEmpty = entries.length === 0;
       const yielding = oldestEntries(entries, (bytes <= usable + allocated(entries) ? bytes : 0) - spare);
       for (const entry of yielding) {
         await this.#erase(entry.file, { type: 'disk-pressure' });
@@ -179,17 +184,14 @@ export class VolumeTrash {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     const onError = (error: unknown) => logger.warn({ error }, 'maintaining the volume trash failed; trying again');
-    let [expiredMs, savedMs] = [Number.NEGATIVE_INFINITY, clock.monotonicMs()];
+    let savedMs = clock.monotonicMs();
     while (!signal.aborted) {
       if (this.#filled.signal.aborted) this.#filled = new AbortController();
-      let waitMs = expiryIntervalMs;
+      let waitMs = idleMs;
       try {
         await this.makeRoom();
+        if (this.#clock.nowMs() >= this.#nextExpiryMs) await this.#expire();
         if (!this.#isEmpty) waitMs = trashPollMs((await this.#space()).spare);
-        if (clock.monotonicMs() - expiredMs >= expiryIntervalMs) {
-          expiredMs = clock.monotonicMs();
-          await this.#expire();
-        }
         if (clock.monotonicMs() - savedMs >= saveIntervalMs) {
           savedMs = clock.monotonicMs();
           await this.#saveClock();
@@ -204,13 +206,13 @@ export class VolumeTrash {
 
   #expire(): Promise<void> {
     return this.#inTurn(async () => {
-      const entries = readTrash(this.#options.folder);
-      // The daemon or a person may have removed files.
-      this.#isEmpty = entries.length === 0;
-      for (const { file, record } of entries) {
-        if (record && this.#clock.nowMs() - record.trashedAtMs >= record.retentionMs)
-          await this.#erase(file, { type: 'retention', setting: 'volumes.trashRetention' });
+      let nextMs = Number.POSITIVE_INFINITY;
+      for (const { file, record } of readTrash(this.#options.folder)) {
+        const expiresMs = record ? record.trashedAtMs + record.retentionMs : Number.POSITIVE_INFINITY;
+        if (expiresMs > this.#clock.nowMs()) nextMs = Math.min(nextMs, expiresMs);
+        else await this.#erase(file, { type: 'retention', setting: 'volumes.trashRetention' });
       }
+      this.#nextExpiryMs = nextMs;
     });
   }
 
@@ -227,7 +229,7 @@ export class VolumeTrash {
 
   async #dropRecord(file: string): Promise<void> {
     await removeScratch(recordFile(file));
-    this.#isEmpty = readTrash(this.#options.folder).length === 0;
+    this.#isEmpty = isTrashEmpty(this.#options.folder);
     if (this.#isEmpty) await this.#clock.discard();
   }
 

@@ -16,8 +16,10 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../../../src/machinery/resources.ts';
+import { copiesAnnotation, copiesText, firstCopy } from '../../../../../src/machinery/volumes/copies.ts';
 import { fullInMs } from '../../../../../src/machinery/volumes/filling-up.ts';
 import { localFinalizer, localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
+import { isMissing } from '../../../../../src/machinery/volumes/lost.ts';
 import { copyOf } from '../../../../../src/machinery/volumes/snapshots.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { nodeNamed } from '../../../controllers/cluster.ts';
@@ -42,8 +44,9 @@ async function withVolumes(
     remove: async (handle: string) => removed.push(handle) > 0,
     moveToTrash: async (handle: string) => removed.push(`${handle} to the trash`) > 0,
     makeRoomForReplica: async () => {},
-    trash: { run: async () => {}, bytes: () => 0 },
-    has: async () => true,
+    trash: { run: async () => {}, bytes: () => 0, has: async (handle: string) => handle === 'trashed' },
+    restore: async (handle: string) => removed.push(`${handle} from the trash`),
+    has: async (handle: string) => handle !== 'trashed' || removed.includes('trashed from the trash'),
     used: async () => new Map(),
     copies: { adopt: async () => {}, isResting: async () => false, forget: async () => {} },
     snapshots: { tidy: async () => {} },
@@ -167,6 +170,44 @@ test('files below /tmp go with their volume, unless another volume has them or t
         removed.filter((path) => path.startsWith('/')),
         ['/tmp/data/'],
       );
+    },
+  ));
+
+test('the second replica goes to the trash when its volume was deleted, but not when it only vanishes', () =>
+  withVolumes(
+    async () => 1,
+    async (client, clock, removed) => {
+      const copies = copiesText({ ...firstCopy('two', 2), current: ['two', 'one'] });
+      for (const name of ['vanished', 'deleted']) {
+        const finalizers = name === 'deleted' ? [localFinalizer] : [];
+        await client.create<PersistentVolume>(persistentVolumes, {
+          metadata: { name, annotations: { [localSize]: '1', [copiesAnnotation]: copies }, finalizers },
+          spec: { csi: localSource(name, 'two'), persistentVolumeReclaimPolicy: 'Delete' },
+          status: { phase: 'Released' },
+        });
+        await clock.advance(1_000);
+        await client.delete(persistentVolumes, name);
+      }
+      await clock.advance(10_000);
+      assert.equal(removed, [], 'the node that answers for it goes first');
+      await client.patch(persistentVolumes, 'deleted', 'merge', { metadata: { finalizers: [] } });
+      await clock.until(() => removed.length > 0, 'it is trashed');
+      assert.equal(removed, ['deleted to the trash']);
+    },
+  ));
+
+test('a volume that a restored snapshot of the cluster brings back leaves the trash', () =>
+  withVolumes(
+    async () => 1,
+    async (client, clock, removed) => {
+      await client.create<PersistentVolume>(persistentVolumes, {
+        metadata: { name: 'trashed', annotations: { [localSize]: '1' } },
+        spec: { csi: localSource('trashed', 'one') },
+        status: { phase: 'Bound' },
+      });
+      await clock.until(() => removed.length > 0, 'it is taken out');
+      await clock.advance(1_000);
+      assert.equal([removed, isMissing(client.find(persistentVolumes, 'trashed')!)], [['trashed from the trash'], false]);
     },
   ));
 
