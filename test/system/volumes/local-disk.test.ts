@@ -182,6 +182,7 @@ test('how much a volume holds is written to it, when that has changed', async ()
     copies: { adopt: async () => {}, isResting: async () => false },
     snapshots: { tidy: async () => {} },
     devices: { release: async () => {} },
+    trash: { run: async () => {}, bytes: () => 0 },
     room: { release: async () => {}, share: async () => {}, free: async () => 0, list: () => [] },
   };
   const metadata = { name: 'db', annotations: { [localSize]: String(1000 * mebibyte) } };

@@ -205,9 +205,21 @@ test('a machine that sees an old state asks before it deletes a volume that rest
     await until('it has asked', () => asked.includes('late'));
     await new Promise((resolve) => setImmediate(resolve));
     assert.ok(filesOf('one').includes('late.ext4.resting'));
+    await until('the other node misses it', () => annotations('late')[missingFile]);
+    client.get = (async (_resource: unknown, name: string) => {
+      asked.push('while it is missing');
+      return volumeNamed(name);
+    }) as never;
+    // The second question follows the decision about the first.
+    for (const count of [1, 2]) {
+      await annotate('late', { count: String(count) });
+      await until('it has asked again', () => asked.filter((what) => what === 'while it is missing').length >= count);
+    }
+    assert.ok(filesOf('one').includes('late.ext4.resting'));
   } finally {
     client.get = get;
   }
+  writeFileSync(join(machines.get('two')!.folder, 'late.ext4'), 'arrived');
   await annotate('late', { again: 'true' });
   await until('it is elsewhere indeed', () => !filesOf('one').includes('late.ext4.resting'));
 });

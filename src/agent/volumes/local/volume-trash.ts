@@ -16,7 +16,15 @@ import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
 import type { RoomUser } from './room-shares.ts';
 import { TrashClock } from './trash-clock.ts';
-import { isTrashEmpty, oldestEntries, readTrash, recordFile, type TrashEntry, type TrashRecord, trashSuffix } from './trash-files.ts';
+import {
+  isTrashEmpty,
+  oldestEntries,
+  readTrash,
+  recordFile,
+  type TrashEntry,
+  type TrashRecord,
+  trashSuffix,
+} from './trash-files.ts';
 import { trashFloor, trashPollMs } from './trash-space.ts';
 import { sizeOf, sync } from './volume-files.ts';
 
