@@ -5,6 +5,7 @@ import type { BackupSettings } from '../lib/places/index.ts';
 import { type ImageNodes, imageNodesPath, type KeptTag, keptTagPath } from '../machinery/pods/tag-digests.ts';
 import { type Status, StatusError, serviceUnavailable } from '../machinery/status.ts';
 import { type BackupKey, backupKeyPath, backupSettingsPath } from '../machinery/volumes/backups.ts';
+import type { CopyState } from './mirror/history.ts';
 import type { Way } from './mirror/process-calls.ts';
 
 /** The answer to a GET request to another machine's agent. Rejects with a StatusError when there is none. */
@@ -30,6 +31,14 @@ export const wayReader =
     const path = `/api/v1/nodes/${encodeURIComponent(node)}/proxy/volumes/${volume}/way/${term}`;
     const { host, port, key } = JSON.parse(await textOf(await read(apiSocket, path, `node ${node}`, signal)));
     return { host, port, key: Buffer.from(key, 'hex') };
+  };
+
+/** What another node's disk has of a replicated volume; undefined: no replica. */
+export const replicaStateReader =
+  (apiSocket: string) =>
+  async (node: string, volume: string, signal: AbortSignal): Promise<CopyState | undefined> => {
+    const path = `/api/v1/nodes/${encodeURIComponent(node)}/proxy/volumes/${volume}/replica`;
+    return (JSON.parse(await textOf(await read(apiSocket, path, `node ${node}`, signal))) as { state?: CopyState }).state;
   };
 
 export const recipientReader =

@@ -1,7 +1,7 @@
 /** The volumes of this machine: local ones with their backups, and those of storage drivers. */
 import { join } from 'node:path';
 import { abortable } from '../../lib/deferred.ts';
-import { nodeReader, recipientReader, settingsReader, wayReader } from '../api-questions.ts';
+import { nodeReader, recipientReader, replicaStateReader, settingsReader, wayReader } from '../api-questions.ts';
 import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
 import { MirrorProcess, mirrorPort } from '../mirror/mirror-process.ts';
 import { Mirrors } from '../mirror/mirrors.ts';
@@ -38,6 +38,7 @@ export function composeVolumes(
     volumes: folder,
     copies: join(dataDir, copiesFolder),
     executor,
+    logger,
   });
   const mirrors = new Mirrors({
     nodeName,
@@ -45,6 +46,9 @@ export function composeVolumes(
     client,
     clock,
     logger,
+    events,
+    signal,
+    askState: replicaStateReader(options.apiSocket),
     askWay: wayReader(options.apiSocket),
     takeFile: (handle) => localDisk.giveFile(handle, process.folder),
   });

@@ -1,4 +1,4 @@
-/** Brings a copy up to date while the volume is written to: compares parts of it by checksums and sends those that differ. */
+/** Compares replicas by checksums while the volume is written to: to bring one up to date, or only to find differences. */
 import { hash } from 'node:crypto';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { isZero } from '../../lib/file-bytes.ts';
@@ -64,6 +64,58 @@ async function comparePiece({ copy, link, locks }: Comparison, at: number, lengt
     link.send(isZero(data) ? { type: 'zero', at, length } : { type: 'write', at, data });
     await link.drained();
   });
+}
+
+/** Empty for a part that cannot be read, which so differs from every readable one. */
+export function digestOf(copy: VolumeCopy, at: number, length: number): Promise<Buffer> {
+  return copy.read(at, length).then(
+    (data) => hash('sha256', data, 'buffer'),
+    () => Buffer.alloc(0),
+  );
+}
+
+/** A part of a volume to scrub: `bytes` of data at most, from the offset `from` on. */
+export interface ScrubSlice {
+  from: number;
+  bytes: number;
+  bytesPerSecond: number;
+}
+
+export interface ScrubbedSlice {
+  /** Where the next slice begins; undefined at the end of the volume. */
+  next: number | undefined;
+  /** The size of the pieces that differ from the writer's, by node. */
+  differing: Record<string, number>;
+}
+
+/** Compares the disks where the volume was ever written, and changes nothing. Rejects when a connection ends. */
+export async function scrub(
+  { copy, links, locks }: { copy: VolumeCopy; links: ReadonlyMap<string, CopyLink>; locks: RangeLocks },
+  { from, bytes, bytesPerSecond }: ScrubSlice,
+  { clock, signal }: Pick<FillPace, 'clock' | 'signal'>,
+): Promise<ScrubbedSlice> {
+  const differing = Object.fromEntries([...links.keys()].map((node) => [node, 0]));
+  for (const link of links.values()) link.send({ type: 'drop-cache' });
+  await copy.dropCache();
+  const written = [...copy.regions.marks.keys()].filter((region) => copy.regions.marks[region] !== 0);
+  let done = 0;
+  for (const { at, length } of piecesOf(written, copy.regions.bytes, copy.size)) {
+    if (at < from) continue;
+    if (done >= bytes) return { next: at, differing };
+    const pause = delay(clock, (length / bytesPerSecond) * 1_000, signal);
+    const compared = locks.run(at, length, async () => {
+      const own = digestOf(copy, at, length);
+      const compare = async ([node, link]: [string, CopyLink]) => {
+        const answer = await link.ask((id) => ({ type: 'digest', id, at, length }));
+        if (answer.type !== 'digest' || answer.digest.length === 0 || !(await own).equals(answer.digest))
+          differing[node]! += length;
+      };
+      await Promise.all([own, ...[...links].map(compare)]);
+    });
+    await Promise.all([compared, pause]);
+    done += length;
+  }
+  return { next: undefined, differing };
 }
 
 function* piecesOf(regions: readonly number[], regionBytes: number, size: number): Generator<{ at: number; length: number }> {

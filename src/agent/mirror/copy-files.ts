@@ -4,18 +4,18 @@
  */
 import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
-import { type FileHandle, mkdir, open, readFile, rm, stat, statfs } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { errorCode } from '../../lib/errors.ts';
+import { ignoring } from '../../lib/errors.ts';
 import { writeAll } from '../../lib/file-bytes.ts';
-import { writeAtomic } from '../host/atomic-file.ts';
 import { runOn } from './file-commands.ts';
 import { giveRoom, takeRoom } from './file-room.ts';
-import { type CopyState, Regions, regionBytes } from './regions.ts';
+import type { CopyState } from './history.ts';
+import { Regions, regionBytes } from './regions.ts';
+import { readState, writeState } from './state-file.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
-const endings = ['', '.marks', '.json'];
 const run = promisify(execFile);
 
 /** Prints where the file has data: the beginning and the end of each part. */
@@ -24,8 +24,15 @@ const dataParts = `
   my ($at, $size) = (0, -s $file);
   while (defined(my $data = sysseek($file, $at, 3))) { last if $data >= $size; $at = sysseek($file, $data, 4); print $data + 0, " $at\\n" }`;
 
+interface Opened {
+  file: FileHandle;
+  marks: FileHandle;
+  size: number;
+}
+
 export class CopyFiles implements VolumeCopy {
   readonly regions: Regions;
+  readonly #path: string;
   readonly #file: FileHandle;
   readonly #marks: FileHandle;
   /** Those under way. */
@@ -34,43 +41,56 @@ export class CopyFiles implements VolumeCopy {
   #failure: unknown;
   #size: number;
 
-  private constructor(file: FileHandle, marks: FileHandle, size: number, regions: Regions) {
+  private constructor(path: string, { file, marks, size }: Opened, state: CopyState, noted: Uint32Array) {
+    this.#path = path;
     this.#file = file;
     this.#marks = marks;
     this.#size = size;
-    this.regions = regions;
+    const store = {
+      writeState: (next: CopyState) => writeState(`${path}.json`, next, this.#size),
+      writeMarks: (first: number, changed: Uint32Array) => writeMarks(marks, first, changed),
+    };
+    this.regions = new Regions(store, state, noted);
   }
 
-  /** `state`: of a copy that is made now, from the file that is there or an empty one. Undefined when there is none. */
-  static async open(folder: string, name: string, state?: CopyState): Promise<CopyFiles | undefined> {
+  /**
+   * `fresh`: the state of a replica that is made now, from the file that is there or an empty one. Undefined when there is no replica. One whose
+   * file is missing or too short is lost, never empty: it opens with `common` 0.
+   */
+  static async open(folder: string, name: string, fresh?: CopyState): Promise<CopyFiles | undefined> {
     const path = join(folder, name);
     const known = await readState(`${path}.json`);
-    if (!known && !state) return undefined;
+    if (!known && !fresh) return undefined;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     const { O_RDWR, O_CREAT } = constants;
     const file = await open(path, O_RDWR | O_CREAT, 0o600);
     const marks = await open(`${path}.marks`, O_RDWR | O_CREAT, 0o600);
     const { size } = await file.stat();
-    const store = {
-      writeState: (next: CopyState) => writeAtomic(`${path}.json`, JSON.stringify(next)),
-      async writeMarks(first: number, changed: Uint32Array) {
-        await writeAll(marks, new Uint8Array(changed.buffer, changed.byteOffset, changed.byteLength), first * 4);
-        await marks.datasync();
-      },
-    };
-    if (!known && state) {
-      const noted = await regionsWithData(path, size);
-      if (noted.length > 0) await store.writeMarks(0, noted);
-      await store.writeState(state);
+    let noted = await readMarks(marks);
+    let state = known?.state ?? fresh!;
+    // Release 6004f112 did not note the size, but its marks tell where there was data.
+    const sizeMin = Math.max(1, known?.size ?? 0, noted.findLastIndex((mark) => mark !== 0) * regionBytes + 1);
+    if (known && state.common > 0 && size < sizeMin) state = { term: state.term, line: state.line, common: 0 };
+    if (!known || noted.length === 0) {
+      // Without marks, any region may have changed lately.
+      noted = known ? new Uint32Array(Math.ceil(size / regionBytes)).fill(state.common + 1) : await regionsWithData(path, size);
+      await marks.truncate(0);
+      await writeMarks(marks, 0, noted);
     }
-    const bytes = await marks.readFile();
-    const read = new Uint32Array(bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + (bytes.length & ~3)));
-    return new CopyFiles(file, marks, size, new Regions(store, known ?? state!, read));
+    if (state !== known?.state) await writeState(`${path}.json`, state, size);
+    return new CopyFiles(path, { file, marks, size }, state, noted);
   }
 
-  static async remove(folder: string, name: string): Promise<void> {
-    // Without its state it is no copy any more.
-    for (const ending of endings.toReversed()) await rm(join(folder, name + ending), { force: true });
+  /** Deletes the files about a replica. Its data file is the agent's to move or delete. */
+  static async forget(folder: string, name: string): Promise<void> {
+    for (const ending of ['.json', '.marks']) await rm(join(folder, name + ending), { force: true });
+  }
+
+  /** Whether the open file is still the one in the directory, and not shorter than it was. */
+  async isInPlace(): Promise<boolean> {
+    const size = this.#size;
+    const [opened, found] = await Promise.all([this.#file.stat(), stat(this.#path).catch(ignoring('ENOENT'))]);
+    return found?.ino === opened.ino && opened.size >= size;
   }
 
   get size(): number {
@@ -131,11 +151,15 @@ export class CopyFiles implements VolumeCopy {
     } catch (error) {
       this.#failure = error;
       // It still has in memory what is lost, and would read it from there.
-      await runOn(this.#file, 'dd', ['iflag=nocache', 'count=0', 'status=none'], 'if=/proc/self/fd/3');
+      await this.dropCache();
       throw error;
     } finally {
       this.#syncs.delete(sync);
     }
+  }
+
+  dropCache(): Promise<void> {
+    return runOn(this.#file, 'dd', ['iflag=nocache', 'count=0', 'status=none'], 'if=/proc/self/fd/3');
   }
 
   async close(): Promise<void> {
@@ -143,13 +167,14 @@ export class CopyFiles implements VolumeCopy {
   }
 }
 
-async function readState(path: string): Promise<CopyState | undefined> {
-  try {
-    return JSON.parse(await readFile(path, 'utf8')) as CopyState;
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+async function readMarks(file: FileHandle): Promise<Uint32Array> {
+  const bytes = await file.readFile();
+  return new Uint32Array(bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + (bytes.length & ~3)));
+}
+
+async function writeMarks(file: FileHandle, first: number, marks: Uint32Array): Promise<void> {
+  await writeAll(file, new Uint8Array(marks.buffer, marks.byteOffset, marks.byteLength), first * 4);
+  await file.datasync();
 }
 
 /** What was in the file before anybody noted changes. */

@@ -1,6 +1,7 @@
 /** The writer's side of one copy's connection: what was sent, what has arrived, and how long the copy has owed an answer. */
 import type { Clock } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
+import type { History } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 
 export type CopyChannel = Channel<ToCopy, FromCopy>;
@@ -32,6 +33,9 @@ export class CopyLink {
   isWhole = false;
   /** The last flush, by the writer's count, after which everything was on the copy's disk. */
   flushed = 0;
+  /** The last history that was sent, and the last checkpoint that the replica has stored. */
+  history: History | undefined;
+  checkpoint = 0;
 
   constructor(channel: CopyChannel, clock: Clock) {
     this.#channel = channel;

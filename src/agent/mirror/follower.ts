@@ -1,8 +1,9 @@
 /** Keeps a machine's copy of a volume as its writer says. One writer at a time, and none of a former term. */
-import { hash } from 'node:crypto';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
+import { digestOf } from './comparison.ts';
+import { covers, type History, isUsable } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
@@ -11,6 +12,10 @@ type Hello = Extract<ToCopy, { type: 'hello' }>;
 
 /** What the writer is told for a term that is over. */
 export const formerTerm = 'ESTALE';
+/** What a writer is told that lacks acknowledged writes of this replica. */
+export const newerData = 'ENEWER';
+/** What the writer is told until the agent has set aside a replica that a person has given up. */
+const givenUp = 'EGIVENUP';
 
 /** How often a copy says that it is there while its disk is at work. */
 const hereMs = 500;
@@ -78,7 +83,7 @@ export class Follower {
           continue;
         }
         // What follows need not wait: it may be on the disk or not.
-        const synced = this.#copy.sync().then(
+        const synced = this.#flush(message.history).then(
           () => channel.send({ type: 'done', id: message.id }),
           (error) => fail(channel, error),
         );
@@ -93,14 +98,39 @@ export class Follower {
     }
   }
 
-  async #greet(channel: WriterChannel, { term, line, mark, size }: Hello): Promise<boolean> {
+  async #flush(history: History | undefined): Promise<void> {
+    await this.#copy.sync();
+    if (history) await this.#copy.regions.setState({ history, partial: undefined });
+  }
+
+  /** Why this writer must not change the replica. */
+  #refusal({ term, line, state: writer }: Hello): string | undefined {
+    const own = this.#copy.regions.state;
+    if (term < own.term) return formerTerm;
+    if (isUsable(own) && own.line < line) return givenUp;
+    return writer && !covers(writer, own) ? newerData : undefined;
+  }
+
+  async #greet(channel: WriterChannel, hello: Hello): Promise<boolean> {
+    const { term, line, mark, size, state: writer } = hello;
     const { regions } = this.#copy;
-    if (term < regions.state.term) {
-      channel.send(failure(0, formerTerm));
+    const own = regions.state;
+    const refusal = this.#refusal(hello);
+    if (refusal) {
+      channel.send(failure(0, refusal));
       return false;
     }
-    const isSameLine = regions.state.line === line;
-    if (term > regions.state.term || !isSameLine) await regions.setState({ term, line, ...(!isSameLine && { common: 0 }) });
+    // The record may call it in sync although its disk was put back from an image.
+    const isOutdated = writer !== undefined && own.history !== undefined && !covers(own, writer);
+    const next = {
+      term,
+      line,
+      common: own.line === line ? own.common : 0,
+      // A writer that sends no checkpoints would neither advance the history nor ever say that the replica is complete.
+      history: writer && own.history,
+      partial: (writer && (own.partial || hello.isBehind || isOutdated)) || undefined,
+    };
+    if (Object.entries(next).some(([field, value]) => value !== own[field as keyof typeof next])) await regions.setState(next);
     if (size > this.#copy.size) await this.#copy.resize(size);
     channel.send({ type: 'welcome', state: regions.state, mark: regions.mark, marks: regions.marks.slice() });
     regions.raise(mark);
@@ -127,9 +157,11 @@ export class Follower {
         return channel.send(answer);
       }
       case 'digest': {
-        const digest = hash('sha256', await copy.read(message.at, message.length), 'buffer');
+        const digest = await digestOf(copy, message.at, message.length);
         return channel.send({ type: 'digest', id: message.id, digest });
       }
+      case 'drop-cache':
+        return copy.dropCache();
       case 'mark':
         return copy.regions.raise(message.mark);
       case 'common':

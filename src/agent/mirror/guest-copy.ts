@@ -77,6 +77,10 @@ export class GuestCopy implements VolumeCopy {
     });
   }
 
+  dropCache(): Promise<void> {
+    return this.#copy.dropCache();
+  }
+
   async #checkRoom(bytes: number): Promise<void> {
     if ((await this.#copy.free()) - bytes >= this.#disk.keepFree) return;
     throw Object.assign(new Error('the disk has no room left for copies of volumes'), { code: 'ENOSPC' });

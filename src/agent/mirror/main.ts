@@ -6,24 +6,30 @@
 import { writeSync } from 'node:fs';
 import { chmod, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import { hostPort } from '../../lib/addresses.ts';
 import { systemClock as clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
+import { type Copies, type CopiesChange, holdersOf } from '../../machinery/volumes/copies.ts';
 import { AgentLine } from './agent-line.ts';
 import { agentLog } from './agent-log.ts';
+import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import { CopyFiles } from './copy-files.ts';
 import { tidyPlaces } from './fuse-places.ts';
+import type { CopyState } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 import { MirroredVolume } from './mirrored-volume.ts';
 import type { ProcessCalls, ProcessOptions, ServedVolume, Way } from './process-calls.ts';
-import type { CopyState } from './regions.ts';
 import { openChannel, SecureServer } from './secure-channel.ts';
 
 class Volumes implements ProcessCalls {
   readonly #options: ProcessOptions;
   readonly #agent: AgentLine;
   readonly #open = new Map<string, Promise<MirroredVolume | undefined>>();
+  /** See ServedVolume. */
+  readonly #unreachable = new Map<string, string>();
+  readonly #turns = new InTurn();
   readonly #running = new AbortController();
   readonly logger: Logger;
   /** Where other machines connect. */
@@ -36,6 +42,7 @@ class Volumes implements ProcessCalls {
   }
 
   async look(file: string): Promise<CopyState | undefined> {
+    await this.#checkFile(file);
     return (await this.#volume(file))?.copy.regions.state;
   }
 
@@ -55,6 +62,13 @@ class Volumes implements ProcessCalls {
 
   async follow({ file, copies }: { file: string; copies: Copies }): Promise<void> {
     (await this.#open.get(file))?.follow(copies);
+    await this.#checkFile(file);
+  }
+
+  async scrub({ file, slice }: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice> {
+    const volume = await this.#volume(file);
+    if (!volume) throw new Error(`this node has no replica of ${file}`);
+    return volume.scrub(slice);
   }
 
   async rest(file: string): Promise<boolean> {
@@ -66,9 +80,25 @@ class Volumes implements ProcessCalls {
   }
 
   async forget(file: string): Promise<void> {
+    await this.#turns.run(file, async () => {
+      await this.#close(file);
+      await CopyFiles.forget(this.#options.copies, file);
+    });
+  }
+
+  async #close(file: string): Promise<void> {
     await (await this.#open.get(file))?.close();
     this.#open.delete(file);
-    await CopyFiles.remove(this.#options.copies, file);
+  }
+
+  /** An open file may be deleted or truncated. Opening it again finds the replica lost. */
+  #checkFile(file: string): Promise<void> {
+    return this.#turns.run(file, async () => {
+      const volume = await this.#open.get(file);
+      if (!volume || (await volume.copy.isInPlace())) return;
+      if (volume.served) volume.onFileLost();
+      else await this.#close(file);
+    });
   }
 
   async about(): Promise<{ version: string; port: number }> {
@@ -77,7 +107,12 @@ class Volumes implements ProcessCalls {
 
   async served(): Promise<ServedVolume[]> {
     const volumes = await Promise.all(this.#open.values());
-    return volumes.flatMap((volume) => volume?.served ?? []);
+    return volumes
+      .flatMap((volume) => volume?.served ?? [])
+      .map((served) => {
+        const unreachable = [...this.#unreachable].filter(([node]) => holdersOf(served.copies).includes(node));
+        return { ...served, unreachable: Object.fromEntries(unreachable) };
+      });
   }
 
   /** Takes a connection from a machine that may write in this term. */
@@ -119,7 +154,17 @@ class Volumes implements ProcessCalls {
         change: (change: CopiesChange) => this.#agent.call<Copies>('change', { file, change }, signal),
         connect: async (other, term, stopped) => {
           const way = await this.#agent.call<Way>('way', { file, machine: other, term }, stopped);
-          return openChannel(way, { file, term }, stopped);
+          try {
+            const channel = await openChannel<ToCopy, FromCopy>(way, { file, term }, stopped);
+            this.#unreachable.delete(other);
+            return channel;
+          } catch (error) {
+            const address = hostPort(way.host, way.port);
+            if (stopped.aborted || this.#unreachable.has(other)) throw error;
+            this.#unreachable.set(other, address);
+            this.logger.warn({ node: other, address, error }, 'cannot connect to the replication port of a node');
+            throw error;
+          }
         },
       })
     );
@@ -144,6 +189,7 @@ async function main(options: ProcessOptions): Promise<void> {
     'follow',
     'rest',
     'fail',
+    'scrub',
     'forget',
     'about',
     'served',

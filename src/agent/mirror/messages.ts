@@ -1,18 +1,23 @@
-/** What the writer of a volume and its copies tell each other, in order, over one connection for each copy. */
-import type { CopyState } from './regions.ts';
+/** What the writer of a volume and its copies tell each other, in order, over one connection for each copy. Unknown types and fields are ignored. */
+import type { CopyState, History } from './history.ts';
 
 export type ToCopy =
-  /** The first message. A writer of a former term is refused. */
-  | { type: 'hello'; term: number; line: number; mark: number; size: number }
+  /**
+   * The first message. A writer of a former term is refused, and so is one that lacks writes of the replica. `state`: the writer's own, which
+   * release 6004f112 does not send. `isBehind`: writes are acknowledged without the replica.
+   */
+  | { type: 'hello'; term: number; line: number; mark: number; size: number; state?: CopyState; isBehind?: boolean }
   | { type: 'write'; at: number; data: Uint8Array }
   /** This part holds zeros from now on, and takes no room. */
   | { type: 'zero'; at: number; length: number }
   /** This part has its room on the disk from now on. */
   | { type: 'allocate'; id: number; at: number; length: number }
   | { type: 'resize'; id: number; size: number }
-  /** Answered when everything before is on the disk. */
-  | { type: 'flush'; id: number }
+  /** Answered when everything before is on the disk, and then `history`. */
+  | { type: 'flush'; id: number; history?: History }
+  /** The answer is empty for a part that cannot be read. */
   | { type: 'digest'; id: number; at: number; length: number }
+  | { type: 'drop-cache' }
   /** Changes are noted with this mark from now on. */
   | { type: 'mark'; mark: number }
   /** Both copies were the same at the beginning of this mark. */

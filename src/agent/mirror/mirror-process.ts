@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { delay, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { lowBytesOf } from '../../lib/low-disk.ts';
 import type { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { version } from '../../lib/version.ts';
@@ -31,10 +32,12 @@ export interface MirrorProcessOptions {
   executor: Executor;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree(capacity: number): number;
+  logger: Logger;
 }
 
 type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
 
+const answerTimeoutSeconds = 30;
 const [endLookMs, endLooksMax] = [20, 250];
 
 /** Where other machines reach the copies, unless another program has it. */
@@ -99,6 +102,22 @@ export class MirrorProcess {
   async call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>> {
     const rpc = await this.#connect();
     return rpc.call<Answer<M>>(method, argument);
+  }
+
+  /** The volumes that this node writes. A process that does not answer is killed, so that they fail over. */
+  async served(): Promise<ServedVolume[]> {
+    // Seconds are counted, not measured, so that an agent that was frozen does not blame the process.
+    let seconds = 0;
+    const timer = setInterval(() => {
+      if (++seconds !== answerTimeoutSeconds) return;
+      this.#options.logger.error({ seconds }, 'the process with the replicas of volumes does not answer; it is killed');
+      this.#process.signal('SIGKILL').catch((error) => this.#options.logger.error({ error }, 'it could not be killed'));
+    }, 1_000);
+    try {
+      return await this.call('served', undefined);
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   async way(file: string, term: number): Promise<Way> {

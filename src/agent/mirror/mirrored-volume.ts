@@ -1,4 +1,5 @@
 /** One mirrored volume on this machine: its copy, whoever writes to that from another machine, or its place here while this machine writes. */
+import { randomBytes } from 'node:crypto';
 import { mkdir, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
@@ -7,11 +8,13 @@ import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
 import { AgentError } from '../errors.ts';
+import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { CopyFiles } from './copy-files.ts';
 import type { CopyChannel } from './copy-link.ts';
 import { Follower } from './follower.ts';
 import { FuseFile, type ServedFile } from './fuse-file.ts';
 import { GuestCopy } from './guest-copy.ts';
+import { isUsable } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 import type { ServedVolume } from './process-calls.ts';
 import { Writer } from './writer.ts';
@@ -41,7 +44,7 @@ export class MirroredVolume {
   readonly #options: MirroredVolumeOptions;
   readonly #turns = new InTurn();
   readonly #follower: Follower;
-  #served: { writer: Writer; place: FuseFile } | undefined;
+  #served: { writer: Writer; place: FuseFile; isFenced?: boolean } | undefined;
   #keptUntilMs = 0;
 
   constructor(options: MirroredVolumeOptions) {
@@ -55,7 +58,8 @@ export class MirroredVolume {
     const writer = this.#served?.writer;
     if (!writer) return undefined;
     const { copies, progress, isStopped, hasFailed } = writer;
-    return { file: this.#options.file, copies, progress, isStopped, hasFailed };
+    const isDeposed = isStopped && !hasFailed && !this.#served?.isFenced;
+    return { file: this.#options.file, copies, progress, isStopped, hasFailed, isDeposed };
   }
 
   /** Whether this machine writes the volume, which then stays in its place for some seconds. */
@@ -73,10 +77,10 @@ export class MirroredVolume {
   serve(copies: Copies): Promise<void> {
     return this.#turns.run('place', async () => {
       const { file, folder, copy, machine, connect } = this.#options;
-      const { line, common } = copy.regions.state;
+      const { line } = copy.regions.state;
       if (this.#served?.writer.copies.term === copies.term) return;
       if (this.#served) throw new AgentError('Volume', `an earlier term of ${file} has not ended on this machine`);
-      if (line > copies.line || common === 0)
+      if (line > copies.line || !isUsable(copy.regions.state))
         throw new AgentError('Volume', `the disk of ${machine} has lost its copy of ${file}`);
       // People go on with this copy, as the latest writes were lost.
       if (line < copies.line) await copy.regions.setState({ line: copies.line });
@@ -84,6 +88,7 @@ export class MirroredVolume {
       const writer = new Writer({
         ...this.#options,
         copies,
+        timeline: randomBytes(8).toString('hex'),
         connect: (other, signal) => connect(other, copies.term, signal),
       });
       const path = join(folder, file);
@@ -109,7 +114,20 @@ export class MirroredVolume {
 
   /** Whoever has the volume open here gets errors from now on. */
   fail(): void {
-    this.#served?.writer.stop();
+    if (!this.#served) return;
+    this.#served.isFenced = true;
+    this.#served.writer.stop();
+  }
+
+  /** The file was deleted or cut short while it is served. Without another replica, what is still open is all there is. */
+  onFileLost(): void {
+    const writer = this.#served?.writer;
+    if (writer && writer.copies.current.length > 1) writer.fail(new Error("the replica's file was deleted or truncated"));
+  }
+
+  async scrub(slice: ScrubSlice): Promise<ScrubbedSlice> {
+    if (!this.#served) throw new AgentError('Volume', `${this.#options.file} is not served on this node`);
+    return this.#served.writer.scrub(slice);
   }
 
   /** Another machine writes to this copy. Resolves when it does not any more. */

@@ -1,19 +1,36 @@
-/** The writer's own copy: tells when its disk is broken, after which nothing of it can be relied on. */
+/** The writer's own replica: reports when its disk is broken or hangs, after which nothing of it can be relied on. */
+import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
+import type { CopyState } from './history.ts';
 import type { Regions } from './regions.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
 /** How the kernel says that a disk is broken, or its file system. */
 const diskErrors = new Set(['EIO', 'EROFS', 'EUCLEAN', 'ENXIO', 'ENODEV', 'ENODATA', 'EREMOTEIO', 'EILSEQ']);
 
+/** A disk that needs longer for one request hangs. Linux gives a SCSI command the same time. */
+export const diskTimeoutSeconds = 30;
+
+export interface DiskWatch {
+  /** Called before the caller hears of the error. */
+  onFailure(error: unknown): void;
+  /** Called each second while a request is overdue. */
+  onHang(): void;
+  clock: Clock;
+}
+
 export class OwnCopy implements VolumeCopy {
   readonly #copy: VolumeCopy;
-  readonly #fail: (error: unknown) => void;
+  readonly #watch: DiskWatch;
+  /** The requests in flight, oldest first. */
+  readonly #pending = new Set<{ sinceTick: number }>();
+  /** Seconds are counted, not measured, so that a process that was frozen does not blame its disk. */
+  #tick = 0;
+  #timer: Timer | undefined;
 
-  /** `fail` is called before the caller hears of the error. */
-  constructor(copy: VolumeCopy, fail: (error: unknown) => void) {
+  constructor(copy: VolumeCopy, watch: DiskWatch) {
     this.#copy = copy;
-    this.#fail = fail;
+    this.#watch = watch;
   }
 
   get size(): number {
@@ -24,14 +41,25 @@ export class OwnCopy implements VolumeCopy {
     return this.#copy.regions;
   }
 
+  /** How long the oldest request has been in flight. */
+  get busySeconds(): number {
+    const [oldest] = this.#pending;
+    return oldest ? this.#tick - oldest.sinceTick : 0;
+  }
+
   /** See Regions. */
-  note(at: number, length: number): Promise<void> {
-    return this.#try(this.regions.note(at, length));
+  note(at: number, length: number): Promise<void> | undefined {
+    const noted = this.regions.note(at, length);
+    return noted && this.#try(noted);
+  }
+
+  setState(change: Partial<CopyState>): Promise<void> {
+    return this.#try(this.regions.setState(change));
   }
 
   /** What can be read is of use even if other parts cannot. */
   read(at: number, length: number): Promise<Uint8Array> {
-    return this.#copy.read(at, length);
+    return this.#try(this.#copy.read(at, length), () => false);
   }
 
   write(at: number, data: Uint8Array): Promise<void> {
@@ -55,13 +83,28 @@ export class OwnCopy implements VolumeCopy {
     return this.#try(this.#copy.sync(), () => true);
   }
 
-  async #try(work: Promise<void> | undefined, isFatal = isDiskError): Promise<void> {
+  dropCache(): Promise<void> {
+    return this.#copy.dropCache();
+  }
+
+  async #try<T>(work: Promise<T>, isFatal = isDiskError): Promise<T> {
+    const request = { sinceTick: this.#tick };
+    this.#pending.add(request);
+    this.#timer ??= this.#watch.clock.setTimer(1_000, () => this.#onTick());
     try {
-      await work;
+      return await work;
     } catch (error) {
-      if (isFatal(error)) this.#fail(error);
+      if (isFatal(error)) this.#watch.onFailure(error);
       throw error;
+    } finally {
+      this.#pending.delete(request);
     }
+  }
+
+  #onTick(): void {
+    this.#tick++;
+    this.#timer = this.#pending.size > 0 ? this.#watch.clock.setTimer(1_000, () => this.#onTick()) : undefined;
+    if (this.busySeconds > diskTimeoutSeconds) this.#watch.onHang();
   }
 }
 

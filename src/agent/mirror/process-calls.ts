@@ -1,6 +1,7 @@
 /** What the agent and the process with its mirrored volumes ask of each other, over a Unix socket. */
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
-import type { CopyState } from './regions.ts';
+import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
+import type { CopyState } from './history.ts';
 
 /** `file`: the name of the volume's file, such as `pvc-….ext4`. */
 export interface ProcessCalls {
@@ -18,7 +19,9 @@ export interface ProcessCalls {
   rest(file: string): Promise<boolean>;
   /** This machine stops writing at once. Whoever has the volume open gets errors. */
   fail(file: string): Promise<void>;
-  /** This machine has no copy any more. */
+  /** Compares a part of the replicas of a volume that this node writes. */
+  scrub(call: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice>;
+  /** Closes a replica whose data file the agent has moved or deleted, and deletes the files about it. */
   forget(file: string): Promise<void>;
   /** The version of the program, and the port at which other machines connect. */
   about(_?: undefined): Promise<{ version: string; port: number }>;
@@ -35,6 +38,10 @@ export interface ServedVolume {
   isStopped: boolean;
   /** It is stopped because this machine's disk has failed. */
   hasFailed?: boolean;
+  /** It has stopped by itself, not because the agent said so: its term is over, or another replica has newer data. */
+  isDeposed?: boolean;
+  /** The addresses of the replication ports that did not accept the last connection, by node. */
+  unreachable?: Record<string, string>;
 }
 
 export interface AgentCalls {

@@ -3,19 +3,10 @@
  * at the beginning of the mark `common`, this copy was the same as those that were current then. Since changes are noted before they are
  * made, two copies of one line can differ only in regions that either of them has noted since the earlier of both `common`.
  */
+import type { CopyState } from './history.ts';
 
 /** Small enough to be compared in a moment, large enough that a steady writer seldom waits for a note. */
 export const regionBytes = 16 << 20;
-
-/** What must be on the disk as a whole. */
-export interface CopyState {
-  /** The highest term whose writes were accepted. */
-  term: number;
-  /** Copies of another line have nothing in common with this one. */
-  line: number;
-  /** 0: there was no such time. */
-  common: number;
-}
 
 /** What each method does is on the disk when it resolves. */
 export interface RegionStore {

@@ -14,4 +14,6 @@ export interface VolumeCopy {
   resize(size: number): Promise<void>;
   /** Everything that was written before is on the disk. Rejects when some of it is lost: then it reads as the disk has it. */
   sync(): Promise<void>;
+  /** What is read next comes from the disk, not from the kernel's cache. */
+  dropCache(): Promise<void>;
 }

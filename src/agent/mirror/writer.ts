@@ -3,16 +3,22 @@
  * everything on their disks. A machine that does not answer is struck off in the cluster's record before anything is answered without it, and
  * joins again when it has everything: see src/machinery/volumes/copies.ts.
  */
+import { setMaxListeners } from 'node:events';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { abortable } from '../../lib/deferred.ts';
+import { errorCode, ignoring } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
-import { bringUpToDate, type Progress } from './comparison.ts';
+import { Checkpoints } from './checkpoints.ts';
+import { bringUpToDate, type Progress, type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
 import { type CopyChannel, CopyLink, LinkEnded } from './copy-link.ts';
-import { formerTerm } from './follower.ts';
+import { Flushes } from './flushes.ts';
+import { formerTerm, newerData } from './follower.ts';
+import { branch, type History, isUsable } from './history.ts';
+import { Marks } from './marks.ts';
 import type { ToCopy } from './messages.ts';
-import { OwnCopy } from './own-copy.ts';
+import { diskTimeoutSeconds, OwnCopy } from './own-copy.ts';
 import { RangeLocks } from './range-locks.ts';
 import { unsureRegions } from './regions.ts';
 import type { VolumeCopy } from './volume-copy.ts';
@@ -22,6 +28,8 @@ export interface WriterOptions {
   copy: VolumeCopy;
   /** The record in which this machine's term has begun. */
   copies: Copies;
+  /** A random id for the timeline of this term. */
+  timeline: string;
   /**
    * Resolves with the record after the change, or after another one that made it impossible. It does not give up while the term lasts: a
    * change that might still come would be forgotten.
@@ -48,12 +56,6 @@ const retryMs = { first: 250, longest: 5_000 };
 const markEveryMs = 30_000;
 const pieceBytes = 1 << 20;
 
-interface Waiting {
-  order: number;
-  resolve(): void;
-  reject(error: Error): void;
-}
-
 /** What the file system hears when this machine may no longer write. */
 export class TermOver extends Error {
   readonly code = 'EIO';
@@ -72,28 +74,38 @@ export class Writer {
   /** When each current copy last had everything. */
   readonly #wholeMs = new Map<string, number>();
   readonly #progress = new Map<string, Progress>();
+  readonly #flushes = new Flushes(this.#links, () => this.#needed());
+  readonly #checkpoints: Checkpoints;
+  readonly #marks: Marks;
   readonly #stopping = new AbortController();
   readonly #startedMs: number;
   #copies: Copies;
-  /** Counts the flushes. */
-  #order = 0;
-  #waiting: Waiting[] = [];
   /** Counts the changes; the first are those of the terms before, which may not be on the disks. */
   #made = 1;
   /** The number of changes that are on the disks of all copies without which nothing is answered. */
   #safe = 0;
   #hasFailed = false;
   #look: { atMs: number; timer: Timer } | undefined;
-  #markedMs: number;
-  #marking: Promise<void> | undefined;
 
   constructor(options: WriterOptions) {
     this.#options = options;
     this.#copies = options.copies;
     this.#term = options.copies.term;
-    this.#copy = new OwnCopy(options.copy, (error) => this.#fail(error));
+    const { clock, copy, timeline } = options;
+    const { signal } = this.#stopping;
+    // Each request of the file system listens to it.
+    setMaxListeners(0, signal);
+    this.#copy = new OwnCopy(copy, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
+    this.#checkpoints = new Checkpoints({
+      history: branch(copy.regions.state.history, { id: timeline, term: this.#term }, clock.wallMs()),
+      store: (history) => this.#flushAll(history),
+      members: () => this.#needed().sort().join(),
+      clock,
+      signal,
+    });
+    const parts = { copy: this.#copy, links: this.#links, locks: this.#locks, flushes: this.#flushes };
+    this.#marks = new Marks({ ...parts, checkpoints: this.#checkpoints, clock });
     this.#startedMs = options.clock.monotonicMs();
-    this.#markedMs = this.#startedMs;
     this.#watch();
     this.#followAll();
   }
@@ -125,23 +137,25 @@ export class Writer {
   /** A newer record, whoever has changed it. */
   follow(copies: Copies): void {
     if (copies.step <= this.#copies.step) return;
+    const left = this.#copies.current.filter((machine) => !copies.current.includes(machine));
     this.#copies = copies;
     this.#watch();
     if (copies.term !== this.#term || copies.writer !== this.#options.machine) this.stop();
     if (this.isStopped) return;
-    for (const [machine, link] of this.#links) if (!this.#isCopy(machine)) link.close();
+    // A replica that has left the in-sync set learns so from the next greeting.
+    for (const [machine, link] of this.#links) if (!this.#isCopy(machine) || left.includes(machine)) link.close();
     this.#followAll();
-    this.#answer();
+    this.#flushes.answer();
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
     // Another machine may have begun to change this copy.
     this.#stopping.signal.throwIfAborted();
     try {
-      return await this.#copy.read(at, length);
+      return await this.#untilStopped(this.#copy.read(at, length));
     } catch (error) {
       // Another machine can go on with its copy. Without one, what can be read is all there is.
-      if (this.#copies.current.length > 1) this.#fail(error);
+      if (this.#copies.current.length > 1) this.fail(error);
       throw error;
     }
   }
@@ -173,27 +187,49 @@ export class Writer {
     this.#stopping.signal.throwIfAborted();
     // A database that recovers flushes each of its thousand files, changed or not.
     if (this.#safe < this.#made) await this.#flushAll();
+    // A full disk must not fail a write that it has room for. The checkpoints follow in the background then.
+    if (!this.#checkpoints.isSealed) await this.#checkpoints.ensureSealed().catch(ignoring('ENOSPC'));
+    this.#checkpoints.noteWrites();
   }
 
-  async #flushAll(): Promise<void> {
+  /** Compares a part of the in-sync replicas with this one. Rejects when one of them is not connected. */
+  async scrub(slice: ScrubSlice): Promise<ScrubbedSlice> {
+    const needed = this.#needed();
+    const links = new Map([...this.#links].filter(([machine, link]) => link.isWhole && needed.includes(machine)));
+    if (links.size === 0 || links.size < needed.length) throw new LinkEnded();
+    return scrub({ copy: this.#copy, links, locks: this.#locks }, slice, { ...this.#options, signal: this.#stopping.signal });
+  }
+
+  /** `history` is stored on each replica after its data. */
+  async #flushAll(history?: History): Promise<void> {
     this.#stopping.signal.throwIfAborted();
     const made = this.#made;
-    const order = ++this.#order;
-    for (const link of this.#links.values()) if (link.isWhole) this.#flushTo(link);
-    const answered = new Promise<void>((resolve, reject) => this.#waiting.push({ order, resolve, reject }));
-    this.#answer();
+    const answered = this.#flushes.request(history);
     this.#watch();
-    await Promise.all([this.#copy.sync(), answered]);
+    const own = this.#copy.sync().then(() => (history && !this.isStopped ? this.#copy.setState({ history }) : undefined));
+    await this.#untilStopped(Promise.all([own, answered]));
     // The disk may have lost earlier writes meanwhile.
     this.#stopping.signal.throwIfAborted();
     this.#safe = Math.max(this.#safe, made);
+  }
+
+  /** A request that hangs on the disk must not keep the pod from being stopped. */
+  #untilStopped<T>(work: Promise<T>): Promise<T> {
+    return abortable(work, this.#stopping.signal);
+  }
+
+  /** The volume fails over only to a replica that answers. Otherwise a slow disk is better than none. */
+  #onHang(): void {
+    const links = this.#copies.current.flatMap((machine) => this.#links.get(machine) ?? []);
+    if (links.some((link) => link.isOpen && link.owedMs < holdMs))
+      this.fail(new Error(`the disk has not answered for ${diskTimeoutSeconds} s`));
   }
 
   /**
    * Nothing is written here any more in this term: what was written may be gone, and programs that go on would build on it. All that was
    * promised is on the disks of the other current copies.
    */
-  #fail(error: unknown): void {
+  fail(error: unknown): void {
     if (this.#stopping.signal.aborted) return;
     this.#options.logger.error({ error }, "this machine's disk has failed; it does not write the volume any more");
     this.#hasFailed = true;
@@ -209,7 +245,7 @@ export class Writer {
   async close(): Promise<void> {
     await this.#locks.settled();
     // It fails when a disk is full, for example.
-    const equal = await this.#markNow().then(
+    const equal = await this.#marks.beginNow().then(
       () => true,
       () => false,
     );
@@ -223,8 +259,7 @@ export class Writer {
     this.#stopping.abort(over);
     this.#look?.timer.cancel();
     for (const link of this.#links.values()) link.close();
-    for (const { reject } of this.#waiting) reject(over);
-    this.#waiting = [];
+    this.#flushes.fail(over);
   }
 
   /** Resolves when a writer that was stopped does not change its copy any more. */
@@ -234,7 +269,7 @@ export class Writer {
 
   async #modify(message: ToCopy, at: number, length: number, change: (copy: VolumeCopy) => Promise<void>): Promise<void> {
     const copy = this.#copy;
-    await this.#locks.run(at, length, async () => {
+    const modified = this.#locks.run(at, length, async () => {
       await copy.note(at, length);
       this.#stopping.signal.throwIfAborted();
       const links = [...this.#links.values()];
@@ -252,6 +287,7 @@ export class Writer {
       if (full.length > 0) this.#watch();
       await Promise.all(full);
     });
+    await this.#untilStopped(modified);
   }
 
   /** What has failed here must not stay in the other copies. */
@@ -263,7 +299,7 @@ export class Writer {
         await Promise.all(links.map((link) => link.drained()));
       }
     } catch (error) {
-      this.#fail(error);
+      this.fail(error);
     }
   }
 
@@ -277,7 +313,7 @@ export class Writer {
         if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(machine)) throw error;
       }
     });
-    await Promise.all([change(this.#copy), ...asked]).finally(() => this.#made++);
+    await this.#untilStopped(Promise.all([change(this.#copy), ...asked]).finally(() => this.#made++));
   }
 
   /** The machines without which nothing is answered. */
@@ -287,31 +323,6 @@ export class Writer {
 
   #isCopy(machine: string): boolean {
     return this.#copies.current.includes(machine) || this.#copies.behind[machine] !== undefined;
-  }
-
-  #flushTo(link: CopyLink): void {
-    const order = this.#order;
-    link
-      .ask((id) => ({ type: 'flush', id }))
-      .then(() => {
-        link.flushed = Math.max(link.flushed, order);
-        this.#answer();
-      })
-      // Without this copy nothing is answered until it is struck off.
-      .catch(() => undefined);
-  }
-
-  /** Answers the flushes that all needed copies have. */
-  #answer(): void {
-    let all = Number.POSITIVE_INFINITY;
-    for (const machine of this.#needed()) {
-      const link = this.#links.get(machine);
-      all = Math.min(all, link?.isWhole ? link.flushed : 0);
-    }
-    const done = this.#waiting.filter(({ order }) => order <= all);
-    if (done.length === 0) return;
-    this.#waiting = this.#waiting.filter(({ order }) => order > all);
-    for (const { resolve } of done) resolve();
   }
 
   #change(change: CopiesChange): Promise<Copies> {
@@ -326,7 +337,7 @@ export class Writer {
   /** Looks sooner when there is something to wait for. */
   #watch(): void {
     const { clock } = this.#options;
-    const isBusy = this.#waiting.length > 0 || this.#needed().some((machine) => !this.#links.get(machine)?.isWhole);
+    const isBusy = this.#flushes.isWaiting || this.#needed().some((machine) => !this.#links.get(machine)?.isWhole);
     const ms = isBusy || [...this.#links.values()].some((link) => link.isOwing) ? lookMs.busy : lookMs.idle;
     const atMs = clock.monotonicMs() + ms;
     if (this.#stopping.signal.aborted || (this.#look && this.#look.atMs <= atMs)) return;
@@ -348,16 +359,19 @@ export class Writer {
       if (this.#links.get(machine)?.isWhole) this.#wholeMs.set(machine, nowMs);
       return nowMs - (this.#wholeMs.get(machine) ?? this.#startedMs) > holdMs;
     });
-    if (late.length > 0) void this.#strike(late).catch((error) => logger.debug({ error }, 'a copy could not be struck off'));
-    const { markEveryMs: everyMs = markEveryMs } = this.#options;
-    if (this.#copy.regions.hasNews && nowMs - this.#markedMs > everyMs) void this.#mark().catch(() => undefined);
+    // While this disk hangs, nothing is acknowledged anyway, and the volume may soon need the others.
+    const isHanging = this.#copy.busySeconds > 1 && this.#copy.busySeconds <= diskTimeoutSeconds + 1;
+    if (late.length > 0 && !isHanging)
+      void this.#strike(late).catch((error) => logger.debug({ error }, 'a copy could not be struck off'));
+    // The next check tries again.
+    if (this.#marks.isOlderThan(this.#options.markEveryMs ?? markEveryMs)) void this.#marks.begin().catch(() => undefined);
   }
 
   async #strike(machines: readonly string[]): Promise<void> {
     await this.#changes.run('strike', async () => {
       const late = machines.filter((machine) => this.#copies.current.includes(machine) && !this.#links.get(machine)?.isWhole);
       if (late.length === 0) return;
-      // One that is being compared goes on, and gets writes from then on that are answered without it.
+      // One that is being compared has got new writes while it lacks older ones.
       const mixed = late.filter((machine) => this.#links.get(machine)?.isOpen);
       await this.#change({ type: 'strike', term: this.#term, machines: late, mixed, at: this.#now() });
       this.#options.logger.warn({ machines: late }, 'copies of a volume do not answer; it goes on without them');
@@ -409,10 +423,12 @@ export class Writer {
       this.#watch();
       const { regions, size } = copy;
       const { line } = this.#copies;
-      const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size });
+      const state = { ...regions.state, history: this.#checkpoints.history };
+      const isBehind = !this.#copies.current.includes(machine);
+      const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
       regions.raise(welcome.mark);
-      // Its disk was changed or wiped.
-      if (welcome.state.common === 0 && !this.#copies.behind[machine]) await this.#strike([machine]);
+      // Its disk was wiped, or put back from an image.
+      if (!isUsable(welcome.state) && !this.#copies.behind[machine]) await this.#strike([machine]);
       const progress = { done: 0, all: 0 };
       this.#progress.set(machine, progress);
       const isPaced = () => !this.#copies.current.includes(machine);
@@ -420,13 +436,14 @@ export class Writer {
       await bringUpToDate({ copy, link, locks: this.#locks, regions: unsureRegions(regions, welcome), progress, pace });
       link.isWhole = true;
       this.#progress.delete(machine);
-      this.#flushTo(link);
+      this.#flushes.sendTo(link);
       if (this.#copies.behind[machine]) await this.#join(machine, link);
-      else await this.#mark();
+      else await this.#marks.begin();
       await link.ended;
       return true;
     } catch (error) {
-      if (error instanceof LinkEnded && error.code === formerTerm) this.stop();
+      // Another node writes, or the record was outdated. The next start compares the disks.
+      if (error instanceof LinkEnded && (error.code === formerTerm || error.code === newerData)) this.stop();
       throw error;
     } finally {
       link.close();
@@ -438,14 +455,14 @@ export class Writer {
     this.#joining.add(machine);
     try {
       // What was answered without it must be on its disk before it counts, and that both were the same.
-      const known = this.#markNow().then(() => this.#flushAll());
+      const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
       await this.#joined(machine);
       this.#wholeMs.set(machine, this.#options.clock.monotonicMs());
       this.#options.logger.info({ machine }, 'a copy of a volume has everything');
     } finally {
       this.#joining.delete(machine);
-      this.#answer();
+      this.#flushes.answer();
     }
   }
 
@@ -461,32 +478,5 @@ export class Writer {
         await delay(clock, retryMs.first, signal);
       }
     }
-  }
-
-  /** One that has begun may not have the last writes. */
-  async #markNow(): Promise<void> {
-    await this.#marking?.catch(() => undefined);
-    await this.#mark();
-  }
-
-  /** Notes that all current copies are the same, but for what is written from now on. */
-  #mark(): Promise<void> {
-    this.#marking ??= this.#newMark().finally(() => {
-      this.#marking = undefined;
-    });
-    return this.#marking;
-  }
-
-  async #newMark(): Promise<void> {
-    const { regions } = this.#copy;
-    const mark = regions.mark + 1;
-    this.#markedMs = this.#options.clock.monotonicMs();
-    regions.raise(mark);
-    for (const link of this.#links.values()) link.send({ type: 'mark', mark });
-    await this.#locks.settled();
-    const order = this.#order + 1;
-    await this.#flushAll();
-    await regions.setState({ common: mark });
-    for (const link of this.#links.values()) if (link.isWhole && link.flushed >= order) link.send({ type: 'common', mark });
   }
 }

@@ -17,7 +17,7 @@ export interface VolumeSources {
   /** Left out: the node has none. */
   trash?: Pick<VolumeTrash, 'list'>;
   /** Left out: no volume is mirrored. */
-  mirrors?: Pick<Mirrors, 'way'>;
+  mirrors?: Pick<Mirrors, 'way' | 'stateOf'>;
 }
 
 interface Asked {
@@ -54,6 +54,11 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
   if (route === 'GET way' && sources.mirrors) {
     const { key, ...place } = await sources.mirrors.way(name, Number(asked.names[2]));
     return sendJson({ ...place, key: Buffer.from(key).toString('hex') });
+  }
+  if (route === 'GET replica' && sources.mirrors) {
+    const answer = JSON.stringify({ state: await sources.mirrors.stateOf(name) });
+    response.writeHead(200, { 'content-type': 'application/json' }).end(answer);
+    return;
   }
   await using file = await moves.open(name);
   const answer = request.method === 'GET' ? volumeAnswer(file, what, query, signal) : undefined;

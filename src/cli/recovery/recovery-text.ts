@@ -127,7 +127,7 @@ function entryText({ index, term, kind, keys }: UncertainEntry): string {
 }
 
 export function lonePeerText(outcome: LonePeer, config: string | undefined): string {
-  const { peer, clusterId, formerClusterId, revision, fenced, nodes, replaced } = outcome;
+  const { peer, clusterId, formerClusterId, revision, fenced, nodes, unverifiedVolumes, replaced } = outcome;
   const option = config === undefined ? '' : ` --config ${config}`;
   return [
     '',
@@ -142,6 +142,13 @@ export function lonePeerText(outcome: LonePeer, config: string | undefined): str
     }`,
     `  nodes removed    ${[...nodes].sort().join(', ') || 'none'}`,
     ...(replaced === undefined ? [] : [`  replaced files   ${replaced}`]),
+    ...(unverifiedVolumes.length === 0
+      ? []
+      : [
+          '',
+          `Other nodes may have newer data of these mirrored volumes: ${unverifiedVolumes.join(', ')}`,
+          'Their pods wait until those nodes have joined again, or until you run: kontiki volume accept-loss CLAIM',
+        ]),
     '',
     'Next:',
     `  kontiki up${option}`,

@@ -1,8 +1,10 @@
 /** What the commands for mirrored volumes say of copies. Pure. */
 import { humanDuration } from '../../machinery/duration.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, copiesOf } from '../../machinery/volumes/copies.ts';
+import { type Copies, copiesOf, nextLine } from '../../machinery/volumes/copies.ts';
 import { progressOf } from '../../machinery/volumes/mirrored.ts';
+import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
+import { listed } from '../../machinery/words.ts';
 
 /** A volume's copies as `kontiki volume list -o json` shows it. */
 export interface ListedCopies {
@@ -11,6 +13,10 @@ export interface ListedCopies {
   current: string[];
   /** `incomplete`: parts of it are older than others, so nobody could use it. */
   behind: { machine: string; since: string; incomplete: boolean; progress?: number }[];
+  /** Nodes whose replicas have diverged, were not compared since a restore, or were found to differ. */
+  diverged?: string[];
+  unverified?: string[];
+  differing?: string[];
 }
 
 export function listedCopies(volume: PersistentVolume): ListedCopies | undefined {
@@ -21,11 +27,23 @@ export function listedCopies(volume: PersistentVolume): ListedCopies | undefined
     const part = progress[machine];
     return { machine, since, incomplete: mixed, ...(part === undefined ? {} : { progress: part }) };
   });
-  return { wanted: copies.wanted, current: [...copies.current], behind };
+  const { wanted, current, conflict, unverified } = copies;
+  const differing = differingReplicas(volume);
+  return {
+    wanted,
+    current: [...current],
+    behind,
+    ...(conflict && { diverged: Object.keys(conflict) }),
+    ...(unverified && { unverified: [...unverified] }),
+    ...(differing.length > 0 && { differing }),
+  };
 }
 
 /** `2/2 node-1, node-2`, or `1/2 node-1; node-2 62 %`. */
-export function copiesCell({ wanted, current, behind }: ListedCopies, nowMs: number): string {
+export function copiesCell({ wanted, current, behind, diverged, unverified, differing }: ListedCopies, nowMs: number): string {
+  if (diverged) return `diverged: ${diverged.join(', ')}`;
+  if (unverified) return `unverified: ${unverified.join(', ')}`;
+  if (differing) return `differ: ${differing.join(', ')}`;
   const late = behind.map(({ machine, since, incomplete, progress }) => {
     if (progress !== undefined) return `${machine} ${Math.floor(progress * 100)} %`;
     return incomplete
@@ -37,23 +55,28 @@ export function copiesCell({ wanted, current, behind }: ListedCopies, nowMs: num
 
 /** The record when one machine gets another content from a file. What the others have belongs to another line. */
 export function importedCopy(copies: Copies, machine: string, at: string): Copies {
-  const { writer: _, ...rest } = copies;
+  const { wanted, step, term } = copies;
   const others = Object.fromEntries(copies.current.map((name) => [name, { since: at }]));
   const { [machine]: __, ...behind } = { ...copies.behind, ...others };
-  return { ...rest, step: copies.step + 1, current: [machine], behind, equal: true, line: copies.line + 1 };
+  return { wanted, step: step + 1, term, current: [machine], behind, equal: true, line: nextLine(copies) };
 }
 
 export interface LossOffer {
   /** Whose copy would be used. */
   machine: string;
-  since: string;
+  /** Undefined after a restore, when nobody knows since when it lacks writes, if it does. */
+  since?: string;
   /** Who has the writes that would be lost. */
   holders: readonly string[];
 }
 
 /** What would be lost; a text: why nothing needs to be lost, or nothing can be used. */
-export function lossOffer({ writer, current, behind }: Copies, isReady: (machine: string) => boolean): LossOffer | string {
+export function lossOffer(copies: Copies, isReady: (machine: string) => boolean): LossOffer | string {
+  const { writer, current, behind, conflict, unverified = [] } = copies;
+  if (conflict) return 'the replicas have diverged: choose one with kontiki volume resolve';
   const living = current.find(isReady);
+  const unheard = unverified.filter((node) => !isReady(node));
+  if (living !== undefined && unheard.length > 0) return { machine: living, holders: unheard };
   if (living !== undefined && (writer === undefined || writer === living)) {
     return `nothing needs to be lost: ${living} is ready and has all writes`;
   }
@@ -66,10 +89,16 @@ export function lossOffer({ writer, current, behind }: Copies, isReady: (machine
 }
 
 export function lossText(claim: string, { machine, since, holders }: LossOffer, nowMs: number): string {
+  const kept = `If ${listed(holders, 'or')} comes back, its replica is kept as an orphan and is not merged.`;
+  if (since === undefined) {
+    return `The cluster was restored. The replica on ${machine} may lack writes to the volume of ${claim} that only ${listed(holders, 'or')} has.
+If you go on, the volume will not have those writes. ${kept}
+`;
+  }
   const at = `${new Date(since).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
   const are = holders.length === 1 ? 'is' : 'are';
   return `Only ${holders.join(' and ')}, which ${are} not ready, ${holders.length === 1 ? 'has' : 'have'} the latest writes to the volume of ${claim}.
 The copy on ${machine} has nothing that was written after ${at} (${humanDuration(Math.max(0, nowMs - Date.parse(since)))} ago).
-If you go on, those writes are lost for good, even if ${holders.join(' or ')} comes back.
+If you go on, the volume will not have those writes. ${kept}
 `;
 }

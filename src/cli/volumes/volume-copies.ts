@@ -5,7 +5,7 @@ import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { evictPod } from '../../machinery/pods/evictions.ts';
 import { nodes, persistentVolumes, pods } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
-import type { Pod } from '../../machinery/types.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
 import { type Copies, changedCopies, copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../machinery/volumes/copies.ts';
 import { isMade, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../machinery/volumes/lost.ts';
@@ -101,20 +101,33 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
     const volume = await volumeOf(api, claim);
     const copies = copiesOf(volume);
     if (!copies) throw new CliError('CommandFailed', `the volume of ${claim} is not mirrored: it has no other copy`);
-    const { items } = await api.client.list(nodes);
-    const ready = items.filter(({ status }) => status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'));
+    const ready = readyNodes((await api.client.list(nodes)).items);
     const wiped = isMissing(volume) ? localVolumeOf(volume)?.node : undefined;
-    const offer = lossOffer(copies, (name) => name !== wiped && ready.some(({ metadata }) => metadata.name === name));
+    const offer = lossOffer(copies, (name) => name !== wiped && ready.includes(name));
     if (typeof offer === 'string') throw new CliError('CommandFailed', offer);
     stdout.write(lossText(claim, offer, Date.now()));
     if (!(await confirmed(yes, 'Lose these writes?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
-    const next = changedCopies(copies, { type: 'accept-loss', machine: offer.machine, at: new Date().toISOString() });
-    // Whoever confirmed has seen this record: another one needs another answer.
-    const now = await volumeOf(api, claim);
-    if (!next || copiesOf(now)?.step !== copies.step || !(await write(api, now, next, { [missingFile]: null })))
-      throw changing(claim);
+    const type = copies.current.includes(offer.machine) ? 'choose' : 'accept-loss';
+    await writeConfirmed(
+      api,
+      claim,
+      copies,
+      changedCopies(copies, { type, machine: offer.machine, at: new Date().toISOString() }),
+    );
     say(`the volume of ${claim} goes on with the copy on ${offer.machine}`);
   });
+}
+
+export const readyNodes = (all: readonly Node[]): string[] =>
+  all
+    .filter(({ status }) => status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'))
+    .map(({ metadata }) => metadata.name);
+
+/** Writes a person's decision about the record `seen`. Another record needs another decision: CliError. */
+export async function writeConfirmed(api: Api, claim: string, seen: Copies, next: Copies | undefined): Promise<void> {
+  const now = await volumeOf(api, claim);
+  if (!next || copiesOf(now)?.step !== seen.step || !(await write(api, now, next, { [missingFile]: null })))
+    throw changing(claim);
 }
 
 const changing = (claim: string) =>

@@ -3,7 +3,7 @@ import { type Copies, holdersOf } from '../../machinery/volumes/copies.ts';
 
 export interface CopyNews {
   type: 'Normal' | 'Warning';
-  reason: 'CopyLost' | 'CopyRestored' | 'DiskFailed';
+  reason: 'CopyLost' | 'CopyRestored' | 'DiskFailed' | 'ReplicasDiverged' | 'RecordOutdated';
   message: string;
 }
 
@@ -16,6 +16,7 @@ export function copyNews(before: Copies, now: Copies): CopyNews[] {
   // Only its disk takes the copy of a writer away.
   const failed = before.writer !== undefined && !holdersOf(now).includes(before.writer) ? [before.writer] : [];
   return [
+    ...reconciliationNews(before, now),
     ...failed.map((name): CopyNews => {
       const message = `The disk of ${name} has failed, and its copy is given up: ${count}`;
       return { type: 'Warning', reason: 'DiskFailed', message };
@@ -27,4 +28,16 @@ export function copyNews(before: Copies, now: Copies): CopyNews[] {
       return { type: 'Normal', reason: 'CopyRestored', message: `The copy on ${name} is complete: ${count}` };
     }),
   ];
+}
+
+function reconciliationNews(before: Copies, now: Copies): CopyNews[] {
+  if (now.conflict && !before.conflict) {
+    const message = `The replicas on ${Object.keys(now.conflict).join(' and ')} have diverged. Pods wait for kontiki volume resolve`;
+    return [{ type: 'Warning', reason: 'ReplicasDiverged', message }];
+  }
+  const [newest = ''] = now.current;
+  // Otherwise a replica that is behind joins the in-sync ones, or a person has chosen it.
+  if (now.writer !== undefined || now.line !== before.line || !before.behind[newest]) return [];
+  const message = `The replica on ${newest} has newer data than the record said, as after a restore. The volume goes on with it`;
+  return [{ type: 'Warning', reason: 'RecordOutdated', message }];
 }

@@ -32,7 +32,7 @@ import {
   wrongClocks,
 } from './rules.ts';
 import { slowDisks, slowNetwork } from './slow-network.ts';
-import { loneCopies, type MirroredVolume } from './volume-rules.ts';
+import { loneCopies, type MirroredVolume, replicasInDoubt } from './volume-rules.ts';
 
 export interface FactsOptions {
   store: StoreReader;
@@ -79,6 +79,7 @@ export class Facts {
     }
     const backups = await backupReport(store, client, clock);
     const { items: volumes } = await client.list(persistentVolumes, { resourceVersion: '0' });
+    const mirrored = mirroredAmong(volumes);
     return {
       ...this.#slow.look,
       machines: lostMachines(known),
@@ -86,7 +87,7 @@ export class Facts {
       network: slowNetwork(machines, new Set(known.filter(votes).map(({ name }) => name))),
       'slow-disks': slowDisks(machines),
       disks: fullDisks(await fillingUp(client, clock), low),
-      copies: loneCopies(mirroredAmong(volumes), (name) => health.get(name)?.verdict === 'alive'),
+      copies: [...loneCopies(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...replicasInDoubt(mirrored)],
       'volume-io': ioFaults(volumes),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       manifests: failingManifests(manifests()),

@@ -1,6 +1,8 @@
 /** Alerts about replicated volumes. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Copies } from '../../machinery/volumes/copies.ts';
+import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
+import { listed } from '../../machinery/words.ts';
 import type { Trouble } from './alert.ts';
 
 /** A copy is complete again by then after a short absence of its machine. */
@@ -30,5 +32,34 @@ export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine
         afterMs: copyMs,
       },
     ];
+  });
+}
+
+/** Nodes join again within this time after a restore, if they are going to. */
+const unverifiedMs = 10 * 60_000;
+
+/** Volumes whose replicas need a person's decision. */
+export function replicasInDoubt(volumes: readonly MirroredVolume[]): Trouble[] {
+  return volumes.flatMap(({ claim, copies: { conflict, unverified }, volume }) => {
+    const [namespace, name] = claim.split('/');
+    const alert = (alertName: string, cause: string, afterMs = 0): Trouble => ({
+      id: `copies/${alertName}/${claim}`,
+      name: alertName,
+      about: `volume ${claim}`,
+      cause,
+      cure: `kontiki why pvc/${name} -n ${namespace}`,
+      afterMs,
+    });
+    const replicas = (nodes: readonly string[]) => `the replicas of the volume ${claim} on ${listed(nodes)}`;
+    if (conflict) return alert('ReplicasDiverged', `${replicas(Object.keys(conflict))} have diverged; its pods wait`);
+    if (unverified) {
+      return alert(
+        'ReplicasUnverified',
+        `${replicas(unverified)} were not compared since the restore; its pods wait`,
+        unverifiedMs,
+      );
+    }
+    const differing = differingReplicas(volume);
+    return differing.length > 0 ? alert('ReplicasDiffer', `${replicas(differing)} differ`) : [];
   });
 }

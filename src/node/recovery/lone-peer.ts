@@ -15,6 +15,7 @@ import type { MemberRecord } from '../records/cluster-records.ts';
 import { createAuthority } from '../records/pki.ts';
 import { RecoveryError } from './errors.ts';
 import { type Refounding, refound } from './refounding.ts';
+import { type Currency, unverifiedVolumes } from './restored-volumes.ts';
 import { commitStaging } from './staging.ts';
 
 export interface LonePeer {
@@ -26,6 +27,8 @@ export interface LonePeer {
   fenced: { id: string; nodeName: string }[];
   /** The Node objects that were removed. */
   nodes: string[];
+  /** The PVCs whose pods wait until the nodes with their replicas are back. */
+  unverifiedVolumes: string[];
   /** The folder with the replaced files. */
   replaced: string | undefined;
 }
@@ -78,6 +81,7 @@ export async function becomeLonePeer(options: {
   config: NodeConfig;
   identity: Identity;
   image: StoreImage;
+  currency: Currency;
   term: number;
   staging: string;
   clock: Clock;
@@ -102,7 +106,9 @@ export async function becomeLonePeer(options: {
     discardEncrypted: encrypted.discard,
     authority,
   });
-  await writeImage(join(staging, 'store'), reviseImage(image, refounding));
+  const unverified = unverifiedVolumes(image, options.currency);
+  const puts = new Map([...refounding.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);
+  await writeImage(join(staging, 'store'), reviseImage(image, { ...refounding, puts }));
   await writeFreshLog(join(staging, 'raft'), { peer: id, applied: { index: image.index, term: image.term }, term });
   writeDurably(join(staging, 'members.json'), JSON.stringify([{ id, addresses: self.addresses, nodeName }]));
   // Never a founder: if this log is lost later, an empty one must not found a second cluster under this identity.
@@ -118,6 +124,7 @@ export async function becomeLonePeer(options: {
     revision,
     fenced: fenced.map((member) => ({ id: member.id, nodeName: member.nodeName })),
     nodes,
+    unverifiedVolumes: unverified.map(({ name }) => name),
     replaced,
   };
 }

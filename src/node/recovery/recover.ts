@@ -13,6 +13,7 @@ import { answering } from '../members/reachable.ts';
 import { type Inspected, inspectFolder } from './inspection.ts';
 import { becomeLonePeer, type EncryptedValuesOptions, type LonePeer, newIdentity } from './lone-peer.ts';
 import { planRecovery, type RecoveryPlan } from './recovery-plan.ts';
+import type { Currency } from './restored-volumes.ts';
 import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
 
 type Answering = Awaited<ReturnType<typeof answering>>;
@@ -74,9 +75,14 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Lone
   const goOn = async () => {
     const image = await imageOf(plan);
     removeScratchSync(scratch);
-    return becomeLonePeer({ config, identity, image, term: plan.term, staging, clock, encrypted });
+    return becomeLonePeer({ config, identity, image, currency: currencyOf(plan), term: plan.term, staging, clock, encrypted });
   };
   return progress('creating a cluster from this log', goOn());
+}
+
+function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Currency {
+  if (complete) return { type: 'complete' };
+  return nodeName === undefined ? { type: 'snapshot' } : { type: 'minority', node: nodeName };
 }
 
 async function identityOf({ dataDir, nodeName }: NodeConfig): Promise<Identity> {

@@ -71,7 +71,18 @@ export async function restoreSnapshot(
       const known = { ...encrypted, ...(clusterKey && { clusterKey }) };
       const identity = await newIdentity(config.nodeName);
       const passedMs = Date.parse(header.savedAt);
-      return await becomeLonePeer({ config, identity, image, term: image.term + 1, staging, clock, passedMs, encrypted: known });
+      const currency = { type: 'snapshot' } as const;
+      return await becomeLonePeer({
+        config,
+        identity,
+        image,
+        currency,
+        term: image.term + 1,
+        staging,
+        clock,
+        passedMs,
+        encrypted: known,
+      });
     } finally {
       abandonStaging(config.dataDir);
     }

@@ -42,7 +42,7 @@ export async function lookAtClaim(
   if (state === 'Bound') {
     const lost = await lossOfClaim(claim, sources);
     const volume = await volumeOf(claim, sources);
-    const copies = await copiesOfVolume(claim, volume, sources);
+    const copies = await copiesOfVolume(volume, sources);
     if (lost) {
       const cures = [...(copies?.cures.slice(1) ?? []), ...lossCures(metadata.namespace ?? '', metadata.name)];
       return { state: 'Lost', why: [`its volume ${lost}`], cures };
@@ -108,14 +108,13 @@ export async function lossOfClaim(claim: PersistentVolumeClaim, sources: Sources
 }
 
 /** Undefined for volumes without copies, and when the machines may not be looked at. */
-async function copiesOfVolume({ metadata }: PersistentVolumeClaim, volume: PersistentVolume | undefined, sources: Sources) {
+async function copiesOfVolume(volume: PersistentVolume | undefined, sources: Sources) {
   const copies = volume && copiesOf(volume);
   const machines = copies && (await sources.list(r.nodes));
   if (!machines) return undefined;
   const ready = new Set(machines.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
   if (isMissing(volume)) ready.delete(localVolumeOf(volume)?.node ?? '');
-  const claim = { namespace: metadata.namespace ?? '', name: metadata.name };
-  return copiesWords(claim, copies, (name) => ready.has(name), sources.nowMs, volume);
+  return copiesWords(volume, (name) => ready.has(name), sources.nowMs);
 }
 
 async function volumeOf({ spec }: PersistentVolumeClaim, sources: Sources): Promise<PersistentVolume | undefined> {

@@ -1,22 +1,61 @@
-/** What the owner of a claim should know of the copies of its mirrored volume. Pure. */
+/** What the owner of a PVC should know about the replicas of its volume. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { differingReplicas, unreachableOf } from '../../machinery/volumes/replica-status.ts';
 import { listed, sinceText } from '../../machinery/words.ts';
 
-export function copiesWords(
-  claim: { namespace: string; name: string },
-  copies: Copies,
-  isReady: (machine: string) => boolean,
-  nowMs: number,
-  _volume: PersistentVolume,
-): { why: string[]; cures: string[] } {
+interface Words {
+  why: string[];
+  cures: string[];
+}
+
+/** `volume` is mirrored and bound. */
+export function copiesWords(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {
+  const copies = copiesOf(volume)!;
+  const { name, namespace } = volume.spec?.claimRef ?? {};
+  const claim = `${name} -n ${namespace}`;
+  const choose = `choose the replica that counts (kontiki volume resolve ${claim} --keep NODE); the others are kept as orphans`;
+  if (copies.conflict) {
+    const used = Object.entries(copies.conflict).map(
+      ([node, { usedAt }]) => `the one on ${node} was last used ${sinceText(usedAt, nowMs)} ago`,
+    );
+    return {
+      why: ['its replicas have diverged: each has writes that the others lack, so its pods wait', ...used],
+      cures: [choose],
+    };
+  }
+  if (copies.unverified?.some((node) => !isReady(node))) {
+    const down = copies.unverified.filter((node) => !isReady(node));
+    return {
+      why: [`the cluster was restored, and ${listed(down)} may have newer data, so its pods wait`],
+      cures: [
+        `let ${listed(down)} join again, under the same name`,
+        `go on without that data (kontiki volume accept-loss ${claim})`,
+      ],
+    };
+  }
+  const { why, cures } = syncWords(copies, claim, isReady, nowMs);
+  const differing = differingReplicas(volume);
+  if (differing.length > 0) {
+    why.unshift(`its replicas on ${listed(differing)} differ: one of the disks has damaged data`);
+    cures.push(choose);
+  }
+  for (const [node, address] of Object.entries(unreachableOf(volume))) {
+    if (!copies.behind[node] || !isReady(node)) continue;
+    why.push(`${copies.current[0]} cannot connect to the replication port of ${node}, TCP ${address}`);
+    cures.push(`allow TCP from ${copies.current[0]} to ${address} in the firewalls`);
+  }
+  return { why, cures };
+}
+
+function syncWords(copies: Copies, claim: string, isReady: (node: string) => boolean, nowMs: number): Words {
   const { current, behind, wanted } = copies;
   const living = current.filter(isReady);
   const older = Object.entries(behind).filter(([name, { mixed }]) => !mixed && isReady(name));
   if (living.length === 0) {
     const [is, has] = current.length === 1 ? ['is', 'has'] : ['are', 'have'];
     const why = `only ${listed(current)}, which ${is} not ready, ${has} its latest writes`;
-    const loss = `give them up (kontiki volume accept-loss ${claim.name} -n ${claim.namespace})`;
+    const loss = `give them up (kontiki volume accept-loss ${claim})`;
     return { why: [why], cures: [`bring ${listed(current, 'or')} back`, ...(older.length > 0 ? [loss] : [])] };
   }
   const away = current.filter((name) => !isReady(name)).map((name) => `the copy on ${name}, which is not ready, is complete`);
@@ -26,7 +65,6 @@ export function copiesWords(
       : `the copy on ${name}, which is not ready, is incomplete`,
   );
   const why = [`${living.length} of ${wanted} copies can be used, on ${listed(living)}`, ...away, ...late];
-  if (living.length >= wanted) return { why, cures: [] };
-  if (holdersOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
+  if (living.length >= wanted || holdersOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
   return { why, cures: ['add a machine that its pods can use, with room for a copy'] };
 }

@@ -850,7 +850,7 @@ test('a claim with a mirrored volume says which copies can be used, and what cou
     const annotations = { 'kontiki.io/local-size': '1', [copiesAnnotation]: copiesText({ ...copies, ...more }) };
     await add(r.persistentVolumes, {
       metadata: { name: 'pvc-1', annotations },
-      spec: { csi: localSource('pvc-1', 'one') },
+      spec: { csi: localSource('pvc-1', 'one'), claimRef: { name: 'data', namespace: 'default' } },
     } as never);
     await add(r.persistentVolumeClaims, {
       metadata: { name: 'data', namespace: 'default' },

@@ -1,5 +1,6 @@
 /** A copy on a disk that forgets, in a crash, any part of what was not synced. */
-import { type CopyState, Regions } from '../../../../src/agent/mirror/regions.ts';
+import type { CopyState } from '../../../../src/agent/mirror/history.ts';
+import { Regions } from '../../../../src/agent/mirror/regions.ts';
 import type { VolumeCopy } from '../../../../src/agent/mirror/volume-copy.ts';
 import { type Clock, delay } from '../../../../src/lib/clock.ts';
 import type { Random } from '../../../../src/lib/random.ts';
@@ -8,6 +9,16 @@ export const blockBytes = 16;
 export const blocks = 512;
 export const regionBlocks = 16;
 const regionBytes = regionBlocks * blockBytes;
+
+/** What a disk holds after a power failure. */
+export interface DiskImage {
+  stored: Buffer;
+  state: CopyState;
+  marks: Uint32Array;
+}
+
+const numbersIn = (content: Buffer) =>
+  Uint32Array.from({ length: blocks }, (_, block) => content.readUInt32LE(block * blockBytes));
 
 export class SimulatedDisk implements VolumeCopy {
   readonly size = blocks * blockBytes;
@@ -25,6 +36,8 @@ export class SimulatedDisk implements VolumeCopy {
   isFull = false;
   /** The next sync loses a part of what it should store, and says so. */
   isFailing = false;
+  /** Nothing is answered before this time. */
+  hangsUntilMs = 0;
   #failures = 0;
   /** Counts the crashes: what was asked for before one is never answered. */
   #life = 0;
@@ -61,11 +74,58 @@ export class SimulatedDisk implements VolumeCopy {
 
   /** The writes that its blocks hold. */
   get numbers(): Uint32Array {
-    return Uint32Array.from({ length: blocks }, (_, block) => this.#content.readUInt32LE(block * blockBytes));
+    return numbersIn(this.#content);
   }
 
+  /** The same after a power failure. */
+  get storedNumbers(): Uint32Array {
+    return numbersIn(this.#stored);
+  }
+
+  get state(): CopyState {
+    return this.#state;
+  }
+
+  numberIn(block: number): number {
+    return this.#content.readUInt32LE(block * blockBytes);
+  }
+
+  /** Whether both hold the same writes, damaged or not. */
   equals(other: SimulatedDisk): boolean {
+    return this.numbers.every((number, block) => number === other.numberIn(block));
+  }
+
+  hasSameBytes(other: SimulatedDisk): boolean {
     return this.#content.equals(other.#content);
+  }
+
+  /** Damages a block without a trace, and leaves its number readable. */
+  flip(block: number): void {
+    for (const bytes of [this.#content, this.#stored]) bytes[(block + 1) * blockBytes - 1]! ^= 1;
+  }
+
+  image(): DiskImage {
+    return { stored: Buffer.from(this.#stored), state: this.#state, marks: this.#marks.slice() };
+  }
+
+  /** This and the next two happen while the node is down. */
+  putBack({ stored, state, marks }: DiskImage): void {
+    this.#stored.set(stored);
+    this.#content = Buffer.from(stored);
+    this.#state = state;
+    this.#marks.set(marks);
+  }
+
+  /** What CopyFiles makes of a replica whose data file is gone. */
+  loseFile(): void {
+    const { term, line } = this.#state;
+    this.putBack({ stored: Buffer.alloc(this.size), state: { term, line, common: 0 }, marks: this.#marks });
+  }
+
+  wipe(): void {
+    this.#marks.fill(0);
+    this.#state = { term: 0, line: 0, common: 0 };
+    this.loseFile();
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
@@ -87,6 +147,8 @@ export class SimulatedDisk implements VolumeCopy {
   async allocate(): Promise<void> {}
 
   async resize(): Promise<void> {}
+
+  async dropCache(): Promise<void> {}
 
   async sync(): Promise<void> {
     const last = this.#writes;
@@ -110,7 +172,8 @@ export class SimulatedDisk implements VolumeCopy {
   }
 
   async #work(life: number): Promise<void> {
-    await delay(this.#clock, this.#random.float() * (this.#random.float() < 0.01 ? 300 : 3));
+    const hangsMs = Math.max(0, this.hangsUntilMs - this.#clock.monotonicMs());
+    await delay(this.#clock, hangsMs + this.#random.float() * (this.#random.float() < 0.01 ? 300 : 3));
     if (life !== this.#life) await new Promise(() => {});
   }
 }

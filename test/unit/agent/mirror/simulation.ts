@@ -1,39 +1,57 @@
 /**
- * Machines with copies of one volume under simulated time: they crash, freeze, lose contact with each other and with the cluster's record, and
- * have slow, full and failing disks, while programs write. Nobody is stopped when another machine takes over, so the protocol alone keeps the data. A run is repeated by its seed.
+ * Nodes with replicas of one volume under simulated time, while programs write. They crash, freeze, lose contact with each other and with the
+ * record, and have slow, full and failing disks. Each run also draws some of the `disasters`. Nobody is stopped when another node takes over, so
+ * the protocol alone keeps the data. A run is repeated by its seed.
  *
- * Each block of the volume holds the number of its last write. Whoever begins to write must find each write that was acknowledged, and nothing
- * that the writer before did not see. After an accepted loss it must find what a disk may hold after a power failure: all that was acknowledged
- * before its last write was begun. Copies that are called equal must be.
+ * Until a disk or the record is put back, whoever begins to write must find each acknowledged write, and nothing that the writer before did not
+ * see. After an accepted loss it must find what a disk may hold after a power failure. Replicas that are called equal must be, and none may be
+ * called diverged. Whatever has happened, the volume must recover once the faults end, and each acknowledged write must then be in it or in an
+ * orphan, unless a fault has destroyed it (ledger.ts).
  */
 
 import { Follower } from '../../../../src/agent/mirror/follower.ts';
+import { type CopyState, isUsable } from '../../../../src/agent/mirror/history.ts';
 import type { FromCopy, ToCopy } from '../../../../src/agent/mirror/messages.ts';
 import { changeRecord } from '../../../../src/agent/mirror/record-change.ts';
+import { isAsRecorded, isGivenUp, planStart, planUnnamed } from '../../../../src/agent/mirror/start-plan.ts';
 import { Writer } from '../../../../src/agent/mirror/writer.ts';
 import { delay } from '../../../../src/lib/clock.ts';
+import { abortable } from '../../../../src/lib/deferred.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
-import { type Copies, type CopiesChange, changedCopies, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import {
+  type Copies,
+  type CopiesChange,
+  changedCopies,
+  firstCopy,
+  holdersOf,
+  isOnHold,
+} from '../../../../src/machinery/volumes/copies.ts';
 import { EventClock } from './event-clock.ts';
+import { Ledger } from './ledger.ts';
 import { MachineClock } from './machine-clock.ts';
 import { channelPair } from './simulated-channel.ts';
-import { blockBytes, blocks, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
+import { blockBytes, blocks, type DiskImage, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
 
 const names = ['a', 'b', 'c'];
 const quiet = { debug() {}, info() {}, warn() {}, error() {} } as never;
 
-export interface Outcome {
-  writes: number;
-  flushes: number;
-  terms: number;
-  joins: number;
-  losses: number;
-}
+const disasters = ['restoredRecord', 'restoredDisk', 'lostFile', 'rejoin', 'hungDisk', 'flippedBlock'] as const;
+type Disaster = (typeof disasters)[number];
+const reactions = ['corrections', 'conflicts', 'orphans', 'hangFailovers', 'differencesFound', 'unrecoverable'] as const;
+const counted = ['writes', 'flushes', 'terms', 'joins', 'losses', ...disasters, ...reactions] as const;
+
+/** How often each thing has happened, so that a run that tries nothing shows. */
+export type Outcome = Record<(typeof counted)[number], number>;
+
+/** The time for the volume to recover after the last fault has ended. */
+const recoveryMs = 120_000;
+const wholeVolume = { from: 0, bytes: Number.POSITIVE_INFINITY, bytesPerSecond: 1e6 };
 
 interface Life {
   follower: Follower;
   writer?: Writer;
+  isStarting?: boolean;
   ended: AbortController;
 }
 
@@ -48,7 +66,7 @@ export async function simulate(seed: number, seconds = 40): Promise<Outcome> {
 }
 
 class Simulation {
-  readonly outcome: Outcome = { writes: 0, flushes: 0, terms: 0, joins: 0, losses: 0 };
+  readonly outcome: Outcome = Object.fromEntries(counted.map((name) => [name, 0])) as Outcome;
   readonly #random: Random;
   readonly #clock: EventClock;
   readonly #clocks = new Map<string, MachineClock>();
@@ -62,7 +80,16 @@ class Simulation {
   readonly #promisedAt: Uint32Array[] = [new Uint32Array(blocks)];
   /** What the last writer found. */
   #found = { term: 0, line: 1, numbers: new Uint32Array(blocks) as Uint32Array, upTo: 0 };
-  #number = 0;
+  readonly #ledger = new Ledger();
+  readonly #orphans: Uint32Array[] = [];
+  /** Earlier states to put back. */
+  readonly #pasts: { record: Copies; disks: Map<string, DiskImage> }[] = [];
+  /** `restored`: the record was put back. `blind`: something was put back that only a replica which is down may reveal. */
+  #putBack: 'nothing' | 'restored' | 'blind' = 'nothing';
+  /** Counts what people have decided about the replicas. */
+  #decisions = 0;
+  #isHealing = false;
+  #isDone = false;
   #record: Copies = firstCopy('a', 2);
   #failure: Error | undefined;
 
@@ -80,8 +107,165 @@ class Simulation {
     void this.#schedule();
     void this.#disturb();
     void this.#lead();
+    void this.#strike(disasters.filter(() => this.#chance(0.3)));
+    for (const name of names) void this.#tend(name);
     while (this.#clock.monotonicMs() < endMs && !this.#failure) await this.#clock.next();
+    this.#isHealing = true;
+    this.#recover().catch((error) => (this.#failure ??= error));
+    while (!this.#isDone && !this.#failure) {
+      if (this.#clock.monotonicMs() > endMs + recoveryMs) throw new Error(`no recovery: ${JSON.stringify(this.#record)}`);
+      await this.#clock.next();
+    }
     if (this.#failure) throw this.#failure;
+  }
+
+  /** Ends the run when all replicas are in sync and a scrub finds them the same, or when no usable one is left. */
+  async #recover(): Promise<void> {
+    for (;;) {
+      await delay(this.#clock, 500);
+      const record = this.#record;
+      const { writer = '', current, behind, term } = record;
+      const usable = names.filter((name) => isUsable(this.#disks.get(name)!.state));
+      if (this.#lives.size < names.length || usable.some((name) => !holdersOf(record).includes(name))) continue;
+      if (!isOnHold(record) && !usable.some((name) => current.includes(name) || !behind[name]!.mixed)) {
+        this.outcome.unrecoverable++;
+        return this.#finish(usable);
+      }
+      const running = this.#lives.get(writer)?.writer;
+      if (running?.copies.term !== term || Object.keys(behind).length > 0 || current.length < 2) continue;
+      const found = await running.scrub(wholeVolume).catch(() => undefined);
+      if (!found || this.#record !== record) continue;
+      if (Object.values(found.differing).some((bytes) => bytes > 0)) {
+        if (this.outcome.flippedBlock === 0) throw new Error('in-sync replicas differ');
+        this.outcome.differencesFound++;
+        this.#decideAsPerson('choose', this.#pick(current));
+        continue;
+      }
+      const [first, ...others] = current.map((name) => this.#disks.get(name)!);
+      // Writes may be on their way.
+      if (others.every((other) => other.hasSameBytes(first!))) return this.#finish([writer]);
+    }
+  }
+
+  #finish(volume: readonly string[]): void {
+    const lost = this.#ledger.lostFrom([...volume.map((name) => this.#disks.get(name)!.numbers), ...this.#orphans]);
+    if (lost !== undefined) throw new Error(`write ${lost} was acknowledged, and is neither in the volume nor in an orphan`);
+    this.#isDone = true;
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[this.#random.int(items.length)]!;
+  }
+
+  /** What is certain to be on the other usable disks, and in orphans. */
+  #copiesBeside(name: string): Uint32Array[] {
+    const disks = [...this.#disks].filter(([other, { state }]) => other !== name && isUsable(state));
+    return [...disks.map(([, disk]) => disk.storedNumbers), ...this.#orphans];
+  }
+
+  /** The node is down for up to `ms`. */
+  #takeDown(name: string, ms: number): void {
+    if (!this.#lives.has(name)) return;
+    this.#crash(name);
+    void this.#pause(ms).then(() => this.#start(name));
+  }
+
+  async #strike(kinds: readonly Disaster[]): Promise<void> {
+    while (kinds.length > 0) {
+      this.#pasts.push({ record: this.#record, disks: new Map([...this.#disks].map(([name, disk]) => [name, disk.image()])) });
+      await this.#pause(6_000);
+      if (this.#isHealing) return;
+      if (this.#chance(0.5)) continue;
+      const [kind, name] = [this.#pick(kinds), this.#pick(holdersOf(this.#record))];
+      const isAlone = !this.#record.current.some((other) => other !== name && isUsable(this.#disks.get(other)!.state));
+      // The loss of the only replica mostly ends what a run can show.
+      if (isAlone && (kind === 'lostFile' || kind === 'restoredDisk') && this.#chance(0.9)) continue;
+      this.outcome[kind]++;
+      this.#suffer(kind, name);
+    }
+  }
+
+  #suffer(kind: Disaster, name: string): void {
+    const disk = this.#disks.get(name)!;
+    switch (kind) {
+      case 'restoredRecord': {
+        for (const each of names) this.#takeDown(each, 8_000);
+        const { record } = this.#pick(this.#pasts);
+        // `snapshot restore` marks the record. Nothing does when the control plane's disks are put back from images.
+        const isMarked = this.#chance(0.7);
+        const isNamed = names.every((each) => !isUsable(this.#disks.get(each)!.state) || holdersOf(record).includes(each));
+        this.#putBack = isMarked && isNamed && this.#orphans.length === 0 && this.#putBack !== 'blind' ? 'restored' : 'blind';
+        this.#record = (isMarked && changedCopies(record, { type: 'restore' })) || { ...record };
+        return;
+      }
+      case 'restoredDisk':
+        this.#takeDown(name, 6_000);
+        disk.putBack(this.#pick(this.#pasts).disks.get(name)!);
+        this.#ledger.putBack(isUsable(disk.state) ? disk.numbers : new Uint32Array(blocks), this.#copiesBeside(name));
+        this.#putBack = 'blind';
+        return;
+      case 'lostFile':
+        this.#takeDown(name, 6_000);
+        disk.loseFile();
+        this.#ledger.destroyed(this.#copiesBeside(name));
+        return;
+      case 'rejoin':
+        this.#takeDown(name, 15_000);
+        if (this.#record.writer === name) this.#apply({ type: 'end', term: this.#record.term, equal: false });
+        if (!isOnHold(this.#record)) this.#apply({ type: 'drop', machine: name });
+        return;
+      case 'hungDisk':
+        disk.hangsUntilMs = this.#clock.monotonicMs() + (this.#chance(0.3) ? 40_000 : this.#random.float() * 15_000);
+        return;
+      case 'flippedBlock': {
+        const written = [...disk.storedNumbers.entries()].filter(([, number]) => number > 0);
+        if (written.length > 0) disk.flip(this.#pick(written)[0]);
+      }
+    }
+  }
+
+  #stateOf(name: string): CopyState | undefined {
+    const { state } = this.#disks.get(name)!;
+    return state.line === 0 ? undefined : state;
+  }
+
+  /** What the nodes that `asker` reaches have on their disks. */
+  #survey(asker: string, asked: readonly string[]): Map<string, CopyState | undefined> {
+    const reached = asked.filter((name) => name === asker || (this.#isHeard(asker) && this.#isHeard(name)));
+    return new Map(reached.map((name) => [name, this.#stateOf(name)]));
+  }
+
+  /** Moves a replica away, or deletes it. Nothing of its process goes on. */
+  #remove(name: string, { isKept }: { isKept: boolean }): void {
+    const disk = this.#disks.get(name)!;
+    this.#crash(name);
+    if (isKept) this.outcome.orphans = this.#orphans.push(disk.numbers);
+    disk.wipe();
+    this.#start(name);
+  }
+
+  /** What a node's agent does beside beginning terms. */
+  async #tend(name: string): Promise<void> {
+    for (;;) {
+      await this.#pause(3_000, undefined, name);
+      const life = this.#lives.get(name);
+      if (!life || life.writer || life.isStarting || !this.#isHeard(name)) continue;
+      const [record, own] = [this.#record, this.#stateOf(name)];
+      if (record.writer === name) this.#apply({ type: 'end', term: record.term, equal: false });
+      else if (record.current.includes(name) && !isAsRecorded(own, record))
+        this.#apply({ type: 'lose', machine: name, at: 'then' });
+      if (!own || holdersOf(record).includes(name)) continue;
+      const { step } = planUnnamed(own, record, this.#survey(name, record.current));
+      if (step !== 'wait') this.#remove(name, { isKept: step === 'orphan' });
+    }
+  }
+
+  #decideAsPerson(type: 'choose' | 'accept-loss', machine: string): void {
+    const next = changedCopies(this.#record, { type, machine, at: 'then' });
+    if (!next) return;
+    this.#decisions++;
+    this.#ledger.choose(this.#disks.get(machine)!.storedNumbers);
+    this.#decide(next);
   }
 
   #start(name: string): void {
@@ -124,6 +308,7 @@ class Simulation {
   async #disturb(): Promise<void> {
     for (;;) {
       await this.#pause(5_000);
+      if (this.#isHealing) return;
       const name = names[this.#random.int(names.length)]!;
       const other = [...names, 'cluster'].filter((each) => each !== name)[this.#random.int(names.length)]!;
       const pair = [name, other].sort().join();
@@ -141,10 +326,7 @@ class Simulation {
         });
       } else if (this.#chance(0.25)) {
         this.#disks.get(name)!.isFailing = true;
-      } else if (this.#lives.has(name)) {
-        this.#crash(name);
-        void this.#pause(6_000).then(() => this.#start(name));
-      }
+      } else this.#takeDown(name, 6_000);
     }
   }
 
@@ -159,10 +341,15 @@ class Simulation {
       if (writer && !this.#isHeard(writer)) lostMs += 200;
       else lostMs = 0;
       if (lostMs > 3_000) this.#apply({ type: 'end', term, equal: false });
+      const { conflict, unverified } = this.#record;
+      const isThere = (name: string) => this.#lives.has(name) && isUsable(this.#disks.get(name)!.state);
       // A person who does not want to wait.
-      const isGone = !current.some((name) => this.#lives.has(name));
-      if (isGone && this.#chance(0.1)) for (const machine in behind) this.#apply({ type: 'accept-loss', machine, at: 'then' });
-      if (!this.#chance(0.02)) continue;
+      if (conflict) {
+        if (this.#chance(0.2)) this.#decideAsPerson('choose', this.#pick(Object.keys(conflict)));
+      } else if (!current.some(isThere)) {
+        if (this.#chance(0.1)) for (const machine in behind) if (isThere(machine)) this.#decideAsPerson('accept-loss', machine);
+      } else if (unverified && this.#chance(0.01)) this.#decideAsPerson('choose', current.find(isThere)!);
+      if (isOnHold(this.#record) || !this.#chance(this.#isHealing && holdersOf(this.#record).length < 2 ? 0.5 : 0.02)) continue;
       const machine = names[this.#random.int(names.length)]!;
       if (!current.includes(machine) && !behind[machine]) this.#apply({ type: 'place', machine, at: 'then' });
       else if (current.length + Object.keys(behind).length > 2) this.#apply({ type: 'drop', machine });
@@ -238,31 +425,38 @@ class Simulation {
       const name = writer ?? current[this.#random.int(current.length)]!;
       const life = this.#lives.get(name);
       if (!life || life.writer || this.#clocks.get(name)!.isFrozen) continue;
-      await this.#use(name, life).catch((error) => {
+      life.isStarting = true;
+      // What a node has asked of its disk is never answered after a crash.
+      await abortable(this.#use(name, life), life.ended.signal).catch((error) => {
         if (!life.ended.signal.aborted && errorCode(error) !== 'ENOSPC') this.#failure ??= error;
       });
+      life.isStarting = false;
     }
   }
 
   async #use(name: string, life: Life): Promise<void> {
     const { signal } = life.ended;
-    const copies = await this.#change(name, { type: 'begin', machine: name, at: 'then' }, signal);
-    if (copies.writer !== name) return;
+    const copies = await this.#begin(name, signal);
+    if (!copies) return;
     const disk = this.#disks.get(name)!;
+    const decisions = this.#decisions;
     try {
+      if (disk.state.line < copies.line) await disk.regions.setState({ line: copies.line });
       await life.follower.end(copies.term);
     } catch (error) {
       if (errorCode(error) !== 'EIO') throw error;
       return this.#apply({ type: 'end', term: copies.term, equal: false });
     }
-    if (disk.regions.state.common === 0) throw new Error(`${name} may write, and has never had everything`);
+    if (!isUsable(disk.state)) throw new Error(`${name} may write, and its replica is not complete`);
     this.outcome.terms++;
-    this.#check(name, copies);
+    // The term may be over by now, and whatever it writes is never acknowledged.
+    if (this.#record.term === copies.term && decisions === this.#decisions) this.#check(name, copies);
     const writer = new Writer({
       ...{
         machine: name,
         copy: disk,
         copies,
+        timeline: `${name}-${this.outcome.terms}`,
         clock: this.#clocks.get(name)!,
         logger: quiet,
         bytesPerSecond: 1e6,
@@ -272,18 +466,39 @@ class Simulation {
       connect: (machine, stopped) => this.#connect(name, machine, AbortSignal.any([signal, stopped])),
     });
     life.writer = writer;
-    void this.#write(name, writer, signal)
-      .catch(() => undefined)
+    void this.#write(name, writer, { signal, decisions })
+      .catch(() => {
+        if (writer.hasFailed && disk.hangsUntilMs > this.#clock.monotonicMs()) this.outcome.hangFailovers++;
+      })
       // Others may change the copy only then.
       .then(() => writer.settled())
       .finally(() => {
+        writer.stop();
         if (life.writer === writer) delete life.writer;
       });
+  }
+
+  /** Reconciles the record with the disks. Returns the record in which this node's term has begun, if one has. */
+  async #begin(name: string, signal: AbortSignal): Promise<Copies | undefined> {
+    const before = this.#record;
+    await this.#pause(20, signal, name);
+    const next = planStart(before, name, this.#survey(name, holdersOf(before)), new Date(0).toISOString());
+    await this.#pause(this.#chance(0.1) ? 3_000 : 20, signal, name);
+    if (next.step === 'wait' || this.#record !== before || this.#isCut(name, 'cluster')) return undefined;
+    const { type } = next.change;
+    if (this.#putBack === 'nothing' && (type === 'diverge' || type === 'reconcile')) throw new Error(`${type} without a restore`);
+    if (type === 'diverge') this.outcome.conflicts++;
+    if (next.change.type === 'reconcile' && next.change.newest !== name) this.outcome.corrections++;
+    this.#apply(next.change);
+    return next.step === 'begin' ? this.#record : undefined;
   }
 
   #check(name: string, { current, equal, term, line }: Copies): void {
     const disk = this.#disks.get(name)!;
     const { numbers } = disk;
+    const missed = this.#putBack === 'blind' ? undefined : this.#ledger.missedOn(numbers);
+    if (missed !== undefined) throw new Error(`term ${term} on ${name} lacks write ${missed}, which was acknowledged`);
+    if (this.#putBack !== 'nothing') return;
     const last = this.#found;
     if (line !== last.line) {
       this.outcome.losses++;
@@ -295,14 +510,14 @@ class Simulation {
       const isNews = number !== last.numbers[block] && number <= last.upTo;
       if (isNews && line === last.line) throw new Error(`${where}, the writer of term ${last.term} found ${last.numbers[block]}`);
     }
-    this.#found = { term, line, numbers, upTo: this.#number };
+    this.#found = { term, line, numbers, upTo: this.#ledger.last };
     if (!equal) return;
-    for (const other of current) if (!this.#disks.get(other)!.equals(disk)) throw new Error(`${other} differs from ${name}`);
+    const others = current.filter((other) => isUsable(this.#disks.get(other)!.state));
+    for (const other of others) if (!this.#disks.get(other)!.equals(disk)) throw new Error(`${other} differs from ${name}`);
   }
 
   /** Several programs, each with blocks of its own. */
-  async #write(name: string, writer: Writer, signal: AbortSignal): Promise<void> {
-    const { line } = writer.copies;
+  async #write(name: string, writer: Writer, { signal, decisions }: { signal: AbortSignal; decisions: number }): Promise<void> {
     let isEnding = false;
     let promised = this.#promised.slice();
     const program = async (from: number, to: number) => {
@@ -314,7 +529,7 @@ class Simulation {
         // Most regions rest for a while.
         if (this.#chance(0.02)) region = from + regionBlocks * this.#random.int((to - from) / regionBlocks);
         const block = region + this.#random.int(regionBlocks);
-        const number = ++this.#number;
+        const number = this.#ledger.write(block, this.#disks.get(name)!.numberIn(block));
         this.#promisedAt[number] = promised;
         const data = Buffer.alloc(blockBytes);
         data.writeUInt32LE(number);
@@ -329,9 +544,10 @@ class Simulation {
         this.outcome.flushes++;
         promised = promised.slice();
         // A person may have given this machine up.
-        const isGivenUp = this.#record.line !== line;
+        const isGivenUp = this.#decisions !== decisions;
         for (const [each, last] of written) {
           promised[each] = last;
+          this.#ledger.acknowledge(last, { isGivenUp, nowMs: this.#clock.monotonicMs() });
           // Another writer may have gone on from it before this machine has heard the answer.
           if (!isGivenUp) this.#promised[each] = Math.max(last, this.#promised[each]!);
         }
@@ -346,7 +562,7 @@ class Simulation {
     await Promise.all(programs);
     await writer.close();
     const { writer: next, equal, current, term } = this.#record;
-    if (next || !equal) return;
+    if (next || !equal || this.#putBack !== 'nothing' || this.outcome.lostFile > 0) return;
     const former = current.find((name) => this.#disks.get(name)!.regions.state.term < term);
     if (former) this.#failure ??= new Error(`${former} is called equal, and has not seen term ${term}`);
     const [first, ...others] = current.map((name) => this.#disks.get(name)!);
@@ -355,6 +571,9 @@ class Simulation {
 
   async #connect(from: string, to: string, signal: AbortSignal) {
     await this.#pause(20, signal, to);
+    const own = this.#stateOf(to);
+    const isIdle = this.#isHeard(to) && !this.#lives.get(to)!.writer && !this.#lives.get(to)!.isStarting;
+    if (isIdle && own && isGivenUp(to, own, this.#record)) this.#remove(to, { isKept: true });
     const life = this.#lives.get(to);
     // One that still writes itself has not heard that its term is over.
     if (!life || life.writer || this.#isCut(from, to)) throw new Error(`${to} cannot be reached`);

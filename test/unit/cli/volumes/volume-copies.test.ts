@@ -45,7 +45,7 @@ test('the latest complete copy is offered when no machine with all writes is rea
     typeof offer === 'object' && lossText('data', offer, nowMs),
     `Only a, which is not ready, has the latest writes to the volume of data.
 The copy on c has nothing that was written after 2026-12-23 12:00:00 UTC (10m ago).
-If you go on, those writes are lost for good, even if a comes back.
+If you go on, the volume will not have those writes. If a comes back, its replica is kept as an orphan and is not merged.
 `,
   );
   assert.equal(

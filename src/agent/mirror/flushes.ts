@@ -1,0 +1,77 @@
+/** Waits until the other replicas have on their disks what a writer has sent: its writes, and its checkpoints. */
+import type { CopyLink } from './copy-link.ts';
+import { checkpointOf, type History } from './history.ts';
+
+interface Waiting {
+  order: number;
+  checkpoint: number;
+  resolve(): void;
+  reject(error: Error): void;
+}
+
+export class Flushes {
+  readonly #links: ReadonlyMap<string, CopyLink>;
+  readonly #needed: () => readonly string[];
+  /** Counts the flushes. */
+  #order = 0;
+  #waiting: Waiting[] = [];
+  /** The last checkpoint that was issued. */
+  #history: History | undefined;
+
+  /** `needed`: the nodes without which nothing is acknowledged. */
+  constructor(links: ReadonlyMap<string, CopyLink>, needed: () => readonly string[]) {
+    this.#links = links;
+    this.#needed = needed;
+  }
+
+  get order(): number {
+    return this.#order;
+  }
+
+  get isWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
+  /** Resolves when each needed replica has flushed, and has stored `history` after that. */
+  request(history?: History): Promise<void> {
+    const order = ++this.#order;
+    this.#history = history ?? this.#history;
+    for (const link of this.#links.values()) if (link.isWhole) this.sendTo(link);
+    const checkpoint = checkpointOf(history);
+    const answered = new Promise<void>((resolve, reject) => this.#waiting.push({ order, checkpoint, resolve, reject }));
+    this.answer();
+    return answered;
+  }
+
+  /** The link must be whole. */
+  sendTo(link: CopyLink): void {
+    const order = this.#order;
+    const history = link.history === this.#history ? undefined : this.#history;
+    link.history = this.#history;
+    link
+      .ask((id) => ({ type: 'flush', id, ...(history && { history }) }))
+      .then(() => {
+        link.flushed = Math.max(link.flushed, order);
+        link.checkpoint = Math.max(link.checkpoint, checkpointOf(history));
+        this.answer();
+      })
+      // The flush waits until this replica reconnects, or is removed from the in-sync set.
+      .catch(() => undefined);
+  }
+
+  /** Call this when fewer replicas may be needed. */
+  answer(): void {
+    const links = this.#needed().map((node) => this.#links.get(node));
+    const isDone = ({ order, checkpoint }: Waiting) =>
+      links.every((link) => link?.isWhole && link.flushed >= order && link.checkpoint >= checkpoint);
+    const done = this.#waiting.filter(isDone);
+    if (done.length === 0) return;
+    this.#waiting = this.#waiting.filter((waiting) => !done.includes(waiting));
+    for (const { resolve } of done) resolve();
+  }
+
+  fail(error: Error): void {
+    for (const { reject } of this.#waiting) reject(error);
+    this.#waiting = [];
+  }
+}

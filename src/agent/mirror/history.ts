@@ -1,0 +1,65 @@
+/**
+ * Tells from two replicas' disks alone whether one has every acknowledged write of the other. The record cannot tell after a restore. Pure.
+ *
+ * Each term starts a timeline with a random id, as a promoted PostgreSQL server does. The writer numbers checkpoints along it: a replica stores
+ * checkpoint n once it has every write before it, and n + 1 is issued only when all in-sync replicas have stored n. So in-sync replicas are at
+ * most one checkpoint apart, and a replica that is two ahead of another has acknowledged writes that the other lacks.
+ */
+
+export interface Timeline {
+  id: string;
+  term: number;
+  /** The last checkpoint of this timeline that the replica has. */
+  checkpoint: number;
+}
+
+export interface History {
+  /** Oldest first, never empty. */
+  timelines: readonly Timeline[];
+  /** The writer's wall time at the last checkpoint. Only people read it. */
+  atMs: number;
+}
+
+/** What a replica's disk says about it. It is written as a whole. */
+export interface CopyState {
+  /** The highest term whose writer was accepted. */
+  term: number;
+  /** Replicas of another line have nothing in common with this one. */
+  line: number;
+  /** See Regions. 0: it has never been complete, or has lost its data. */
+  common: number;
+  /** Missing until the first checkpoint, and for replicas that release 6004f112 has written last. */
+  history?: History | undefined;
+  /** It is being resynchronized: parts of it are older than others. */
+  partial?: boolean | undefined;
+}
+
+/** A replica that has missed more terms than this is compared by its term alone. */
+const timelinesMax = 128;
+
+export const checkpointOf = (history: History | undefined): number => history?.timelines.at(-1)?.checkpoint ?? 0;
+
+export function branch(history: History | undefined, { id, term }: Omit<Timeline, 'checkpoint'>, atMs: number): History {
+  const timelines = [...(history?.timelines ?? []), { id, term, checkpoint: checkpointOf(history) }];
+  return { timelines: timelines.slice(-timelinesMax), atMs };
+}
+
+export function nextCheckpoint({ timelines }: History, atMs: number): History {
+  const last = timelines.at(-1)!;
+  return { timelines: timelines.with(-1, { ...last, checkpoint: last.checkpoint + 1 }), atMs };
+}
+
+/** Whether a file system can be read from the replica. */
+export const isUsable = (state: CopyState | undefined): boolean => state !== undefined && state.common > 0 && !state.partial;
+
+/** Whether `ours` has every acknowledged write of `theirs`, so that `theirs` may be overwritten with it. */
+export function covers(ours: CopyState, theirs: CopyState): boolean {
+  if (!isUsable(theirs)) return true;
+  if (!ours.history || !theirs.history) {
+    return theirs.term < ours.term || (theirs.term === ours.term && theirs.common <= ours.common + 1);
+  }
+  const own = new Map(ours.history.timelines.map(({ id, checkpoint }) => [id, checkpoint]));
+  const fork = theirs.history.timelines.findLast(({ id }) => own.has(id));
+  if (fork) return checkpointOf(theirs.history) <= Math.min(fork.checkpoint, own.get(fork.id)!) + 1;
+  return ours.line === theirs.line && theirs.history.timelines.at(-1)!.term < ours.history.timelines[0]!.term;
+}

@@ -1,0 +1,111 @@
+/** This node's replicas, as files: what they hold, and what becomes of those that their volume no longer uses. */
+import { existsSync } from 'node:fs';
+import { mkdir, rename, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock } from '../../lib/clock.ts';
+import { ignoring } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { removeData } from '../../lib/removal.ts';
+import { sync } from '../../lib/sync.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { ifFound } from '../../machinery/status.ts';
+import { copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
+import type { CopyState } from './history.ts';
+import type { MirrorProcess } from './mirror-process.ts';
+import { isGivenUp, planUnnamed } from './start-plan.ts';
+import type { VolumeRecords } from './volume-record.ts';
+
+export interface ReplicasOptions {
+  nodeName: string;
+  process: MirrorProcess;
+  records: VolumeRecords;
+  warn(volume: PersistentVolume, reason: string, message: string): void;
+  clock: Clock;
+  logger: Logger;
+}
+
+export const fileOf = (volume: PersistentVolume): string => volumeFileName(localVolumeOf(volume)!.handle);
+
+/** The caller runs the calls for one volume one after another. */
+export class Replicas {
+  readonly #options: ReplicasOptions;
+
+  constructor(options: ReplicasOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined when this node has no replica, or only a file of which nothing is known. */
+  async stateOf(file: string): Promise<CopyState | undefined> {
+    const { process } = this.#options;
+    return process.hasCopies ? ((await process.call('look', file)) ?? undefined) : undefined;
+  }
+
+  async hasData(file: string): Promise<boolean> {
+    const found = await stat(join(this.#options.process.folder, file)).catch(ignoring('ENOENT'));
+    return found !== undefined && found.size > 0;
+  }
+
+  /** Whether anything of a replica is on the disk. It starts no process. */
+  async hasFiles(file: string): Promise<boolean> {
+    return existsSync(join(this.#options.process.folder, `${file}.json`)) || this.hasData(file);
+  }
+
+  /** See Mirrors.remove. */
+  async remove(file: string, dispose: (path: string) => Promise<void>): Promise<boolean> {
+    const { process } = this.#options;
+    if (!process.hasCopies) return true;
+    if (!(await process.call('rest', file))) return false;
+    await dispose(join(process.folder, file));
+    await process.call('forget', file);
+    return true;
+  }
+
+  /** Keeps the replica among the volumes without a PersistentVolume, which only a person deletes. `why` reads like "the replica …". */
+  async orphan(volume: PersistentVolume, why: string): Promise<void> {
+    const { process, nodeName, warn, clock, logger } = this.#options;
+    const file = fileOf(volume);
+    const time = new Date(clock.wallMs()).toISOString().replaceAll(/\D/g, '');
+    const target = join(process.places, file.replace(/\.[^.]+$/, `-orphan-${time}$&`));
+    await this.remove(file, async (path) => {
+      if (!(await this.hasData(file))) return;
+      await mkdir(process.places, { recursive: true, mode: 0o700 });
+      await rename(path, target);
+      await Promise.all([sync(process.places), sync(process.folder)]);
+      logger.warn({ volume: volume.metadata.name, file: target }, 'a replica is kept as an orphan');
+      const fix = 'kontiki volume import makes a PVC of it, kontiki volume purge deletes it';
+      warn(volume, 'ReplicaOrphaned', `The replica on ${nodeName} ${why}. It is kept as ${target}: ${fix}`);
+    });
+  }
+
+  /** Sets aside what a writer must not overwrite, before this node gets a new replica in its place. */
+  async protect(volume: PersistentVolume): Promise<void> {
+    const { nodeName } = this.#options;
+    const file = fileOf(volume);
+    const state = await this.stateOf(file);
+    if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost the file with its state');
+    if (state && isGivenUp(nodeName, state, copiesOf(volume)!)) await this.orphan(volume, 'was given up for another one');
+  }
+
+  /** Deals with a replica that the volume's record does not name. */
+  async release(known: PersistentVolume): Promise<void> {
+    const { nodeName, records, logger } = this.#options;
+    const { name } = known.metadata;
+    const file = fileOf(known);
+    const own = await this.stateOf(file);
+    if (!own && !(await this.hasData(file))) return;
+    // A volume that is gone leaves its file where `kontiki volume list` shows it.
+    const volume = await ifFound(records.latest(name));
+    const copies = volume && copiesOf(volume);
+    if (!volume || volume.metadata.deletionTimestamp || (copies && holdersOf(copies).includes(nodeName))) return;
+    const unnamed = 'is not in the record of the volume, and may have data that the others lack';
+    if (!own || !copies) return this.orphan(volume, unnamed);
+    const survey = await records.survey(name, copies.current);
+    for (const node of copies.current) if ((await records.readiness(node)) === undefined) survey.set(node, undefined);
+    const next = planUnnamed(own, copies, survey);
+    if (next.step === 'orphan') return this.orphan(volume, unnamed);
+    if (next.step === 'delete') {
+      await this.remove(file, (path) => removeData(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));
+    }
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * Reconciles the record of a volume with the disks before a term begins. Either may be the older one: the record after a restore, a disk after
+ * it was put back from an image. Pure.
+ */
+import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
+import { type CopyState, checkpointOf, covers, isUsable } from './history.ts';
+
+/** What each node that has answered has on its disk; undefined: no replica. */
+export type Survey = ReadonlyMap<string, CopyState | undefined>;
+
+export type Obstacle =
+  | { type: 'in-use'; writer: string }
+  | { type: 'behind'; current: readonly string[] }
+  | { type: 'lost' }
+  | { type: 'unverified'; nodes: readonly string[] }
+  | { type: 'conflict'; nodes: readonly string[] };
+
+export type StartStep =
+  | { step: 'begin'; change: CopiesChange }
+  /** The record is wrong. Plan again after the change. */
+  | { step: 'correct'; change: CopiesChange }
+  | { step: 'wait'; obstacle: Obstacle };
+
+/** What the record alone says against a term of this node. */
+export function obstacleOf({ conflict, current, writer }: Copies, self: string): Obstacle | undefined {
+  if (conflict) return { type: 'conflict', nodes: Object.keys(conflict) };
+  if (!current.includes(self)) return { type: 'behind', current };
+  return writer !== undefined && writer !== self ? { type: 'in-use', writer } : undefined;
+}
+
+export function planStart(copies: Copies, self: string, survey: Survey, at: string): StartStep {
+  const obstacle = obstacleOf(copies, self);
+  if (obstacle) return { step: 'wait', obstacle };
+  const own = survey.get(self);
+  if (copies.current.length > 1 && copies.writer !== self && !isAsRecorded(own, copies)) {
+    return { step: 'correct', change: { type: 'lose', machine: self, at } };
+  }
+  const unheard = copies.unverified?.filter((node) => !survey.has(node)) ?? [];
+  if (unheard.length > 0) return { step: 'wait', obstacle: { type: 'unverified', nodes: unheard } };
+  // An older replica takes the place of a lost one only when a person accepts the loss.
+  if (!isUsable(own) && !copies.unverified) return { step: 'wait', obstacle: { type: 'lost' } };
+
+  const candidates = candidatesOf(copies, self, survey);
+  const newest = candidates.find(({ state }) => candidates.every((other) => covers(state, other.state)));
+  if (!newest && candidates.length > 0) {
+    return { step: 'correct', change: { type: 'diverge', machine: self, conflict: conflictOf(candidates) } };
+  }
+  const line = newest?.state.line ?? copies.line;
+  if (newest?.node !== self || copies.unverified || line > copies.line) {
+    return { step: 'correct', change: { type: 'reconcile', machine: self, newest: newest?.node ?? self, line, at } };
+  }
+  const after = Math.max(...[...survey.values()].map((state) => state?.term ?? 0));
+  return { step: 'begin', change: { type: 'begin', machine: self, at, after } };
+}
+
+/** Whether a replica can be what the record calls in sync. After a clean end, each such replica has seen the last term. */
+export function isAsRecorded(state: CopyState | undefined, { equal, term, current }: Copies): boolean {
+  return isUsable(state) && !(equal && state!.term < term && current.length > 1);
+}
+
+/** Whether a person has given this replica up in favour of another one. It is kept as an orphan. */
+export const isGivenUp = (node: string, state: CopyState, { line, current }: Copies): boolean =>
+  isUsable(state) && state.line < line && !current.includes(node);
+
+interface Candidate {
+  node: string;
+  state: CopyState;
+}
+
+/** The replicas that may have the newest data: this node's first, then the most advanced. */
+function candidatesOf(copies: Copies, self: string, survey: Survey): Candidate[] {
+  const found = [...survey].flatMap(([node, state]) => {
+    if (!state || !isUsable(state) || isGivenUp(node, state, copies)) return [];
+    // Without a history, only the record knows that a replica is incomplete.
+    return !state.history && copies.behind[node]?.mixed ? [] : [{ node, state }];
+  });
+  return found.sort(
+    (a, b) => Number(b.node === self) - Number(a.node === self) || checkpointOf(b.state.history) - checkpointOf(a.state.history),
+  );
+}
+
+/** Leaves out replicas that are merely older than another one. */
+function conflictOf(candidates: readonly Candidate[]): NonNullable<Copies['conflict']> {
+  const isOlder = ({ state }: Candidate) => candidates.some((other) => covers(other.state, state) && !covers(state, other.state));
+  return Object.fromEntries(
+    candidates
+      .filter((candidate) => !isOlder(candidate))
+      .map(({ node, state }) => [node, { line: state.line, usedAt: new Date(state.history?.atMs ?? 0).toISOString() }]),
+  );
+}
+
+export type UnnamedStep = { step: 'delete'; supersededBy: string } | { step: 'orphan' } | { step: 'wait' };
+
+/**
+ * What becomes of a replica that the record does not name. The controller may have dropped it, or a restored record may not know it, so it is
+ * deleted only when an in-sync replica proves to have all of its data. `survey`: of the in-sync nodes, taken after `own` was read.
+ */
+export function planUnnamed(own: CopyState, copies: Copies, survey: Survey): UnnamedStep {
+  if (isUsable(own) && (own.term > copies.term || own.line !== copies.line)) return { step: 'orphan' };
+  const supersededBy = copies.current.find((node) => isUsable(survey.get(node)) && covers(survey.get(node)!, own));
+  if (supersededBy !== undefined) return { step: 'delete', supersededBy };
+  return isUsable(own) && copies.current.every((node) => survey.has(node)) ? { step: 'orphan' } : { step: 'wait' };
+}

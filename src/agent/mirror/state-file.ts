@@ -1,0 +1,23 @@
+/** The `.json` file beside a replica: its CopyState, and what tells that the other files still belong to it. */
+import { isObject, tryParse } from '../../lib/json.ts';
+import { readOptional, writeAtomic } from '../host/atomic-file.ts';
+import type { CopyState } from './history.ts';
+
+interface Stored extends CopyState {
+  /** The replica's file is at least this large. */
+  size?: number;
+  /** The same as `term`, unless release 6004f112 has written since, which keeps `history` without advancing it. */
+  historyTerm?: number;
+}
+
+/** Undefined when the file is missing or damaged. `size` is 0 where it is not known. */
+export async function readState(path: string): Promise<{ state: CopyState; size: number } | undefined> {
+  const stored = tryParse((await readOptional(path)) ?? '');
+  if (!isObject(stored) || ![stored.term, stored.line, stored.common].every(Number.isSafeInteger)) return undefined;
+  const { term, line, common, history, partial, historyTerm, size = 0 } = stored as unknown as Stored;
+  return { state: { term, line, common, ...(historyTerm === term && { history, partial }) }, size };
+}
+
+export function writeState(path: string, state: CopyState, size: number): Promise<void> {
+  return writeAtomic(path, JSON.stringify({ ...state, size, historyTerm: state.term } satisfies Stored));
+}

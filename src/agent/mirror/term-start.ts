@@ -1,0 +1,108 @@
+/** Begins a term on this node: makes the first replica of a new volume, reconciles the record with the disks, and serves the volume. */
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock } from '../../lib/clock.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { type Copies, changedCopies, holdersOf } from '../../machinery/volumes/copies.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { listed } from '../../machinery/words.ts';
+import { AgentError } from '../errors.ts';
+import type { CopyState } from './history.ts';
+import type { MirrorProcess } from './mirror-process.ts';
+import { fileOf, type Replicas } from './replicas.ts';
+import { type Obstacle, obstacleOf, planStart } from './start-plan.ts';
+import type { VolumeRecords } from './volume-record.ts';
+
+export interface TermStartOptions {
+  nodeName: string;
+  process: MirrorProcess;
+  records: VolumeRecords;
+  replicas: Replicas;
+  /** Moves the file that a volume was made in, or has had until it was mirrored, to the replicas. False while it is in use or not there. */
+  takeFile(handle: string): Promise<boolean>;
+  warn(volume: PersistentVolume, reason: string, message: string): void;
+  clock: Clock;
+}
+
+/** Each attempt corrects the record, or finds that another node has changed it. */
+const attemptsMax = 5;
+
+/** Does nothing while a term goes on here. AgentError 'Volume' when this node may not write to the volume now. */
+export async function startTerm(options: TermStartOptions, volume: PersistentVolume): Promise<void> {
+  const { nodeName, process, records, replicas, warn, clock } = options;
+  const { name } = volume.metadata;
+  const file = fileOf(volume);
+  if (await process.call('keep', file)) return;
+  if (!(await process.call('rest', file))) throw new AgentError('Volume', 'the volume is still in use by pods that were stopped');
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const before = await records.read(name);
+    const obstacle = obstacleOf(before, nodeName);
+    if (obstacle) throw refusal(obstacle, volume, nodeName);
+    await adoptNewFile(options, volume, before);
+    const others = holdersOf(before).filter((node) => node !== nodeName);
+    // This node's state is read last: a deposed writer may still be advancing all of them.
+    const survey = (await records.survey(name, others)).set(nodeName, await replicas.stateOf(file));
+    const next = planStart(before, nodeName, survey, new Date(clock.wallMs()).toISOString());
+    if (next.step === 'wait') throw refusal(next.obstacle, volume, nodeName);
+    // The plan holds only for the record that it was made for.
+    const copies = changedCopies(before, next.change);
+    if (!copies || !(await records.replace(name, before, copies)) || next.step === 'correct') continue;
+    if (before.equal && survey.get(nodeName)!.term < before.term) {
+      warn(
+        volume,
+        'ReplicaOutdated',
+        `The only replica, on ${nodeName}, is older than it was: its disk was put back. Later writes are lost`,
+      );
+    }
+    return process.call('serve', { file, copies });
+  }
+  throw new AgentError('Volume', 'the record of the replicas keeps changing');
+}
+
+/** A volume that was just created, mirrored or imported is a plain file, which becomes its first replica. */
+async function adoptNewFile(
+  { nodeName, process, replicas, takeFile }: TermStartOptions,
+  volume: PersistentVolume,
+  copies: Copies,
+) {
+  if (!copies.equal || copies.current[0] !== nodeName) return;
+  const file = fileOf(volume);
+  const state = await replicas.stateOf(file);
+  if (state && !isReplaced(state, copies)) return;
+  if (await hasPlainFile(process, file)) {
+    await replicas.orphan(volume, 'was replaced by an imported file');
+    if (!(await takeFile(localVolumeOf(volume)!.handle)))
+      throw new AgentError('Volume', 'pods still use the volume as they did before it was mirrored');
+  } else if (state || copies.current.length > 1 || !(await replicas.hasData(file))) return;
+  // Also reached when the node failed between the two steps, or the only replica has lost its state after a clean end.
+  await process.call('adopt', { file, line: copies.line, term: copies.term });
+}
+
+/** The file of which a volume's replicas are made, or the volume while it is served. An empty file covers that place. */
+export async function hasPlainFile(process: MirrorProcess, file: string): Promise<boolean> {
+  // The place of a process that has died answers every request with an error.
+  const found = await stat(join(process.places, file)).catch(() => undefined);
+  return found !== undefined && found.size > 0;
+}
+
+/** A person has given the volume another content, which is in a file on this node: see `importedCopy`. */
+export const isReplaced = (state: CopyState, copies: Copies): boolean => copies.equal === true && state.line < copies.line;
+
+function refusal(obstacle: Obstacle, { spec }: PersistentVolume, self: string): AgentError {
+  const why = `kontiki why pvc/${spec?.claimRef?.name} shows what to do`;
+  const text = (): string => {
+    switch (obstacle.type) {
+      case 'in-use':
+        return `the volume is in use on node ${obstacle.writer}`;
+      case 'behind':
+        return `the replica on ${self} is out of sync; the latest writes are on ${listed(obstacle.current)}`;
+      case 'lost':
+        return `the disk of ${self} has lost its replica of the volume; ${why}`;
+      case 'unverified':
+        return `the cluster was restored, and ${listed(obstacle.nodes)} may have newer data of the volume; ${why}`;
+      case 'conflict':
+        return `the replicas on ${listed(obstacle.nodes)} have diverged; ${why}`;
+    }
+  };
+  return new AgentError('Volume', text());
+}

@@ -1,0 +1,88 @@
+/** The agent's access to the records of replicated volumes, and to the disks of the other nodes that they name. */
+import { type Clock, delay } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { nodes, persistentVolumes } from '../../machinery/resources.ts';
+import { ifFound, isReason } from '../../machinery/status.ts';
+import { type Copies, type CopiesChange, copiesOf, copiesPatch } from '../../machinery/volumes/copies.ts';
+import { AgentError } from '../errors.ts';
+import type { CopyState } from './history.ts';
+import { changeRecord } from './record-change.ts';
+
+export interface VolumeRecordsOptions {
+  client: Client;
+  /** Asks another node's agent what its disk has of a volume. */
+  askState(node: string, volume: string, signal: AbortSignal): Promise<CopyState | undefined>;
+  clock: Clock;
+  logger: Logger;
+  signal: AbortSignal;
+}
+
+const retryMs = 1_000;
+/** A pod's start waits this long at most for a node that is not known to be down. */
+const surveyTimeoutMs = 3_000;
+
+export class VolumeRecords {
+  readonly #options: VolumeRecordsOptions;
+
+  constructor(options: VolumeRecordsOptions) {
+    this.#options = options;
+  }
+
+  /** The volume as the API has it now, which an informer may not know yet. */
+  latest(name: string): Promise<PersistentVolume> {
+    return this.#options.client.get(persistentVolumes, name, { signal: this.#options.signal });
+  }
+
+  async read(name: string): Promise<Copies> {
+    const copies = copiesOf(await this.latest(name));
+    if (!copies) throw new AgentError('Volume', `the volume ${name} is not mirrored`);
+    return copies;
+  }
+
+  /** See changeRecord. */
+  change(name: string, change: CopiesChange): Promise<Copies> {
+    const { clock, signal } = this.#options;
+    const replace = (before: Copies, after: Copies) => this.replace(name, before, after);
+    return changeRecord({ read: () => this.read(name), replace, pause: () => delay(clock, retryMs, signal) }, change);
+  }
+
+  /** False when the record is no longer `before`. */
+  async replace(name: string, before: Copies, after: Copies): Promise<boolean> {
+    try {
+      await this.#options.client.patch(persistentVolumes, name, 'json', copiesPatch(before, after), { subresource: 'status' });
+      return true;
+    } catch (error) {
+      if (isReason(error, 'Invalid') || isReason(error, 'Conflict')) return false;
+      throw error;
+    }
+  }
+
+  async annotate({ metadata: { name, uid } }: PersistentVolume, annotations: Record<string, string | null>): Promise<void> {
+    const patch = { metadata: { uid, annotations } };
+    await ifFound(this.#options.client.patch(persistentVolumes, name, 'merge', patch, { subresource: 'status' }));
+  }
+
+  /** The status of the node's Ready condition; undefined when the node is not in the cluster. */
+  async readiness(name: string): Promise<string | undefined> {
+    const node = await ifFound(this.#options.client.get(nodes, name, { signal: this.#options.signal }));
+    return node && (node.status?.conditions?.find(({ type }) => type === 'Ready')?.status ?? 'Unknown');
+  }
+
+  /** What these nodes have of the volume. Nodes that are down or do not answer are left out. */
+  async survey(name: string, others: readonly string[]): Promise<Map<string, CopyState | undefined>> {
+    const { askState, logger, signal } = this.#options;
+    const found = new Map<string, CopyState | undefined>();
+    const ask = async (node: string) => {
+      if (((await this.readiness(node)) ?? 'Unknown') === 'Unknown') return;
+      try {
+        found.set(node, await askState(node, name, AbortSignal.any([signal, AbortSignal.timeout(surveyTimeoutMs)])));
+      } catch (error) {
+        logger.debug({ volume: name, node, error }, 'a node did not report its replica');
+      }
+    };
+    await Promise.all(others.map(ask));
+    return found;
+  }
+}

@@ -1,0 +1,118 @@
+/** `kontiki volume verify` and `resolve`: whether the replicas of a volume are the same, and which one counts if they are not. */
+import { randomUUID } from 'node:crypto';
+import { stdin, stdout } from 'node:process';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { formatBytes } from '../../machinery/quantity.ts';
+import { nodes, persistentVolumes } from '../../machinery/resources.ts';
+import { type Copies, changedCopies, copiesOf, holdersOf, isOnHold } from '../../machinery/volumes/copies.ts';
+import {
+  differingReplicas,
+  lastScrub,
+  type Scrub,
+  scrubOf,
+  scrubProgress,
+  scrubRequest,
+} from '../../machinery/volumes/replica-status.ts';
+import { listed } from '../../machinery/words.ts';
+import { type Api, withApi } from '../client/api-access.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { CliError } from '../terminal/errors.ts';
+import { print, say, wantsJson } from '../terminal/output.ts';
+import { lookMs, type VolumeOptions, volumeOf } from './volume-access.ts';
+import { readyNodes, writeConfirmed } from './volume-copies.ts';
+
+/** A slice takes less than a minute. A node of release 6004f112 never begins one. */
+const progressTimeoutMs = 5 * 60_000;
+
+export async function verify(claim: string, options: VolumeOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  await withApi(options, async (api) => {
+    const volume = await volumeOf(api, claim);
+    checkComparable(volume, claim);
+    const { name } = volume.metadata;
+    const request = randomUUID();
+    await api.client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: { [scrubRequest]: request } } });
+    const { writer, differing, at } = await result(api, { name, claim }, isJson ? () => {} : say);
+    const others = Object.keys(differing).filter((node) => differing[node]! > 0);
+    if (others.length > 0) process.exitCode = 1;
+    if (isJson) return print({ claim: `${api.namespace}/${claim}`, comparedWith: writer, differing, verifiedAt: at });
+    if (others.length === 0)
+      return say(`the replicas of ${claim} on ${listed([writer, ...Object.keys(differing)])} are the same`);
+    for (const node of others) say(`the replicas on ${writer} and ${node} differ within ${formatBytes(differing[node]!)}`);
+    say(`find out which disk is damaged, then: kontiki volume resolve ${claim} --keep NODE -n ${api.namespace}`);
+  });
+}
+
+/** Waits for the scrub that was requested last, by this command or a later one. */
+async function result(
+  api: Api,
+  { name, claim }: { name: string; claim: string },
+  report: (text: string) => void,
+): Promise<Scrub> {
+  let [offset, sinceMs] = [0, performance.now()];
+  report('comparing the replicas …');
+  for (; performance.now() - sinceMs < progressTimeoutMs; await delay(lookMs)) {
+    const volume = await api.client.get(persistentVolumes, name);
+    const last = scrubOf(volume, lastScrub);
+    if (last && last.request === volume.metadata.annotations?.[scrubRequest]) return last;
+    checkComparable(volume, claim);
+    const now = scrubOf(volume, scrubProgress)?.offset ?? 0;
+    if (now === offset) continue;
+    [offset, sinceMs] = [now, performance.now()];
+    report(`compared ${formatBytes(offset)} of ${volume.spec?.capacity?.storage} …`);
+  }
+  const why = `its node may be down, or run an earlier release: kontiki why pvc/${claim}`;
+  throw new CliError('CommandFailed', `the comparison has made no progress for five minutes, and stays requested; ${why}`);
+}
+
+function recordOf(volume: PersistentVolume, claim: string): Copies {
+  const copies = copiesOf(volume);
+  if (copies) return copies;
+  throw new CliError('CommandFailed', `the volume of ${claim} is not mirrored: it has no other replica`);
+}
+
+function checkComparable(volume: PersistentVolume, claim: string): void {
+  const copies = recordOf(volume, claim);
+  if (copies.current.length > 1 && !isOnHold(copies)) return;
+  throw new CliError('CommandFailed', `the volume of ${claim} has no two replicas in sync: kontiki why pvc/${claim} says why`);
+}
+
+export async function resolve(
+  claim: string,
+  { keep, yes, ...options }: VolumeOptions & { keep: string; yes?: boolean },
+): Promise<void> {
+  await withApi(options, async (api) => {
+    const volume = await volumeOf(api, claim);
+    const copies = recordOf(volume, claim);
+    const choices = choicesOf(volume, copies);
+    if (choices.length === 0) {
+      throw new CliError(
+        'CommandFailed',
+        `no replicas of ${claim} are known to differ: kontiki volume verify ${claim} compares them`,
+      );
+    }
+    if (!choices.includes(keep)) throw new CliError('Usage', `--keep takes ${listed(choices, 'or')}, not ${keep}`);
+    if (!readyNodes((await api.client.list(nodes)).items).includes(keep)) {
+      throw new CliError('CommandFailed', `${keep} is not ready: bring it back, or keep another replica`);
+    }
+    const others = holdersOf(copies).filter((node) => node !== keep);
+    stdout.write(`The volume of ${claim} goes on with the replica on ${keep}. Pods that use it are replaced.
+What only ${listed(others, 'or')} has will not be in it. Those replicas are kept as orphans until you purge them, and are rebuilt in full.
+`);
+    if (!(await confirmed(yes, `Keep the replica on ${keep}?`, stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
+    await writeConfirmed(
+      api,
+      claim,
+      copies,
+      changedCopies(copies, { type: 'choose', machine: keep, at: new Date().toISOString() }),
+    );
+    say(`the volume of ${claim} goes on with the replica on ${keep}`);
+  });
+}
+
+/** The nodes whose replica a person may choose. Empty when there is nothing to decide. */
+export function choicesOf(volume: PersistentVolume, { conflict, current }: Copies): readonly string[] {
+  if (conflict) return Object.keys(conflict);
+  return differingReplicas(volume).length > 0 ? current : [];
+}

@@ -1,0 +1,63 @@
+/** What the node that writes a replicated volume reports about its replicas, in annotations of the PersistentVolume. Pure. */
+import { isObject, tryParse } from '../../lib/json.ts';
+import type { PersistentVolume } from '../kind-types.ts';
+import { copiesOf } from './copies.ts';
+
+/** Set by `kontiki volume verify` to a new value, which starts a scrub. */
+export const scrubRequest = 'kontiki.io/verify';
+/** The last scrub that was completed, and the one under way, as JSON. */
+export const lastScrub = 'kontiki.io/last-scrub';
+export const scrubProgress = 'kontiki.io/scrub-progress';
+/** JSON: for each node whose replication port the writer cannot connect to, its address and port. */
+export const unreachableReplicas = 'kontiki.io/unreachable-replicas';
+
+export const scrubIntervalMs = 7 * 24 * 60 * 60_000;
+
+export interface Scrub {
+  /** The value of `scrubRequest` when it began. */
+  request?: string | undefined;
+  /** It says nothing about the replicas of another line. */
+  line: number;
+  /** The node whose replica the others were compared with. */
+  writer: string;
+  /** The size of the 1 MiB pieces that differ, for each of the others. */
+  differing: Record<string, number>;
+  /** The offset up to which the volume was compared. */
+  offset: number;
+  /** ISO time of the last progress. */
+  at: string;
+}
+
+type Annotated = Pick<PersistentVolume, 'metadata'>;
+
+function objectIn({ metadata }: Annotated, annotation: string): Record<string, unknown> {
+  const value = tryParse(metadata.annotations?.[annotation] ?? '{}');
+  return isObject(value) ? value : {};
+}
+
+/** Undefined when there is none for the replicas as they are now. */
+export function scrubOf(volume: PersistentVolume, annotation: typeof lastScrub | typeof scrubProgress): Scrub | undefined {
+  const found = objectIn(volume, annotation);
+  const isScrub = isObject(found.differing) && Number.isSafeInteger(found.offset) && typeof found.at === 'string';
+  return isScrub && found.line === copiesOf(volume)?.line ? (found as unknown as Scrub) : undefined;
+}
+
+/** The nodes whose replicas were found to differ, the writer of that time first. Empty if none were. */
+export function differingReplicas(volume: PersistentVolume): string[] {
+  for (const scrub of [scrubOf(volume, scrubProgress), scrubOf(volume, lastScrub)]) {
+    const nodes = Object.keys(scrub?.differing ?? {}).filter((node) => scrub!.differing[node]! > 0);
+    if (nodes.length > 0) return [scrub!.writer, ...nodes];
+  }
+  return [];
+}
+
+/** Whether a scrub is under way, was asked for, or is scheduled. */
+export function isScrubDue(volume: PersistentVolume, nowMs: number): boolean {
+  const { annotations = {}, creationTimestamp } = volume.metadata;
+  const last = scrubOf(volume, lastScrub);
+  if (scrubOf(volume, scrubProgress) || annotations[scrubRequest] !== last?.request) return true;
+  // A time in the future comes from a wrong clock, and must not stop the schedule.
+  return Math.abs(nowMs - new Date(last?.at ?? creationTimestamp ?? 0).getTime()) >= scrubIntervalMs;
+}
+
+export const unreachableOf = (volume: Annotated): Record<string, unknown> => objectIn(volume, unreachableReplicas);

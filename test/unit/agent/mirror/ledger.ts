@@ -1,0 +1,82 @@
+/**
+ * Knows every acknowledged write of a simulated volume, and whether a disk still has it. It reads only the blocks, never what the protocol notes
+ * about them. A block holds the number of its last write; a disk has a write if its block holds that one, or one that was written over it.
+ */
+import { blocks } from './simulated-disk.ts';
+
+/** The protocol recognizes an outdated disk by checkpoints, which follow writes within some seconds of the writer's activity. */
+const [tickMs, ticksToProve] = [1_500, 4];
+
+export class Ledger {
+  readonly #blockOf = [0];
+  readonly #overwrote = [0];
+  /** The tick in which each write was acknowledged. */
+  readonly #tickOf = new Map<number, number>();
+  #tick = { number: 0, atMs: 0 };
+  /** The acknowledged writes of each block that no other one has replaced. There are several once replicas have diverged. */
+  readonly #kept = Array.from({ length: blocks }, () => new Set<number>());
+  /** Writes that a person has given up. They may be missing from the volume, but not from all orphans. */
+  readonly #givenUp = new Set<number>();
+
+  get last(): number {
+    return this.#blockOf.length - 1;
+  }
+
+  /** Returns the number of the write. */
+  write(block: number, over: number): number {
+    this.#overwrote.push(over);
+    return this.#blockOf.push(block) - 1;
+  }
+
+  acknowledge(write: number, { isGivenUp, nowMs }: { isGivenUp: boolean; nowMs: number }): void {
+    if (nowMs - this.#tick.atMs > tickMs) this.#tick = { number: this.#tick.number + 1, atMs: nowMs };
+    this.#tickOf.set(write, this.#tick.number);
+    const kept = this.#kept[this.#blockOf[write]!]!;
+    for (const earlier of kept) if (this.#follows(write, earlier)) kept.delete(earlier);
+    kept.add(write);
+    if (isGivenUp) this.#givenUp.add(write);
+  }
+
+  /** A person goes on with this disk. */
+  choose(disk: Uint32Array): void {
+    for (const write of this.#missing([disk])) this.#givenUp.add(write);
+  }
+
+  /** A fault has destroyed a disk's content. Forgets the writes that nothing could have saved. */
+  destroyed(others: readonly Uint32Array[]): void {
+    for (const write of this.#missing(others)) this.#kept[this.#blockOf[write]!]!.delete(write);
+  }
+
+  /** A disk was put back to `image`. Forgets the writes that no other disk has, or can yet prove to have. */
+  putBack(image: Uint32Array, others: readonly Uint32Array[]): void {
+    const ticks = others.map((disk) => Math.max(...Array.from(disk, (write) => this.#tickOf.get(write) ?? 0)));
+    for (const write of this.#missing([image])) {
+      const proving = others.filter((_, index) => ticks[index]! >= this.#tickOf.get(write)! + ticksToProve);
+      if (!proving.some((disk) => this.#has(disk, write))) this.#kept[this.#blockOf[write]!]!.delete(write);
+    }
+  }
+
+  /** An acknowledged write that a pod would miss on this disk, although nobody gave it up. */
+  missedOn(disk: Uint32Array): number | undefined {
+    return this.#missing([disk]).find((write) => !this.#givenUp.has(write));
+  }
+
+  /** An acknowledged write that none of these disks has. */
+  lostFrom(disks: readonly Uint32Array[]): number | undefined {
+    return this.#missing(disks)[0];
+  }
+
+  #missing(disks: readonly Uint32Array[]): number[] {
+    return this.#kept.flatMap((kept) => [...kept].filter((write) => !disks.some((disk) => this.#has(disk, write))));
+  }
+
+  #has(disk: Uint32Array, write: number): boolean {
+    return this.#follows(disk[this.#blockOf[write]!]!, write);
+  }
+
+  #follows(later: number, write: number): boolean {
+    let each = later;
+    while (each > write) each = this.#overwrote[each]!;
+    return each === write;
+  }
+}
