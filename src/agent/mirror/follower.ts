@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import { digestOf } from './comparison.ts';
-import { covers, type History, isUsable } from './history.ts';
+import { checkpointOf, covers, type History, isUsable } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
@@ -25,6 +25,8 @@ export class Follower {
   readonly #clock: Clock;
   readonly #turns = new InTurn();
   #channel: WriterChannel | undefined;
+  /** The last checkpoint of this connection. */
+  #checkpoint = 0;
 
   constructor(copy: VolumeCopy, clock: Clock) {
     this.#copy = copy;
@@ -61,6 +63,7 @@ export class Follower {
   }
 
   async #serve(channel: WriterChannel, hello: Hello, messages: AsyncIterator<ToCopy>): Promise<void> {
+    this.#checkpoint = 0;
     const work = new Set<Promise<void>>();
     let timer: Timer | undefined;
     const tell = () => {
@@ -100,7 +103,10 @@ export class Follower {
 
   async #flush(history: History | undefined): Promise<void> {
     await this.#copy.sync();
-    if (history) await this.#copy.regions.setState({ history, partial: undefined });
+    // A checkpoint that the writer had to repeat may finish after later ones.
+    if (!history || checkpointOf(history) < this.#checkpoint) return;
+    this.#checkpoint = checkpointOf(history);
+    await this.#copy.regions.setState({ history, partial: undefined });
   }
 
   /** Why this writer must not change the replica. */

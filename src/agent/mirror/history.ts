@@ -8,7 +8,9 @@
 
 export interface Timeline {
   id: string;
+  /** Its term, and the replica's `common` mark when it began. */
   term: number;
+  common: number;
   /** The last checkpoint of this timeline that the replica has. */
   checkpoint: number;
 }
@@ -34,13 +36,14 @@ export interface CopyState {
   partial?: boolean | undefined;
 }
 
-/** A replica that has missed more terms than this is compared by its term alone. */
+/** A replica that has missed more terms than this is compared by its term and mark alone. */
 const timelinesMax = 128;
 
 export const checkpointOf = (history: History | undefined): number => history?.timelines.at(-1)?.checkpoint ?? 0;
 
-export function branch(history: History | undefined, { id, term }: Omit<Timeline, 'checkpoint'>, atMs: number): History {
-  const timelines = [...(history?.timelines ?? []), { id, term, checkpoint: checkpointOf(history) }];
+/** The history of a replica that begins to write in its term. */
+export function branch({ history, term, common }: CopyState, id: string, atMs: number): History {
+  const timelines = [...(history?.timelines ?? []), { id, term, common, checkpoint: checkpointOf(history) }];
   return { timelines: timelines.slice(-timelinesMax), atMs };
 }
 
@@ -55,11 +58,11 @@ export const isUsable = (state: CopyState | undefined): boolean => state !== und
 /** Whether `ours` has every acknowledged write of `theirs`, so that `theirs` may be overwritten with it. */
 export function covers(ours: CopyState, theirs: CopyState): boolean {
   if (!isUsable(theirs)) return true;
-  if (!ours.history || !theirs.history) {
-    return theirs.term < ours.term || (theirs.term === ours.term && theirs.common <= ours.common + 1);
-  }
-  const own = new Map(ours.history.timelines.map(({ id, checkpoint }) => [id, checkpoint]));
-  const fork = theirs.history.timelines.findLast(({ id }) => own.has(id));
-  if (fork) return checkpointOf(theirs.history) <= Math.min(fork.checkpoint, own.get(fork.id)!) + 1;
-  return ours.line === theirs.line && theirs.history.timelines.at(-1)!.term < ours.history.timelines[0]!.term;
+  const [own = [], others = []] = [ours.history?.timelines, theirs.history?.timelines];
+  const checkpoints = new Map(own.map(({ id, checkpoint }) => [id, checkpoint]));
+  const fork = others.findLast(({ id }) => checkpoints.has(id));
+  if (fork) return checkpointOf(theirs.history) <= Math.min(fork.checkpoint, checkpoints.get(fork.id)!) + 1;
+  // Terms and marks only rise, too, but marks are half a minute apart. A history that shares nothing with ours must have ended before it.
+  const base = (theirs.history && own[0]) ?? ours;
+  return (others.at(-1) ?? theirs).term <= base.term && theirs.common <= base.common + 1;
 }

@@ -97,7 +97,7 @@ export class Writer {
     setMaxListeners(0, signal);
     this.#copy = new OwnCopy(copy, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
     this.#checkpoints = new Checkpoints({
-      history: branch(copy.regions.state.history, { id: timeline, term: this.#term }, clock.wallMs()),
+      history: branch(copy.regions.state, timeline, clock.wallMs()),
       store: (history) => this.#flushAll(history),
       members: () => this.#needed().sort().join(),
       clock,

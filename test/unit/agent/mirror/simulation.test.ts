@@ -4,16 +4,17 @@ import { simulate } from './simulation.ts';
 
 const test = suite('mirrored volumes in a simulation');
 
-test('machines that crash and lose contact keep what was acknowledged', async () => {
-  let [flushes, terms, joins] = [0, 0, 0];
-  for (let seed = 1; seed <= 12; seed++) {
-    const outcome = await simulate(seed, 30);
-    flushes += outcome.flushes;
-    terms += outcome.terms;
-    joins += outcome.joins;
+test('no acknowledged write is lost silently, whatever fails or is put back', async () => {
+  const sum: Record<string, number> = {};
+  for (let seed = 1; seed <= 60; seed++) {
+    for (const [what, count] of Object.entries(await simulate(seed))) sum[what] = (sum[what] ?? 0) + count;
   }
-  // Otherwise nothing was tried.
-  assert.ok(flushes > 1_000 && terms > 20 && joins > 10, `${flushes} flushes, ${terms} terms, ${joins} joins`);
+  const untried = Object.keys(sum).filter((what) => sum[what] === 0 && what !== 'unrecoverable');
+  assert.equal(untried, []);
+});
+
+test('a checkpoint that is repeated on a full disk does not set a replica back', async () => {
+  await simulate(926);
 });
 
 test.run();

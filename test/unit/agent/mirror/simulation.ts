@@ -199,7 +199,9 @@ class Simulation {
         return;
       }
       case 'restoredDisk':
-        this.#takeDown(name, 6_000);
+        this.#takeDown(name, 3_000);
+        // After a power failure of all nodes, the outdated one may be the first to start.
+        if (this.#chance(0.5)) for (const each of names) this.#takeDown(each, 15_000);
         disk.putBack(this.#pick(this.#pasts).disks.get(name)!);
         this.#ledger.putBack(isUsable(disk.state) ? disk.numbers : new Uint32Array(blocks), this.#copiesBeside(name));
         this.#putBack = 'blind';
@@ -215,7 +217,8 @@ class Simulation {
         if (!isOnHold(this.#record)) this.#apply({ type: 'drop', machine: name });
         return;
       case 'hungDisk':
-        disk.hangsUntilMs = this.#clock.monotonicMs() + (this.#chance(0.3) ? 40_000 : this.#random.float() * 15_000);
+        if (disk.hangsUntilMs > this.#clock.monotonicMs()) return;
+        disk.hangsUntilMs = this.#clock.monotonicMs() + (this.#chance(0.5) ? 40_000 : this.#random.float() * 15_000);
         return;
       case 'flippedBlock': {
         const written = [...disk.storedNumbers.entries()].filter(([, number]) => number > 0);
@@ -286,7 +289,7 @@ class Simulation {
   }
 
   #isCut(one: string, other: string): boolean {
-    return this.#cuts.has([one, other].sort().join());
+    return this.#cuts.size > 0 && this.#cuts.has([one, other].sort().join());
   }
 
   /** Whether it is heard by the cluster. */
@@ -518,6 +521,7 @@ class Simulation {
 
   /** Several programs, each with blocks of its own. */
   async #write(name: string, writer: Writer, { signal, decisions }: { signal: AbortSignal; decisions: number }): Promise<void> {
+    const paceMs = this.#pick([100, 500, 1_000, 3_000]);
     let isEnding = false;
     let promised = this.#promised.slice();
     const program = async (from: number, to: number) => {
@@ -525,7 +529,7 @@ class Simulation {
       let region = from;
       while (!isEnding) {
         signal.throwIfAborted();
-        await this.#pause(100, signal, name);
+        await this.#pause(paceMs, signal, name);
         // Most regions rest for a while.
         if (this.#chance(0.02)) region = from + regionBlocks * this.#random.int((to - from) / regionBlocks);
         const block = region + this.#random.int(regionBlocks);

@@ -48,6 +48,8 @@ async function outcome(machine: string, before: Copies, change: CopiesChange | C
 }
 
 const term = 2;
+const restored = { ...unused, unverified: ['a', 'b', 'c'] };
+const conflict = { b: { line: 1, usedAt: at }, c: { line: 1, usedAt: at } };
 const cases: [string, Copies, CopiesChange | Copies, 'done' | 'refused'][] = [
   ['a', used, { type: 'strike', term, machines: ['b'], at }, 'done'],
   ['a', used, { type: 'strike', term, machines: ['b'], mixed: ['b'], at }, 'done'],
@@ -60,6 +62,13 @@ const cases: [string, Copies, CopiesChange | Copies, 'done' | 'refused'][] = [
   ['b', unused, { type: 'begin', machine: 'b', at }, 'done'],
   ['b', used, { type: 'drop', machine: 'b' }, 'done'],
   ['c', used, { type: 'drop', machine: 'c' }, 'done'],
+  ['b', unused, { type: 'begin', machine: 'b', at, after: 9 }, 'done'],
+  ['b', restored, { type: 'reconcile', machine: 'b', newest: 'c', line: 2, at }, 'done'],
+  ['b', unused, { type: 'diverge', machine: 'b', conflict }, 'done'],
+  ['c', restored, { type: 'reconcile', machine: 'b', newest: 'c', line: 1, at }, 'refused'],
+  ['c', unused, { type: 'diverge', machine: 'b', conflict }, 'refused'],
+  ['b', { ...unused, conflict }, { type: 'choose', machine: 'b', at }, 'refused'],
+  ['b', used, { type: 'choose', machine: 'b', at }, 'refused'],
   ['b', used, { type: 'strike', term, machines: ['b'], at }, 'refused'],
   ['c', used, { type: 'join', term, machine: 'c' }, 'refused'],
   ['b', used, { type: 'end', term, equal: false }, 'refused'],

@@ -1,0 +1,151 @@
+/** Two nodes without random faults, for what the simulation cannot assert: when a writer gives up, and what a scrub finds. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Follower } from '../../../../src/agent/mirror/follower.ts';
+import type { FromCopy, ToCopy } from '../../../../src/agent/mirror/messages.ts';
+import { Writer } from '../../../../src/agent/mirror/writer.ts';
+import { delay } from '../../../../src/lib/clock.ts';
+import { errorCode } from '../../../../src/lib/errors.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import { type CopiesChange, changedCopies, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import { EventClock } from './event-clock.ts';
+import { channelPair } from './simulated-channel.ts';
+import { blockBytes, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
+
+const test = suite('the writer of a replicated volume');
+
+class Pair {
+  readonly clock = new EventClock();
+  readonly #random = seededRandom(1);
+  readonly disks = {
+    a: new SimulatedDisk(this.#random, this.clock, true),
+    b: new SimulatedDisk(this.#random, this.clock, false),
+  };
+  readonly #followers = { a: new Follower(this.disks.a, this.clock), b: new Follower(this.disks.b, this.clock) };
+  record = changedCopies(firstCopy('a', 2), { type: 'place', machine: 'b', at: 'then' })!;
+  isConnected = true;
+
+  constructor() {
+    for (const disk of Object.values(this.disks)) disk.wake();
+  }
+
+  change(change: CopiesChange) {
+    this.record = changedCopies(this.record, change) ?? this.record;
+    return this.record;
+  }
+
+  async run<T>(work: Promise<T>): Promise<T> {
+    let isOver = false;
+    const end = () => (isOver = true);
+    work.then(end, end);
+    await new Promise((resolve) => setImmediate(resolve));
+    while (!isOver) await this.clock.next();
+    return work;
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.run(delay(this.clock, ms));
+  }
+
+  /** Begins a term, and lets the other replica join if it can. */
+  async begin(machine: 'a' | 'b'): Promise<Writer> {
+    const { clock } = this;
+    const copies = this.change({ type: 'begin', machine, at: 'then' });
+    await this.run(this.#followers[machine].end(copies.term));
+    const writer = new Writer({
+      ...{ machine, copies, copy: this.disks[machine], timeline: `t${copies.term}`, clock, logger: silentLogger },
+      bytesPerSecond: 1e9,
+      change: async (change) => this.change(change),
+      connect: async (other, signal) => {
+        if (!this.isConnected) throw new Error('unreachable');
+        const end = { signal, clock };
+        const [ours, theirs] = channelPair<ToCopy, FromCopy>(clock, this.#random, () => true, [end, end]);
+        void this.#followers[other as 'a' | 'b'].follow(theirs);
+        return ours;
+      },
+    });
+    await this.wait(5_000);
+    return writer;
+  }
+
+  save(writer: Writer, block: number): Promise<void> {
+    return this.run(writer.write(block * blockBytes, Buffer.alloc(blockBytes, 1)).then(() => writer.flush()));
+  }
+}
+
+test('a disk that hangs fails its requests, and the volume goes on with the other replica', async () => {
+  const pair = new Pair();
+  const writer = await pair.begin('a');
+  pair.disks.a.hangsUntilMs = pair.clock.monotonicMs() + 600_000;
+  assert.is(await pair.save(writer, 0).catch(errorCode), 'EIO');
+  assert.ok(pair.clock.monotonicMs() < 40_000);
+  assert.equal([pair.record.writer, pair.record.current], [undefined, ['b']]);
+});
+
+test('a slow disk is kept, and so is one that hangs together with the other', async () => {
+  for (const [a, b] of [
+    [20_000, 0],
+    [90_000, 90_000],
+  ] as const) {
+    const pair = new Pair();
+    const writer = await pair.begin('a');
+    await pair.save(writer, 0);
+    pair.disks.a.hangsUntilMs = pair.clock.monotonicMs() + a;
+    pair.disks.b.hangsUntilMs = pair.clock.monotonicMs() + b;
+    await pair.save(writer, 0);
+    assert.is(pair.record.writer, 'a');
+  }
+});
+
+test('a scrub finds a damaged block in either replica, in slices, and changes nothing', async () => {
+  for (const damaged of ['a', 'b'] as const) {
+    const pair = new Pair();
+    const writer = await pair.begin('a');
+    for (const block of [0, 5 * regionBlocks]) await pair.save(writer, block);
+    pair.disks[damaged].flip(5 * regionBlocks);
+    const slice = { from: 0, bytes: regionBlocks * blockBytes, bytesPerSecond: 1_000 };
+    const first = await pair.run(writer.scrub(slice));
+    assert.equal(first.differing, { b: 0 });
+    assert.equal(await pair.run(writer.scrub({ ...slice, from: first.next! })), {
+      next: undefined,
+      differing: { b: blockBytes },
+    });
+    assert.not.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+  }
+});
+
+test('a writer on an outdated disk stops instead of overwriting the newer replica', async () => {
+  const pair = new Pair();
+  const first = await pair.begin('a');
+  const image = pair.disks.a.image();
+  await pair.save(first, 0);
+  await pair.wait(3_000);
+  first.stop();
+  pair.disks.a.putBack(image);
+  pair.disks.a.wake();
+  assert.ok((await pair.begin('a')).isStopped);
+  assert.is.not(pair.disks.b.numberIn(0), 0);
+});
+
+test('a replica gets what was written without it, although the new writer had not noted the last mark', async () => {
+  const pair = new Pair();
+  const first = await pair.begin('a');
+  await pair.save(first, 0);
+  const { common } = pair.disks.b.state;
+  await pair.run(first.close());
+  // The node failed before it stored that mark.
+  const image = pair.disks.b.image();
+  pair.disks.b.putBack({ ...image, state: { ...image.state, common } });
+  pair.disks.b.wake();
+  pair.isConnected = false;
+  const second = await pair.begin('b');
+  await pair.save(second, 5 * regionBlocks);
+  await pair.wait(60_000);
+  pair.isConnected = true;
+  await pair.wait(20_000);
+  assert.equal(pair.record.current, ['b', 'a']);
+  assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
+test.run();
