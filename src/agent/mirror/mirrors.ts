@@ -39,8 +39,8 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   logger: Logger;
 }
 
-/** The process has died or may no longer write, or the disk has failed. */
-export type VolumeFailure = 'process' | 'disk';
+/** The process has died or may no longer write; the disk has failed; or the replica is out of sync, so that the volume cannot be mounted. */
+export type VolumeFailure = 'process' | 'disk' | 'behind';
 
 /** How long the first user of a new volume waits for its second replica, and for a node that gets it. */
 const [secondCopyMs, placeMs] = [10_000, 1_000];
@@ -55,7 +55,7 @@ export class Mirrors {
   readonly #records: VolumeRecords;
   readonly #replicas: Replicas;
   readonly #start: TermStartOptions;
-  /** This node wrote to the volume, and cannot go on. */
+  /** Pods cannot go on with the volume on this node. */
   onLost: ((volume: PersistentVolume, failure: VolumeFailure) => void) | undefined;
   #volumes: Informer<PersistentVolume> | undefined;
 
@@ -64,7 +64,7 @@ export class Mirrors {
     this.#records = new VolumeRecords(options);
     const shared = { ...options, records: this.#records, warn: this.#warn.bind(this) };
     this.#replicas = new Replicas(shared);
-    this.#start = { ...shared, replicas: this.#replicas };
+    this.#start = { ...shared, replicas: this.#replicas, onBehind: (volume) => this.onLost?.(volume, 'behind') };
     const nameOf = (file: string) => this.#volumeOf(file).metadata.name;
     options.process.answer({
       change: ({ file, change }) => this.#records.change(nameOf(file), change),

@@ -11,6 +11,7 @@ import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
+import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import type { CopyState } from './history.ts';
 import type { MirrorProcess } from './mirror-process.ts';
 import { isGivenUp, planUnnamed } from './start-plan.ts';
@@ -100,6 +101,8 @@ export class Replicas {
     if (!volume || volume.metadata.deletionTimestamp || (copies && holdersOf(copies).includes(nodeName))) return;
     const unnamed = 'is not in the record of the volume, and may have data that the others lack';
     if (!own || !copies) return this.orphan(volume, unnamed);
+    if (differingReplicas(volume).includes(nodeName))
+      return this.orphan(volume, 'differs from the others, and may be the intact one');
     const survey = await records.survey(name, copies.current);
     for (const node of copies.current) if ((await records.readiness(node)) === undefined) survey.set(node, undefined);
     const next = planUnnamed(own, copies, survey);

@@ -21,6 +21,8 @@ export interface TermStartOptions {
   /** Moves the file that a volume was made in, or has had until it was mirrored, to the replicas. False while it is in use or not there. */
   takeFile(handle: string): Promise<boolean>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
+  /** The latest record says that this node's replica is not in sync. */
+  onBehind(volume: PersistentVolume): void;
   clock: Clock;
 }
 
@@ -37,6 +39,7 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const before = await records.read(name);
     const obstacle = obstacleOf(before, nodeName);
+    if (obstacle?.type === 'behind') options.onBehind(volume);
     if (obstacle) throw refusal(obstacle, volume, nodeName);
     await adoptNewFile(options, volume, before);
     const others = holdersOf(before).filter((node) => node !== nodeName);

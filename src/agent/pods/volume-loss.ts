@@ -20,12 +20,15 @@ export async function loseVolume(
   for (const { pod, paths, evict } of workers) {
     const volume = pod().spec?.volumes?.find((each) => claimNameOf(pod(), each) === name);
     if (!volume || pod().metadata.namespace !== namespace) continue;
-    // Nothing is mounted after a restart of the machine, and the pod mounts it when it starts.
-    if ((await mountsBelow(join(paths.volumes, volume.name))).length === 0) continue;
-    const message =
-      failure === 'disk'
-        ? `The disk of this machine has failed under the volume "${volume.name}"`
-        : `The volume "${volume.name}" was interrupted on this machine`;
+    const isMounted = (await mountsBelow(join(paths.volumes, volume.name))).length > 0;
+    const isReplaceable = pod().metadata.ownerReferences?.some(({ controller }) => controller) ?? false;
+    // Nothing is mounted after a reboot, and the pod mounts it when it starts. Beside a replica that is out of sync, that may take hours.
+    if (!isMounted && !(failure === 'behind' && isReplaceable)) continue;
+    const message = {
+      disk: `The disk of this machine has failed under the volume "${volume.name}"`,
+      process: `The volume "${volume.name}" was interrupted on this machine`,
+      behind: `The replica of the volume "${volume.name}" on this node is out of sync`,
+    }[failure];
     await evict({ reason: 'Evicted', message, graceSeconds: 0, disruption: true }).catch((error) =>
       logger.warn({ error, pod: pod().metadata.name }, 'a pod whose volume was interrupted could not be evicted'),
     );

@@ -1,0 +1,30 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { loseVolume } from '../../../../src/agent/pods/volume-loss.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+
+async function evicted(failure: 'process' | 'behind'): Promise<string[]> {
+  const names: string[] = [];
+  const worker = (name: string, claimName: string, ownerReferences: object[]) => ({
+    pod: () => ({
+      metadata: { name, namespace: 'shop', ownerReferences },
+      spec: { volumes: [{ name: 'v', persistentVolumeClaim: { claimName } }] },
+    }),
+    paths: { volumes: `/nonexistent/${name}` },
+    evict: async () => void names.push(name),
+  });
+  const owners = [{ controller: true }];
+  const workers = [worker('db-0', 'data', owners), worker('bare', 'data', []), worker('other', 'logs', owners)];
+  await loseVolume(workers as never, { spec: { claimRef: { namespace: 'shop', name: 'data' } } } as never, failure, silentLogger);
+  return names;
+}
+
+test('a pod that waits beside an out-of-sync replica is replaced, if a controller creates it again', async () => {
+  assert.equal(await evicted('behind'), ['db-0']);
+});
+
+test('a pod that has not mounted the volume stays when a term has ended', async () => {
+  assert.equal(await evicted('process'), []);
+});
+
+test.run();

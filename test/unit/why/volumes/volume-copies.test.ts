@@ -1,0 +1,51 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { choicesOf } from '../../../../src/cli/volumes/replica-checks.ts';
+import { importedCopy, listedCopies, lossOffer } from '../../../../src/cli/volumes/volume-copies-text.ts';
+import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
+import { type Copies, copiesAnnotation, copiesText, isOnHold } from '../../../../src/machinery/volumes/copies.ts';
+import { unreachableReplicas } from '../../../../src/machinery/volumes/replica-status.ts';
+import { replicasInDoubt } from '../../../../src/node/alerts/volume-rules.ts';
+import { copiesWords } from '../../../../src/why/volumes/volume-copies.ts';
+
+const test = suite('replicas that need a person');
+const at = '2026-12-27T00:00:00Z';
+const inSync: Copies = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1 };
+
+function seen(copies: Copies, ready: string[], annotations = {}) {
+  const metadata = { name: 'v', annotations: { [copiesAnnotation]: copiesText(copies), ...annotations } };
+  const volume = { metadata, spec: { claimRef: { namespace: 'shop', name: 'data' } } } as PersistentVolume;
+  const isReady = (node: string) => ready.includes(node);
+  return {
+    fixes: copiesWords(volume, isReady, Date.parse(at)).cures.join('\n'),
+    alerts: replicasInDoubt([{ claim: 'shop/data', copies, volume }]).map(({ name }) => name),
+    listed: listedCopies(volume)!,
+    choices: choicesOf(volume, copies),
+    offer: lossOffer(copies, isReady),
+  };
+}
+
+test('diverged replicas are shown, alerted and resolved by a choice, not by accept-loss', () => {
+  const conflict = { a: { line: 1, usedAt: at }, b: { line: 3, usedAt: at } };
+  const { fixes, alerts, listed, choices, offer } = seen({ ...inSync, conflict }, ['a', 'b']);
+  assert.match(fixes, 'kontiki volume resolve data -n shop --keep NODE');
+  assert.equal([alerts, listed.diverged, choices, typeof offer], [['ReplicasDiverged'], ['a', 'b'], ['a', 'b'], 'string']);
+  assert.is(importedCopy({ ...inSync, conflict }, 'a', at).line, 4);
+});
+
+test('a restored volume waits for its node, for accept-loss or for an import', () => {
+  const restored = { ...inSync, unverified: ['a', 'b'] };
+  const { fixes, alerts, listed, choices, offer } = seen(restored, ['a']);
+  assert.match(fixes, 'kontiki volume accept-loss data -n shop');
+  assert.equal([alerts, listed.unverified, choices], [['ReplicasUnverified'], ['a', 'b'], []]);
+  assert.equal(offer, { machine: 'a', holders: ['b'] });
+  assert.not.ok(isOnHold(importedCopy(restored, 'a', at)));
+});
+
+test('a blocked replication port is named while its replica is behind', () => {
+  const blocked = { [unreachableReplicas]: JSON.stringify({ b: '10.0.0.2:10260' }) };
+  assert.match(seen({ ...inSync, current: ['a'], behind: { b: { since: at } } }, ['a', 'b'], blocked).fixes, '10.0.0.2:10260');
+  assert.is(seen(inSync, ['a', 'b'], blocked).fixes, '');
+});
+
+test.run();
