@@ -11,6 +11,7 @@ import { examineLeftVolumes, type StoredVolume } from '../../node/doctor/left-vo
 import { type DnsState, examineNames, examineSearches } from '../../node/doctor/names.ts';
 import { examinePeer } from '../../node/doctor/peers.ts';
 import { examineAccess, examineKubeconfigs, readAccess } from '../../node/doctor/protection.ts';
+import { examineReplication } from '../../node/doctor/replication.ts';
 import { examineNamedFiles, examineRepositories, examineSettings } from '../../node/doctor/settings.ts';
 import { examineTrash } from '../../node/doctor/volume-trash.ts';
 import { runningDaemon } from '../../node/machine-lock.ts';
@@ -74,7 +75,7 @@ const accessMs = 5_000;
 const otherRange = 'give that network another range (Docker: default-address-pools); the ranges of a cluster cannot be changed';
 
 async function examineCluster(config: NodeConfig): Promise<Finding[]> {
-  const { controlSocket, agentSocket } = pathsOf(config.dataDir);
+  const { controlSocket, agentSocket, apiSocket } = pathsOf(config.dataDir);
   if (runningDaemon(pathsOf(config.dataDir)) === undefined) return [];
   const { overlaps = [], backups, consensus, witness } = await callDaemon<MachineStatus>(controlSocket, 'GET', '/status');
   const members = await callDaemon<MemberView[]>(controlSocket, 'GET', '/members');
@@ -104,6 +105,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
     ...trash,
     ...late,
     ...found.flat(),
+    ...(await examineReplication(config.nodeName, apiSocket)),
     ...weak,
   ];
 }

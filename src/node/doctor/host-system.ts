@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { dirname } from 'node:path';
+import { mirrorPort } from '../../agent/mirror/mirror-process.ts';
 import { bridgeName } from '../../agent/network/bridge.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type Finding, problem, warning } from './finding.ts';
@@ -67,7 +68,7 @@ function examineMount({ dataDir }: Examined, { mountinfo }: HostSystem): Finding
 function examineFirewall({ cluster, api, peer }: Examined, { rules }: HostSystem): Finding | undefined {
   const ranges = [cluster.podCidr, cluster.serviceCidr].flatMap((cidrs) => cidrs.split(',')).filter(Boolean);
   if (ranges.some((range) => rules.includes(range) && isForeign(rules, range))) return undefined;
-  const ports = [api.port, peer.port, 10250, 10260];
+  const ports = [api.port, peer.port, 10250, mirrorPort];
   if (/^table inet firewalld /m.test(rules)) {
     const sources = ranges.map((range) => `--add-source=${range}`).join(' ');
     const open = [...ports.map((port) => `--add-port=${port}/tcp`), '--add-port=8472/udp'].join(' ');

@@ -5,6 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { connect } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { mirrorPort } from '../../agent/mirror/mirror-process.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
 import type { MemberView } from '../members/voting/administration.ts';
@@ -46,7 +47,7 @@ export async function examinePeer(member: MemberView, authority?: Authority): Pr
     const { ca, apiPort } = authority;
     return [told, ...heard, await examineClock(name, host, { ca, apiPort: member.apiPort ?? apiPort })];
   } catch (error) {
-    const cure = `check that ${name} runs (there: kontiki status), and that every firewall between allows TCP ${port} and UDP 8472`;
+    const cure = `check that ${name} runs (there: kontiki status), and that every firewall between allows TCP ${port}, UDP 8472 and, for mirrored volumes, TCP ${mirrorPort}`;
     return [problem(about, `${host}:${port} does not answer: ${errorMessage(error)}`, cure)];
   }
 }
