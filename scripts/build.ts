@@ -40,11 +40,13 @@ export async function buildProgram(out: string): Promise<string[]> {
   const page = await bundlePage(`${out}/ui`);
   for (const program of [
     'agent/cri/cni-plugin.pl',
+    'agent/host/copy-on-write.pl',
     'agent/host/executor.pl',
     'agent/host/lease-guard.pl',
     'agent/pods/containers/volume-seed.pl',
     'agent/streams/attach-input.pl',
     'agent/streams/pod-connection.pl',
+    'agent/volumes/local/disk-guard.pl',
     'agent/volumes/local/volume-room.pl',
     'node/witness/return-pages.pl',
     'agent/ingress/body-limit.lua',

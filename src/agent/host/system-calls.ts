@@ -9,6 +9,7 @@ import type { Executor } from './types.ts';
 const numbers = {
   x64: {
     fallocate: 285,
+    statfs: 137,
     fchownat: 260,
     mount: 165,
     umount: 166,
@@ -26,6 +27,7 @@ const numbers = {
   },
   arm64: {
     fallocate: 47,
+    statfs: 43,
     fchownat: 54,
     umount: 39,
     mount: 40,

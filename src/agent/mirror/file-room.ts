@@ -10,18 +10,24 @@ import { getSystemErrorName } from 'node:util';
 import { AgentError } from '../errors.ts';
 import { callNumbers } from '../host/system-calls.ts';
 
-/** Each line asks for a descriptor of this process. A file's path may lead elsewhere meanwhile. */
+/**
+ * Each line asks for a descriptor of this process. A file's path may lead elsewhere meanwhile. Space is allocated in pieces, since btrfs frees
+ * an extent only as a whole, and XFS demands free space for the whole request, also where it is allocated already.
+ */
 const program = `
   $| = 1;
   my ($call, $owner) = @ARGV;
   while (<STDIN>) {
-    my ($descriptor, @arguments) = map { $_ + 0 } split;
-    my $file;
-    my $done = open($file, '+<', "/proc/$owner/fd/$descriptor") && syscall($call + 0, fileno($file), @arguments) == 0;
+    my ($descriptor, $mode, $at, $length, $piece) = map { $_ + 0 } split;
+    my $done = open(my $file, '+<', "/proc/$owner/fd/$descriptor");
+    for (my $end = $at + $length; $done && $at < $end; $at += $piece) {
+      $done = syscall($call + 0, fileno($file), $mode, $at, $end - $at < $piece ? $end - $at : $piece) == 0;
+    }
     print $done ? 0 : $! + 0, "\\n";
   }`;
 const idleMs = 10_000;
 const [keepSize, punchHole] = [1, 2];
+const pieceBytes = 16 << 20;
 
 interface Asked {
   resolve(): void;
@@ -44,7 +50,7 @@ function ask(file: FileHandle, mode: number, at: number, length: number): Promis
   clearTimeout(timer);
   return new Promise((resolve, reject) => {
     asked.push({ resolve, reject });
-    child.stdin.write(`${file.fd} ${mode} ${at} ${length}\n`);
+    child.stdin.write(`${file.fd} ${mode} ${at} ${length} ${mode & punchHole ? length : pieceBytes}\n`);
   });
 }
 

@@ -15,6 +15,7 @@ import { examineKubeletPort } from './kubelet-port.ts';
 import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './machine.ts';
 import { examinePodNetwork } from './pod-network.ts';
 import { examineAppArmor } from './protection.ts';
+import { examineVolumeDisk } from './volume-disk.ts';
 
 export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
   // A witness has no use for what pods need.
@@ -26,6 +27,7 @@ export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
     ...examineMirroring(),
     examineCgroups(),
     examineDisk(config),
+    ...(await examineVolumeDisk(pathsOf(config.dataDir).agent)),
     ...examineHostSystem(config),
     ...(await examineStart(config)),
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),

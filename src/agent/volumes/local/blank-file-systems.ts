@@ -29,7 +29,8 @@ export class BlankFileSystems {
   async copyTo(target: string, bytes: number): Promise<void> {
     const blank = join(this.#options.folder, `${bytes}.ext4`);
     if ((await sizeOf(blank)) !== bytes) await this.#make(blank, bytes);
-    await this.#options.executor.check('cp', ['--sparse=always', blank, target], { timeoutMs });
+    // Overwriting a block that is shared with the blank would need free space.
+    await this.#options.executor.check('cp', ['--reflink=never', '--sparse=always', blank, target], { timeoutMs });
   }
 
   async #make(blank: string, bytes: number): Promise<void> {

@@ -1,16 +1,19 @@
 /**
- * Copies volumes as they are at one moment, while pods use them. Where the disk's file system can share blocks between files, a copy takes
- * no time and no room. Elsewhere most is copied beforehand, and writes to the volume wait only for the rest.
+ * Copies volumes as they are at one moment, while pods use them. Where the disk's file system can share blocks between files, a temporary
+ * reflink captures the moment. Elsewhere most is copied beforehand, and writes to the volume wait only for the rest. The finished copy
+ * shares no blocks with the volume, since overwriting those would fail on a full disk.
  */
 import { randomUUID } from 'node:crypto';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { InTurn } from '../../../lib/in-turn.ts';
-import { AgentError } from '../../errors.ts';
+import { AgentError, isAgentError } from '../../errors.ts';
+import { convertingSuffix, dataBytes, reflink } from '../../host/copy-on-write.ts';
 import { loopMounts } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
 import type { Mirrors } from '../../mirror/mirrors.ts';
 import { copyDifferences } from './blocks.ts';
+import { isPaused } from './disk-guard.ts';
 import { backingFile, isRaw } from './raw-devices.ts';
 import { fullDisk, ignoreMissing } from './volume-files.ts';
 
@@ -42,12 +45,13 @@ export class DiskSnapshots {
   async tidy(): Promise<void> {
     const { folder, executor } = this.#options;
     for (const { file, point } of await this.mounts()) {
+      if (isPaused(file)) continue;
       // Who has the lock may wait for this.
       await executor.run('fsfreeze', ['--unfreeze', point]);
       await executor.run('flock', [file, 'fsfreeze', '--unfreeze', point]);
     }
     for (const name of (await readdir(folder).catch(ignoreMissing)) ?? []) {
-      if (name.endsWith(suffix)) await rm(join(folder, name), { force: true });
+      if (name.endsWith(suffix) || name.endsWith(convertingSuffix)) await rm(join(folder, name), { force: true });
     }
   }
 
@@ -61,24 +65,38 @@ export class DiskSnapshots {
     return found;
   }
 
-  /** Resolves with the path of the copy, which is the caller's. AgentError 'Volume' when the disk has no room for it. */
-  take(handle: string, signal: AbortSignal): Promise<string> {
-    const take = () => this.#take(handle, signal);
+  /**
+   * Resolves with the path of the copy, which is the caller's. AgentError 'Volume' when the disk has no room for it. A `temporary` copy, as for
+   * a backup, is a reflink then, if possible; the disk guard protects the volume until it is deleted.
+   */
+  take(handle: string, signal: AbortSignal, lifetime: 'temporary' | 'lasting' = 'lasting'): Promise<string> {
+    const take = () => this.#take(handle, signal, lifetime === 'temporary');
     return this.#options.mirrors?.using(handle, take) ?? take();
   }
 
-  async #take(handle: string, signal: AbortSignal): Promise<string> {
+  async #take(handle: string, signal: AbortSignal, mayShare: boolean): Promise<string> {
     const { fileOf, mirrors, executor, checkRoom, folder } = this.#options;
     const file = fileOf(handle);
     // What was written to a mirrored volume is in this machine's copy, which can be read without its process, and may share blocks.
     const content = mirrors?.copyFile(handle) ?? file;
     const copy = join(folder, `${handle}-${randomUUID()}${suffix}`);
+    const clone = join(folder, `${handle}-${randomUUID()}${suffix}`);
     try {
-      const shares = () => executor.run('cp', ['--reflink=always', content, copy]).then(({ exitCode }) => exitCode === 0);
-      // Sharing takes no time in which a raw device could change.
-      if (isRaw(file) ? await shares() : await this.#still(file, content, shares)) return copy;
-      await checkRoom((await stat(content)).blocks * 512);
-      await executor.check('cp', ['--sparse=always', content, copy], { timeoutMs: copyTimeoutMs });
+      const shares = (target: string) => {
+        const share = () => reflink(executor, content, target);
+        // Sharing takes no time in which a raw device could change.
+        return isRaw(file) ? share() : this.#still(file, content, share);
+      };
+      try {
+        await checkRoom(await dataBytes(executor, content));
+      } catch (error) {
+        if (mayShare && isAgentError(error, 'Volume') && (await shares(copy))) return copy;
+        throw error;
+      }
+      const isCloned = await shares(clone);
+      const args = ['--reflink=never', '--sparse=always', isCloned ? clone : content, copy];
+      await executor.check('cp', args, { timeoutMs: copyTimeoutMs });
+      if (isCloned) return copy;
       const [source, target] = [await open(content), await open(copy, 'r+')];
       try {
         await copyDifferences(source, target, signal);
@@ -91,6 +109,8 @@ export class DiskSnapshots {
     } catch (error) {
       await rm(copy, { force: true });
       throw fullDisk(error);
+    } finally {
+      await rm(clone, { force: true });
     }
   }
 
@@ -101,15 +121,20 @@ export class DiskSnapshots {
 
   async #stillInTurn(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
     const { executor } = this.#options;
+    if (isPaused(file)) throw new AgentError('Volume', 'its writes are paused, because the disk is nearly full');
     const point = (await this.mounts()).find((mount) => mount.file === file)?.point;
     if (point !== undefined) {
+      let isStill = false;
       try {
         // The next agent waits for the lock: the kernel ends this also when its agent is killed, and writes would wait for ever.
         await executor.check('flock', [file, 'fsfreeze', '--freeze', point]);
-        return await copy();
+        isStill = await copy();
       } finally {
-        await executor.run('fsfreeze', ['--unfreeze', point]);
+        // The disk guard may have taken the freeze over meanwhile, and may even have thawed the volume.
+        const isThawedHere = !isPaused(file) && (await executor.run('fsfreeze', ['--unfreeze', point])).exitCode === 0;
+        isStill &&= isThawedHere;
       }
+      return isStill;
     }
     const changed = async () => (await stat(content, { bigint: true })).mtimeNs;
     const before = await changed();

@@ -4,22 +4,28 @@
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { ignoring } from '../../../lib/errors.ts';
+import { type Logger, silentLogger } from '../../../lib/logger.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
+import { convertToNocow } from '../../host/copy-on-write.ts';
 import { boundLoops } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
-import { ignoreMissing } from './volume-files.ts';
 
 export interface RawDevicesOptions {
   /** The folder of the volumes' files. */
   folder: string;
   executor: Executor;
+  logger?: Logger;
 }
 
 /** Whether a handle or file is a raw device's. */
 export const isRaw = (name: string): boolean => name.endsWith(rawSuffix);
 
-/** Prints the device. */
-const attachScript = 'device=$(losetup --nooverlap --find --show "$1") && mount --bind "$device" "$2"';
+/** A discard, such as that of mkfs, would give the volume's space back to the disk. Where /sys is read-only, it still does. */
+const attachScript = `
+  device=$(losetup --nooverlap --find --show "$1") || exit
+  echo 0 > "/sys/block/\${device#/dev/}/queue/discard_max_bytes"
+  mount --bind "$device" "$2"`;
 
 export class RawDevices {
   readonly #options: RawDevicesOptions;
@@ -31,10 +37,12 @@ export class RawDevices {
   }
 
   /** `target` becomes the node of the volume's device. */
-  attach(file: string, target: string): Promise<void> {
-    return this.#inTurn(async () => {
+  async attach(file: string, target: string): Promise<void> {
+    const { executor, logger = silentLogger } = this.#options;
+    await convertToNocow(executor, file, logger);
+    await this.#inTurn(async () => {
       await writeFile(target, '');
-      await this.#options.executor.check('flock', [file, 'sh', '-c', attachScript, 'sh', file, target]);
+      await executor.check('flock', [file, 'sh', '-c', attachScript, 'sh', file, target]);
     });
   }
 
@@ -68,5 +76,5 @@ export class RawDevices {
 
 /** The file of a loop device; undefined when it has none. */
 export async function backingFile(device: string): Promise<string | undefined> {
-  return (await readFile(`/sys/block/${device}/loop/backing_file`, 'utf8').catch(ignoreMissing))?.trimEnd();
+  return (await readFile(`/sys/block/${device}/loop/backing_file`, 'utf8').catch(ignoring('ENOENT', 'ENODEV')))?.trimEnd();
 }

@@ -29,6 +29,17 @@ sub allocate {
   return $length <= 0 || syscall($fallocate, fileno($to), $mode + 0, $at + 0, $length + 0) == 0;
 }
 
+# Has the disk hold a range of FILE. False: it has no space. It asks in pieces, since btrfs frees an extent only as a whole, and XFS demands
+# free space for the whole request, also where it is allocated already. For a mirrored volume, file-room.ts does that on each node.
+sub reserve {
+  my ($image, $at, $length) = @_;
+  my $piece = (stat $image)[0] == (stat dirname($file))[0] ? 16 << 20 : $length;
+  for (my $end = $at + $length; $at < $end; $at += $piece) {
+    allocate($image, $keep_size, $at, $end - $at < $piece ? $end - $at : $piece) or return 0;
+  }
+  return 1;
+}
+
 # [offset in the file, offset in the volume, length] of each extent between two bytes of a file.
 sub extents {
   my ($of, $from, $to) = @_;
@@ -76,7 +87,7 @@ sub give {
   my $after = $size > $more ? $size - $more : 0;
   for (reverse extents($room, $after, $size)) {
     my ($logical, $physical, $length) = @$_;
-    allocate($image, $keep_size, $physical, $length) or return 0;
+    reserve($image, $physical, $length) or return 0;
     truncate($room, $logical) or die "truncate: $!\n";
   }
   return 1;
@@ -100,10 +111,10 @@ sub fill {
   my ($image, $room) = @_;
   my $at = 0;
   for (sort { $a->[1] <=> $b->[1] } extents($room, 0, -s $room)) {
-    allocate($image, $keep_size, $at, $_->[1] - $at) or return 0;
+    reserve($image, $at, $_->[1] - $at) or return 0;
     $at = $_->[1] + $_->[2];
   }
-  return allocate($image, $keep_size, $at, (-s $image) - $at);
+  return reserve($image, $at, (-s $image) - $at);
 }
 
 sub opened {
@@ -140,7 +151,7 @@ sub hold {
   my $image = opened($file);
   # Without holes nothing can lack room. The disk's own tables count as room of the file, so a few small holes are not seen, but filled.
   my $missing = (-s $image) - (stat $image)[12] * 512;
-  my $has_holes = $missing > (16 << 20) || !allocate($image, $keep_size, 0, -s $image);
+  my $has_holes = $missing > (16 << 20) || !reserve($image, 0, -s $image);
   my $take_all = sub { allocate($_[0], 0, -s $_[0], -s $image) if $has_holes };
   if (!$is_held) {
     leave_root();

@@ -8,10 +8,14 @@ import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Clock, delay } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
+import { InTurn } from '../../../lib/in-turn.ts';
+import { type Logger, silentLogger } from '../../../lib/logger.ts';
+import { convertToNocow } from '../../host/copy-on-write.ts';
 import { loneMounts } from '../../host/mounts.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
+import { DiskGuard, isPaused } from './disk-guard.ts';
+import { FileSystemCheck } from './file-system-check.ts';
 import { lookAgainMs, lookMsMax, type RoomUser, roomShares } from './room-shares.ts';
 import { ignoreMissing } from './volume-files.ts';
 
@@ -21,6 +25,7 @@ export interface VolumeRoomOptions {
   executor: Executor;
   /** See `free` below. */
   free: () => Promise<number>;
+  logger?: Logger;
 }
 
 /** The program is beside this file in the sources, beside the bundle in a build. */
@@ -46,6 +51,10 @@ export interface RoomOf extends RoomUser {
 export class VolumeRoom {
   readonly #options: VolumeRoomOptions;
   readonly #held: string;
+  readonly #logger: Logger;
+  readonly #check: FileSystemCheck;
+  readonly #mounts = new InTurn();
+  readonly #guard: DiskGuard;
   /** What volumes are being given. Until that has ended, the disk may still count it as free. */
   readonly #gifts = new Set<{ file: string; bytes: number }>();
   /** Aborted when there is another volume to look at. */
@@ -54,6 +63,9 @@ export class VolumeRoom {
   constructor(options: VolumeRoomOptions) {
     this.#options = options;
     this.#held = `${options.folder}.held`;
+    this.#logger = options.logger ?? silentLogger;
+    this.#check = new FileSystemCheck({ ...options, logger: this.#logger, release: () => this.release() });
+    this.#guard = new DiskGuard({ ...options, logger: this.#logger });
   }
 
   /** Room on the disk above what must stay free; negative when others have taken of that. */
@@ -67,12 +79,23 @@ export class VolumeRoom {
     return free < 0 ? free : Math.max(0, free - promised);
   }
 
-  /** AgentError 'CommandFailed' also when the disk has no room for what must be there. */
-  async mount(file: string, bytes: number, target: string, options: readonly string[]): Promise<void> {
+  /**
+   * AgentError 'Volume' when its file system has errors that cannot be repaired now. AgentError 'CommandFailed' also when the disk has no room
+   * for what must be there.
+   */
+  mount(file: string, bytes: number, target: string, options: readonly string[]): Promise<void> {
     const flags = ['loop', ...options].join();
-    if (!isSparse(bytes) || options.includes('ro')) {
-      return this.#locked(file, ['mount', '-t', 'ext4', '-o', flags, file, target]);
-    }
+    const mountPlain = () => this.#locked(file, ['mount', '-t', 'ext4', '-o', flags, file, target]);
+    // A read-only mount changes nothing, and can rescue files from a damaged volume.
+    if (options.includes('ro')) return mountPlain();
+    return this.#mounts.run(file, async () => {
+      await convertToNocow(this.#options.executor, file, this.#logger);
+      await this.#guard.start();
+      await this.#check.around(file, isSparse(bytes) ? () => this.#mountSparse(file, flags, target) : mountPlain);
+    });
+  }
+
+  async #mountSparse(file: string, flags: string, target: string): Promise<void> {
     await mkdir(this.#held, { recursive: true, mode: 0o700 });
     const spare = Math.max(sparseMin, (await this.#unpromised()) / 4);
     const gift = { file, bytes: spare };
@@ -92,7 +115,9 @@ export class VolumeRoom {
     const idle = loneMounts(readFileSync('/proc/self/mountinfo', 'utf8'), this.#held);
     const isIdle = (holder: string) => idle.has(holder) || idle.has(`${holder}.fs`);
     const files = names.filter((name) => isIdle(join(this.#held, name))).map((name) => join(this.#options.folder, name));
-    await Promise.all(files.map((file) => this.#locked(file, this.#program('release', file, sparseMin))));
+    // The guard resumes an idle volume within a second, and `share` tries again.
+    const running = files.filter((file) => !isPaused(file));
+    await Promise.all(running.map((file) => this.#locked(file, this.#program('release', file, sparseMin))));
   }
 
   /** Gives back the room of a volume that is deleted. */
@@ -134,6 +159,7 @@ export class VolumeRoom {
 
   /** Shares the room from time to time, and lets go of volumes again where that has failed. Resolves after the signal was aborted. */
   async share(clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
+    const guarded = this.#guard.run(clock, signal);
     let releasedMs = clock.monotonicMs();
     while (!signal.aborted) {
       if (this.#another.signal.aborted) this.#another = new AbortController();
@@ -155,13 +181,14 @@ export class VolumeRoom {
       }
       await delay(clock, nextMs, AbortSignal.any([signal, this.#another.signal])).catch(() => undefined);
     }
+    await guarded;
   }
 
   async #shareAmong(volumes: readonly RoomOf[], clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
     const shares = roomShares(await this.#unpromised(), volumes);
     for (const [index, { file, spare }] of volumes.entries()) {
       const share = shares[index];
-      if (share === undefined || [...this.#gifts].some((gift) => gift.file === file)) continue;
+      if (share === undefined || isPaused(file) || [...this.#gifts].some((gift) => gift.file === file)) continue;
       const gift = { file, bytes: Math.max(0, share - spare) };
       this.#gifts.add(gift);
       // One whose writes wait for a snapshot does not keep the others waiting.

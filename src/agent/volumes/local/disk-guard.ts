@@ -1,0 +1,127 @@
+/**
+ * Protects volumes from a full disk on copy-on-write file systems. Their files are overwritten in place where the file system allows it, and
+ * disk-guard.pl pauses the other volumes before the disk is full. On file systems such as ext4 nothing runs.
+ */
+import { spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdir, statfs } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type Clock, delay } from '../../../lib/clock.ts';
+import { InTurn } from '../../../lib/in-turn.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { cowArguments, cowFileSystemOf, setNocow, unshare } from '../../host/copy-on-write.ts';
+import { LastingProcess, versionOf } from '../../host/lasting-process.ts';
+import { loopMounts } from '../../host/mounts.ts';
+import type { Executor } from '../../host/types.ts';
+import { readLoopDevices } from './loop-devices.ts';
+import { copiesFolder, storedVolumes } from './stored-volumes.ts';
+
+export interface DiskGuardOptions {
+  /** The directory of the volumes' files, in the agent's directory. */
+  folder: string;
+  executor: Executor;
+  logger: Logger;
+}
+
+/** The program is beside this file in the sources, beside the bundle in a build. */
+const program = fileURLToPath(new URL('./disk-guard.pl', import.meta.url));
+/** How soon a guard that has died is replaced, and a pause is logged. */
+const superviseEveryMs = 5_000;
+const [pauseBytesMin, pauseBytesMax] = [128 * 2 ** 20, 4 * 2 ** 30];
+
+/** Volumes are paused below this much free space. It must hold what they have not flushed yet. */
+export const pauseBytesOf = (capacity: number): number =>
+  Math.floor(Math.min(pauseBytesMax, capacity / 4, Math.max(pauseBytesMin, capacity / 20)));
+/** The margin keeps a volume from being paused again at once. */
+export const resumeBytesOf = (capacity: number): number => Math.floor(pauseBytesOf(capacity) * 1.5);
+
+/** Whether the guard has frozen the volume in this file. */
+export const isPaused = (file: string): boolean => existsSync(join(`${dirname(file)}.paused`, basename(file)));
+
+/** The file names of the volumes in this directory that the guard has frozen. */
+export const pausedVolumes = (folder: string): string[] =>
+  existsSync(`${folder}.paused`) ? readdirSync(`${folder}.paused`) : [];
+
+/** Thaws the paused volumes of this directory for a reset of the node: a process that waits in a write cannot be killed. */
+export function thawPausedVolumes(folder: string): void {
+  const paused = readLoopDevices(folder).filter(({ file }) => isPaused(join(folder, file)));
+  for (const { device, point } of loopMounts(readFileSync('/proc/self/mountinfo', 'utf8'))) {
+    // It fails for one that is thawed already.
+    if (paused.some(({ name }) => name === device)) spawnSync('fsfreeze', ['--unfreeze', point]);
+  }
+}
+
+export class DiskGuard {
+  readonly #options: DiskGuardOptions;
+  readonly #replicas: string;
+  readonly #process: LastingProcess;
+  readonly #turns = new InTurn();
+  /** Read once: that of a ZFS dataset varies, and other arguments would replace the process. */
+  #capacity: number | undefined;
+
+  constructor(options: DiskGuardOptions) {
+    this.#options = options;
+    this.#replicas = join(dirname(options.folder), copiesFolder);
+    this.#process = new LastingProcess({ executor: options.executor, file: `${options.folder}.guard.json` });
+  }
+
+  /** Starts the guard's process unless it runs, or the file system needs none. */
+  async start(): Promise<void> {
+    const { folder } = this.#options;
+    if (!(await cowFileSystemOf(folder))) return;
+    await this.#turns.run('start', async () => {
+      const { blocks, bsize } = await statfs(folder);
+      this.#capacity ??= blocks * bsize;
+      const limits = [pauseBytesOf(this.#capacity), resumeBytesOf(this.#capacity)].map(String);
+      await this.#process.keep('perl', [program, folder, this.#replicas, ...limits, ...cowArguments()], versionOf(program));
+    });
+  }
+
+  /** Prepares the directories, and keeps the process running while volumes are mounted. Resolves after the signal was aborted. */
+  async run(clock: Clock, signal: AbortSignal): Promise<void> {
+    const { folder, logger } = this.#options;
+    const fileSystem = await cowFileSystemOf(existsSync(folder) ? folder : dirname(folder));
+    if (!fileSystem) return;
+    const warn = (error: unknown) => logger.warn({ error }, 'volumes could not be protected from a full disk');
+    if (fileSystem === 'btrfs') await this.#setNocow().catch(warn);
+    // This may copy gigabytes, so the end of the agent does not wait for it. The next agent does the rest.
+    if (fileSystem === 'XFS') this.#unshareAll(signal).catch(warn);
+    let paused: string[] = [];
+    while (!signal.aborted) {
+      paused = await this.#supervise(paused).catch((error) => {
+        warn(error);
+        return paused;
+      });
+      await delay(clock, superviseEveryMs, signal).catch(() => undefined);
+    }
+  }
+
+  /** Returns the volumes that are paused now. */
+  async #supervise(before: readonly string[]): Promise<string[]> {
+    const { folder, logger } = this.#options;
+    const paused = pausedVolumes(folder);
+    for (const name of paused.filter((each) => !before.includes(each))) {
+      logger.error({ volume: name }, 'writes to a volume are paused because the disk is nearly full; free disk space');
+    }
+    for (const name of before.filter((each) => !paused.includes(each)))
+      logger.info({ volume: name }, 'writes to a volume resumed');
+    if (paused.length > 0 || readLoopDevices(folder).length > 0) await this.start();
+    return paused;
+  }
+
+  async #setNocow(): Promise<void> {
+    const directories = [this.#options.folder, this.#replicas];
+    for (const directory of directories) await mkdir(directory, { recursive: true, mode: 0o700 });
+    await setNocow(this.#options.executor, directories);
+  }
+
+  /** Earlier releases left volumes that share blocks with their snapshots, clones and blank file systems. */
+  async #unshareAll(signal: AbortSignal): Promise<void> {
+    const { folder, executor, logger } = this.#options;
+    for (const { file } of storedVolumes(dirname(folder))) {
+      if (signal.aborted) return;
+      await unshare(executor, file, logger).catch((error) => logger.warn({ file, error }, 'a volume could not be unshared'));
+    }
+  }
+}

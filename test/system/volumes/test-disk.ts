@@ -1,0 +1,129 @@
+/** A small disk with a file system of its own in memory, and the volumes of an agent on it. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { createExecutor } from '../../../src/agent/host/executor.ts';
+import { LastingProcess } from '../../../src/agent/host/lasting-process.ts';
+import { removeTree } from '../../../src/agent/host/mounts.ts';
+import type { Executor } from '../../../src/agent/host/types.ts';
+import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
+import { createLogger, silentLogger } from '../../../src/lib/logger.ts';
+import { until } from '../agent/support/lab.ts';
+
+export const mebibyte = 1 << 20;
+export const run = (command: string, ...args: string[]): string =>
+  execFileSync(command, args, { encoding: 'utf8', stdio: 'pipe' });
+
+export class TestDisk {
+  /** The mount point of the disk, which is also the agent's directory. */
+  readonly root: string;
+  readonly disk: LocalDisk;
+  readonly executor: Executor;
+  /** The commands that the agent has waited for. */
+  readonly commands: string[][] = [];
+  readonly #outside: string;
+  #agent: { stop: AbortController; ended: Promise<void> } | undefined;
+
+  private constructor(outside: string, executor: Executor) {
+    this.#outside = outside;
+    this.root = join(outside, 'disk');
+    this.executor = executor;
+    const recording: Executor = {
+      run: (command, args, options) => executor.run(this.#record(command, args), args, options),
+      check: (command, args, options) => executor.check(this.#record(command, args), args, options),
+      detach: (...args) => executor.detach(...args),
+      close: () => executor.close(),
+    };
+    const [folder, blanks] = [join(this.root, 'volumes'), join(this.root, 'blanks')];
+    this.disk = new LocalDisk({ folder, blanks, executor: recording, keepFree: () => 32 * mebibyte });
+  }
+
+  /** Runs `test` with a disk of 512 MiB, and removes it afterwards. */
+  static async with(type: 'btrfs' | 'xfs' | 'ext4', options: string, test: (disk: TestDisk) => Promise<void>): Promise<void> {
+    const outside = mkdtempSync(join(tmpdir(), 'kontiki-disk-'));
+    const made = new TestDisk(outside, await createExecutor({ logger: createLogger('test', 'error') }));
+    try {
+      run('mount', '-t', 'tmpfs', '-o', 'size=600m', 'tmpfs', outside);
+      mkdirSync(made.root);
+      const image = join(outside, 'image');
+      run('truncate', '--size', '512M', image);
+      // mkfs.btrfs reads the backing file of every mounted loop device, and fails while another test has broken one.
+      await until('the disk is formatted', () => run(`mkfs.${type}`, '-q', image) !== undefined);
+      run('mount', '-o', `loop,${options}`, image, made.root);
+      await test(made);
+    } finally {
+      await made.#remove();
+    }
+  }
+
+  #record(command: string, args: readonly string[]): string {
+    this.commands.push([command, ...args]);
+    return command;
+  }
+
+  startAgent(): void {
+    const stop = new AbortController();
+    this.#agent = { stop, ended: this.disk.room.share(systemClock, silentLogger, stop.signal) };
+  }
+
+  async stopAgent(): Promise<void> {
+    this.#agent?.stop.abort();
+    await this.#agent?.ended;
+  }
+
+  fileOf(handle: string): string {
+    return join(this.root, 'volumes', handle.endsWith('.raw') ? handle : `${handle}.ext4`);
+  }
+
+  /** Returns the mount point, or the device node of a raw block volume. */
+  async mount(handle: string, pod = handle, options: string[] = []): Promise<string> {
+    const point = join(this.#outside, 'pods', pod);
+    const isRaw = handle.endsWith('.raw');
+    mkdirSync(isRaw ? join(point, '..') : point, { recursive: true });
+    await (isRaw ? this.disk.attach(handle, point) : this.disk.mount(handle, point, options));
+    return point;
+  }
+
+  /** Unmounts the volumes of all pods, and waits until the kernel has detached their loop devices. */
+  async unmountAll(): Promise<void> {
+    await removeTree(join(this.#outside, 'pods'), this.executor);
+    await until('no volume has a loop device', async () => {
+      await Promise.all([this.disk.room.release(), this.disk.devices.release()]);
+      return !run('losetup', '--list', '--output', 'BACK-FILE').includes(`${this.root}/`);
+    });
+  }
+
+  errorCount(handle: string): number {
+    const device = run('losetup', '--associated', this.fileOf(handle), '--noheadings', '--output', 'NAME').trim();
+    return Number(readFileSync(`/sys/fs/ext4/${basename(device)}/errors_count`, 'utf8'));
+  }
+
+  /** Another program takes all space but `left` bytes. */
+  fill(left = 0): void {
+    const directory = join(this.root, 'others');
+    mkdirSync(directory, { recursive: true });
+    for (const round of [1, 2, 3]) {
+      run('sync', '-f', this.root);
+      const { bavail, bsize } = statfsSync(this.root);
+      const file = join(directory, `${round}-${left}`);
+      spawnSync('fallocate', ['--length', String(bavail * bsize - left - 4 * mebibyte), file]);
+      if (left === 0) spawnSync('dd', ['if=/dev/urandom', `of=${file}.rest`, 'bs=64k', 'conv=fsync']);
+    }
+  }
+
+  free(): void {
+    rmSync(join(this.root, 'others'), { recursive: true, force: true });
+    run('sync', '-f', this.root);
+  }
+
+  async #remove(): Promise<void> {
+    await this.stopAgent();
+    if (existsSync(this.root)) this.free();
+    await this.unmountAll();
+    await new LastingProcess({ executor: this.executor, file: join(this.root, 'volumes.guard.json') }).end();
+    await removeTree(this.#outside, this.executor);
+    await this.executor.close();
+  }
+}
