@@ -23,7 +23,12 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
   const clock = new EventClock();
   const annotations: Record<string, string> = { [copiesAnnotation]: copiesText(copies) };
   const metadata = { name: 'v', annotations, creationTimestamp: new Date(-ageMs).toISOString() };
-  const volume = { metadata, spec: { csi: localSource('v', 'a') } } as PersistentVolume;
+  const volume = {
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata,
+    spec: { csi: localSource('v', 'a') },
+  } as PersistentVolume;
   const slices: number[] = [];
   const events: string[] = [];
   void new Scrubber({

@@ -14,7 +14,12 @@ const inSync: Copies = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behin
 
 function seen(copies: Copies, ready: string[], annotations = {}) {
   const metadata = { name: 'v', annotations: { [copiesAnnotation]: copiesText(copies), ...annotations } };
-  const volume = { metadata, spec: { claimRef: { namespace: 'shop', name: 'data' } } } as PersistentVolume;
+  const volume = {
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata,
+    spec: { claimRef: { namespace: 'shop', name: 'data' } },
+  } as PersistentVolume;
   const isReady = (node: string) => ready.includes(node);
   return {
     fixes: copiesWords(volume, isReady, Date.parse(at)).cures.join('\n'),
