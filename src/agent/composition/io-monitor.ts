@@ -1,5 +1,6 @@
 /** The monitor for volumes that are read-only or stalled. */
 import { join } from 'node:path';
+import { pausedVolumes } from '../volumes/local/disk-guard.ts';
 import { IoMonitor } from '../volumes/local/io-monitor.ts';
 import { readLoopDevices } from '../volumes/local/loop-devices.ts';
 import { volumesFolder } from '../volumes/local/stored-volumes.ts';
@@ -11,6 +12,7 @@ export function composeIoMonitor({ options, client, events, aligned, logger }: B
     nodeName: options.nodeName,
     volumes: () => localVolumes.volumes.list(),
     devices: () => readLoopDevices(join(options.dataDir, volumesFolder)),
+    paused: () => pausedVolumes(join(options.dataDir, volumesFolder)),
     client,
     events,
     clock: aligned,

@@ -6,12 +6,14 @@
 import { writeSync } from 'node:fs';
 import { chmod, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import { join } from 'node:path';
 import { hostPort } from '../../lib/addresses.ts';
 import { systemClock as clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Copies, type CopiesChange, holdersOf } from '../../machinery/volumes/copies.ts';
+import { convertToNocow, directRunner } from '../host/copy-on-write.ts';
 import { AgentLine } from './agent-line.ts';
 import { agentLog } from './agent-log.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
@@ -27,6 +29,8 @@ class Volumes implements ProcessCalls {
   readonly #options: ProcessOptions;
   readonly #agent: AgentLine;
   readonly #open = new Map<string, Promise<MirroredVolume | undefined>>();
+  /** Those of `#open` that are open by now. Opening one can take minutes on btrfs, and `served` must answer meanwhile. */
+  readonly #opened = new Map<string, MirroredVolume>();
   /** See ServedVolume. */
   readonly #unreachable = new Map<string, string>();
   readonly #turns = new InTurn();
@@ -89,6 +93,7 @@ class Volumes implements ProcessCalls {
   async #close(file: string): Promise<void> {
     await (await this.#open.get(file))?.close();
     this.#open.delete(file);
+    this.#opened.delete(file);
   }
 
   /** An open file may be deleted or truncated. Opening it again finds the replica lost. */
@@ -106,9 +111,8 @@ class Volumes implements ProcessCalls {
   }
 
   async served(): Promise<ServedVolume[]> {
-    const volumes = await Promise.all(this.#open.values());
-    return volumes
-      .flatMap((volume) => volume?.served ?? [])
+    return [...this.#opened.values()]
+      .flatMap((volume) => volume.served ?? [])
       .map((served) => {
         const unreachable = [...this.#unreachable].filter(([node]) => holdersOf(served.copies).includes(node));
         return { ...served, unreachable: Object.fromEntries(unreachable) };
@@ -132,13 +136,15 @@ class Volumes implements ProcessCalls {
       this.#open.delete(file);
       throw error;
     });
-    if (!volume) this.#open.delete(file);
+    if (volume) this.#opened.set(file, volume);
+    else this.#open.delete(file);
     return volume;
   }
 
   async #openVolume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
     const { machine, copies, volumes, bytesPerSecond, keepFree } = this.#options;
     const { signal } = this.#running;
+    await convertToNocow(directRunner, join(copies, file), this.logger);
     const copy = await CopyFiles.open(copies, file, state);
     return (
       copy &&

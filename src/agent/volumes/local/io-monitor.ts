@@ -24,6 +24,8 @@ export interface IoMonitorOptions {
   /** All PersistentVolumes of the cluster. */
   volumes(): readonly PersistentVolume[];
   devices(): readonly LoopDevice[];
+  /** The files of the volumes that the disk guard has frozen. They have no pending requests. */
+  paused?(): readonly string[];
   client: Pick<Client, 'patch'>;
   events: PodEvents;
   clock: Clock;
@@ -91,6 +93,7 @@ export class IoMonitor {
       if (isReadOnly) faults.set(file, 'ReadOnly');
       else if (stalls.includes(true)) faults.set(file, 'Stalled');
     }
+    for (const file of this.#options.paused?.() ?? []) if (!faults.has(file)) faults.set(file, 'Stalled');
     this.#waits = waits;
     return faults;
   }

@@ -127,7 +127,7 @@ export class ScheduledBackups {
     const { disk, save, nodeName, dataDir } = this.#options;
     const recipient = await this.#options.recipient(signal);
     const { namespace = '', name: claim = '' } = volume.spec?.claimRef ?? {};
-    const copy = await disk.snapshots.take(localVolumeOf(volume)!.handle, signal);
+    const copy = await disk.snapshots.take(localVolumeOf(volume)!.handle, signal, 'temporary');
     try {
       const task: VolumeBackupTask = {
         place,

@@ -52,7 +52,7 @@ export class VolumeBackups {
   ): Promise<void> {
     const { handle } = this.#find(name);
     const recipient = forOwner ? await this.#options.recipient(signal) : undefined;
-    const copy = await this.#options.disk.snapshots.take(handle, signal).catch(roomless);
+    const copy = await this.#options.disk.snapshots.take(handle, signal, 'temporary').catch(roomless);
     try {
       const file = await open(copy);
       try {

@@ -9,7 +9,8 @@ import { basename, dirname, join } from 'node:path';
 import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
 import { isAgentError } from '../../../agent/errors.ts';
 import { childCgroups, processesIn, removeCgroup } from '../../../agent/host/cgroup-hierarchies.ts';
-import { copiesFolder, storedVolumes } from '../../../agent/volumes/local/stored-volumes.ts';
+import { thawPausedVolumes } from '../../../agent/volumes/local/disk-guard.ts';
+import { copiesFolder, storedVolumes, volumesFolder } from '../../../agent/volumes/local/stored-volumes.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';
@@ -102,7 +103,7 @@ export async function clearMachine(config: NodeConfig, clock: Clock = systemCloc
       return [];
     });
   const stuck = await leave();
-  await killAll(roots, clock);
+  await killAll(config, clock);
   // A runtime that could not end a pod may remove it now.
   const left = stuck.length > 0 ? await leave() : [];
   for (const folder of foldersOf(config)) unmountBelow(folder);
@@ -112,7 +113,7 @@ export async function clearMachine(config: NodeConfig, clock: Clock = systemCloc
 
 /** Kills everything that this machine's agent runs. The agent must have ended. */
 export async function endContainers(config: NodeConfig, clock: Clock): Promise<void> {
-  await killAll(cgroupRoots(config.agent.cgroupRoot), clock);
+  await killAll(config, clock);
 }
 
 /** The cgroup's folder in each controller's hierarchy (v1), or its only folder (v2). */
@@ -123,7 +124,8 @@ function cgroupRoots(name: string): string[] {
   return hierarchies.map((hierarchy) => `${hierarchy}/${name}`).filter((folder) => existsSync(folder));
 }
 
-async function killAll(roots: string[], clock: Clock): Promise<void> {
+async function killAll(config: NodeConfig, clock: Clock): Promise<void> {
+  const roots = cgroupRoots(config.agent.cgroupRoot);
   for (let round = 0; round < roundsMax; round++) {
     const pids = new Set((await Promise.all(roots.map(processesBelow))).flat());
     if (pids.size === 0) return;
@@ -134,6 +136,7 @@ async function killAll(roots: string[], clock: Clock): Promise<void> {
         if (errorCode(error) !== 'ESRCH') throw error;
       }
     }
+    thawPausedVolumes(join(realFolder(pathsOf(config.dataDir).agent), volumesFolder));
     await delay(clock, roundMs);
   }
   throw new NodeError('InvalidConfig', `processes below ${roots.join(', ')} do not end`);
