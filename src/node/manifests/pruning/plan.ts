@@ -19,6 +19,7 @@ import {
   holdsData,
   isDerived,
   isKept,
+  isVolatile,
   objectName,
   settingsType,
   typeOf,
@@ -85,6 +86,7 @@ export function planPruning(facts: PruneFacts): Decision[] {
   );
 }
 
+/** What the sources still have. */
 class Wanted {
   readonly #all: readonly ObjectName[];
   readonly #applied: ReadonlySet<string>;
@@ -139,11 +141,12 @@ function verdictOn(object: DroppedObject, source: SourceFacts, wanted: Wanted, f
   if (ownedBy(live) === undefined && (!object.isCreated || hasOtherOwner(live))) return { action: 'forget', why: 'not-ours' };
   const mayBeCreated = object.isCreated ?? !(hasOtherOwner(live) || isBuiltIn(live));
   if (!mayBeCreated || typeOf(live) === settingsType) return { action: 'release', live, cascade: [] };
-  const cascade = facts.cascade(live).filter((one) => !isDerived(one));
+  const cascade = facts.cascade(live);
   const isNeeded = (one: KubeObject) =>
-    isKept(one) || wanted.isApplied(objectName(one), one.metadata.uid) || wanted.isSkipped(objectName(one));
+    (isKept(one) && !isDerived(one)) || wanted.isApplied(objectName(one), one.metadata.uid) || wanted.isSkipped(objectName(one));
   const needed = wanted.inside(live) ?? cascade.filter(isNeeded).map(objectName)[0];
-  return needed ? { action: 'stay', why: 'needed', needed: nameOf(needed) } : { action: 'delete', live, cascade };
+  if (needed) return { action: 'stay', why: 'needed', needed: nameOf(needed) };
+  return { action: 'delete', live, cascade: cascade.filter((one) => !isVolatile(one)) };
 }
 
 /** The doubts that only all drops together show. */

@@ -56,7 +56,9 @@ export const deletesClaims = (object: KubeObject, when: 'whenDeleted' | 'whenSca
 const derivedTypes = ['Pod', 'ReplicaSet.apps', 'ControllerRevision.apps', 'Job.batch', 'EndpointSlice.discovery.k8s.io'];
 const volatileTypes = ['Event', 'Event.events.k8s.io', 'Endpoints', 'Lease.coordination.k8s.io'];
 
-/** Whether controllers create and delete the object all the time. Its marks are only copies of its owner's. */
+/** Whether a controller made the object from its owner, so that its marks are only copies. */
 export const isDerived = (object: KubeObject): boolean =>
-  volatileTypes.includes(typeOf(object)) ||
-  (derivedTypes.includes(typeOf(object)) && (object.metadata.ownerReferences ?? []).length > 0);
+  derivedTypes.includes(typeOf(object)) && (object.metadata.ownerReferences ?? []).length > 0;
+
+/** Whether such objects come and go all the time, so that no list with them could be confirmed. */
+export const isVolatile = (object: KubeObject): boolean => isDerived(object) || volatileTypes.includes(typeOf(object));

@@ -48,9 +48,17 @@ test('a Namespace, CRD, PVC or PV waits, and the rest of the file goes', async (
   await withGitOps(async (world) => {
     const volume =
       'apiVersion: v1\nkind: PersistentVolume\nmetadata: {name: disk}\nspec: {capacity: {storage: 1Mi}, accessModes: [ReadOnlyMany], hostPath: {path: /disk}}\n---\n';
-    await dropFile(world, space('app') + crd + claim(namespace) + volume + map('small'), () =>
-      world.client.create(r.configMaps, { metadata: { name: 'by-hand' } }, { namespace: 'app' }),
-    );
+    await dropFile(world, space('app') + crd + claim(namespace) + volume + map('small'), async () => {
+      await world.client.create(r.configMaps, { metadata: { name: 'by-hand' } }, { namespace: 'app' });
+      await world.client.patch(
+        r.namespaces,
+        'app',
+        'merge',
+        { metadata: { labels: { team: 'a' } } },
+        { fieldManager: 'kubectl-label' },
+      );
+    });
+    assert.ok(world.lines().some((line) => line.includes('PersistentVolumeClaim shop/data')));
     assert.not.ok(await world.find(r.configMaps, 'small'));
     assert.equal(world.pending(), {
       'Namespace app': 'delete data',
@@ -138,7 +146,9 @@ test('a Namespace or CRD stays while it holds something kept or wanted, even wit
   await withGitOps(async (world) => {
     const { client, machines } = world;
     world.settings.directory.prune = 'auto';
-    await dropFile(world, space('kept') + claim('kept', keep) + space('wanted') + crd, async () => {
+    await dropFile(world, space('kept') + claim('kept', keep) + space('wanted') + space('ends') + crd, async () => {
+      const metadata = { name: 'db', annotations: { 'kontiki.io/on-removal': 'Keep' } };
+      await client.create(r.endpoints, { metadata }, { namespace: 'ends' });
       machines.a.write('other.yaml', claim('wanted'));
       await client.create(
         rings,
@@ -146,7 +156,7 @@ test('a Namespace or CRD stays while it holds something kept or wanted, even wit
         { namespace },
       );
     });
-    assert.equal(Object.values(world.pending()), ['stay needed', 'stay needed', 'stay needed']);
+    assert.equal(Object.values(world.pending()), Array(4).fill('stay needed'));
     assert.is(pruneReport(world.store).id, '', 'no confirmation overrides it');
     for (const name of ['kept', 'wanted']) assert.ok(await world.find(r.persistentVolumeClaims, 'data', name));
     await client.delete(rings, 'one', { namespace });
