@@ -1,0 +1,136 @@
+/** The node with the last in-sync replica cannot be drained, removed or reset by accident, and replicas go where they are needed. */
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
+import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { persistentVolumes, pods } from '../../../src/machinery/resources.ts';
+import { copiesOf, holdersOf } from '../../../src/machinery/volumes/copies.ts';
+import { execute, Lab } from '../../support/lab.ts';
+
+const lab = new Lab();
+const program = join(process.cwd(), 'kontiki');
+const lastReplica = 'peer-2 has the last in-sync replica of default/data-db-0';
+
+/** The first pod writes a file, which every later one must find. All keep writing, so that a blocked replica falls out of sync. */
+const database = {
+  apiVersion: 'apps/v1',
+  kind: 'StatefulSet',
+  metadata: { name: 'db' },
+  spec: {
+    selector: { matchLabels: { app: 'db' } },
+    template: {
+      metadata: { labels: { app: 'db' } },
+      spec: {
+        terminationGracePeriodSeconds: 0,
+        containers: [
+          {
+            name: 'db',
+            image: 'busybox:test',
+            env: [{ name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }],
+            command: [
+              'sh',
+              '-c',
+              'echo $NODE >> /data/starts; while sleep 0.5; do date > /data/now; sync /data/now /data/starts; done',
+            ],
+            volumeMounts: [{ name: 'data', mountPath: '/data' }],
+          },
+        ],
+      },
+    },
+    volumeClaimTemplates: [
+      {
+        metadata: { name: 'data' },
+        spec: { storageClassName: 'mirrored', accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '80Mi' } } },
+      },
+    ],
+  },
+};
+
+/** Waits until exactly these nodes are in sync, and `behind` more have a replica. */
+const inSync = (nodes: string[], behind = 0) =>
+  lab.eventually(`replicas on ${nodes}`, async () => {
+    const [volume] = (await lab.ask((client) => client.list(persistentVolumes), 1)).items;
+    const copies = volume && copiesOf(volume);
+    assert.equal([copies?.current.toSorted(), copies && holdersOf(copies).length], [nodes, nodes.length + behind]);
+    return true;
+  });
+
+const startedOn = (nodes: RegExp) => lab.prints(nodes, ['exec', 'db-0', '--', 'cat', '/data/starts']);
+
+/** Runs kontiki on a node, with that node's configuration. */
+const kontikiOn = (peer: string, ...args: string[]) =>
+  execute(program, ['dev', 'shell', '--dir', lab.dir, peer, program, ...args, '--config', peerOf(lab.state, peer).configFile]);
+
+/** The error of a command that must fail. */
+async function refusal(peer: string, ...args: string[]): Promise<string> {
+  const { code, stderr } = await kontikiOn(peer, ...args);
+  assert.is.not(code, 0);
+  return stderr;
+}
+
+/** Why a drain of peer-2 is still waiting. */
+async function drainWaits(): Promise<string> {
+  const { code, stderr } = await lab.kubectl(['drain', 'peer-2', '--ignore-daemonsets', '--timeout=4s']);
+  assert.is.not(code, 0);
+  return stderr;
+}
+
+test.before(async () => {
+  await lab.up(3);
+  const archive = join(lab.dir, 'image.tar');
+  writeImageArchive(archive, busyboxImage('busybox:test'));
+  await lab.dev('image', 'import', archive);
+});
+test.after(() => lab.vanish());
+
+test('drain waits, and member remove and reset refuse, until another replica is in sync', async () => {
+  await lab.ok(['cordon', 'peer-1', 'peer-3']);
+  await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(database) });
+  await startedOn(/^peer-2\n$/);
+  await lab.ok(['uncordon', 'peer-1']);
+  await inSync(['peer-1', 'peer-2']);
+  await lab.ok(['uncordon', 'peer-3']);
+  const chain = 'add chain inet blocked in { type filter hook input priority 0; }';
+  await lab.on('peer-1', 'nft', `add table inet blocked; ${chain}; add rule inet blocked in tcp dport 10260 drop`);
+  await inSync(['peer-2'], 1);
+
+  assert.match((await kontikiOn('peer-1', 'what-if', 'drain', 'peer-2')).stdout, lastReplica);
+  assert.match(await drainWaits(), lastReplica);
+  assert.match(await refusal('peer-1', 'member', 'remove', 'peer-2', '--force'), lastReplica);
+  assert.match(await refusal('peer-2', 'reset', '--yes'), lastReplica);
+
+  await lab.ok(['scale', 'statefulset/db', '--replicas=0']);
+  await lab.eventually('a placeholder pod', async () => {
+    const guard = await lab.ask((client) => client.get(pods, 'replica-guard-peer-2', { namespace: 'kube-system' }), 1);
+    return guard.spec?.nodeName;
+  });
+  assert.match(await drainWaits(), lastReplica);
+
+  await lab.dev('stop', '2');
+  await lab.leader();
+  assert.match(await refusal('peer-2', 'reset', '--yes', '--delete-volumes'), lastReplica);
+  await lab.startPeer('peer-2');
+
+  await lab.on('peer-1', 'nft', 'delete table inet blocked');
+  await inSync(['peer-1', 'peer-2']);
+  await lab.ok(['drain', 'peer-2', '--ignore-daemonsets']);
+});
+
+test('a pod that fits on no node with a replica gets one where it fits', async () => {
+  await lab.ok(['taint', 'node', 'peer-1', 'reserved:NoSchedule']);
+  await lab.ok(['scale', 'statefulset/db', '--replicas=1']);
+  await startedOn(/^peer-2\npeer-3\n$/);
+  await inSync(['peer-1', 'peer-3']);
+});
+
+test('evacuate moves the replica and the pod off a node', async () => {
+  await lab.ok(['taint', 'node', 'peer-1', 'reserved-']);
+  await lab.ok(['uncordon', 'peer-2']);
+  const { code, stderr } = await kontikiOn('peer-1', 'volume', 'evacuate', 'peer-3');
+  assert.is(code, 0, stderr);
+  await inSync(['peer-1', 'peer-2']);
+  await startedOn(/^peer-2\npeer-3\npeer-[12]\n$/);
+});
+
+test.run();
