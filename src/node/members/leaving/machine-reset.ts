@@ -17,6 +17,7 @@ import { createLogger } from '../../../lib/logger.ts';
 import { type Removal, removeDataSync } from '../../../lib/removal.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { realFolder } from '../../config/real-folder.ts';
+import { foreignNames } from '../../disk/private-folder.ts';
 import { NodeError } from '../../errors.ts';
 import { demandUnlocked } from '../../machine-lock.ts';
 import { noteReset } from '../membership-note.ts';
@@ -44,12 +45,9 @@ export async function resetMachine(
   // The command has listed what it deletes, and the node's log goes with the data.
   const removal: Removal = { reason: { type: 'command', command }, logger: createLogger('node', 'error') };
   const kept = volumes === 'delete' ? [] : volumeEntriesIn(realFolder(agent));
-  if (kept.length === 0) {
-    for (const folder of foldersOf(config)) removeFolder(folder, removal);
-    return;
-  }
-  emptyFolder(config.dataDir, [basename(agent)], removal);
-  emptyFolder(realFolder(agent), kept, removal);
+  const foreign = existsSync(config.dataDir) ? foreignNames(config.dataDir) : [];
+  removeFolder(realFolder(agent), kept, removal);
+  removeFolder(config.dataDir, kept.length > 0 ? [...foreign, basename(agent)] : foreign, removal);
 }
 
 /** What a reset keeps: none if there is no file in these directories. Files that `volumesOf` does not list count too, such as the trash. */
@@ -73,20 +71,17 @@ export const replicasOf = (config: NodeConfig) =>
 /** That of the agent may be a link to a larger disk. */
 const foldersOf = ({ dataDir }: NodeConfig) => [realFolder(pathsOf(dataDir).agent), dataDir];
 
-function removeFolder(folder: string, removal: Removal): void {
+/** The directory itself stays if anything in it is kept. */
+function removeFolder(folder: string, kept: readonly string[], removal: Removal): void {
   if (!existsSync(folder)) return;
-  emptyFolder(folder, [], removal);
+  for (const name of readdirSync(folder)) if (!kept.includes(name)) removeDataSync(join(folder, name), removal);
+  if (kept.length > 0) return;
   try {
     rmdirSync(folder);
   } catch (error) {
     // A disk of its own stays mounted there.
     if (errorCode(error) !== 'EBUSY') throw error;
   }
-}
-
-function emptyFolder(folder: string, kept: readonly string[], removal: Removal): void {
-  const names = readdirSync(folder).filter((name) => !kept.includes(name));
-  for (const name of names) removeDataSync(join(folder, name), removal);
 }
 
 /**

@@ -55,7 +55,7 @@ const configOf = (dataDir: string) =>
 
 asRoot(test)('what is mounted below the data folder stays, also when that is written with a slash at its end', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-  const [dataDir, volume, theirs] = ['data', 'data/volume', 'theirs'].map((name) => join(folder, name)) as [
+  const [dataDir, volume, theirs] = ['data', 'data/run/volume', 'theirs'].map((name) => join(folder, name)) as [
     string,
     string,
     string,
@@ -142,6 +142,18 @@ test('a reset keeps files of volumes that it cannot list', async () => {
   try {
     await resetMachine(configOf(dataDir));
     assert.equal(readdirSync(aside), ['pvc-1.ext4']);
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
+test("a reset leaves a user's files in the data directory", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  for (const name of ['raft', 'backups']) mkdirSync(join(dataDir, name));
+  writeFileSync(join(dataDir, 'state.snapshot'), 'x');
+  try {
+    await resetMachine(configOf(dataDir), 'delete');
+    assert.equal(readdirSync(dataDir).sort(), ['backups', 'state.snapshot']);
   } finally {
     rmSync(dataDir, { recursive: true, force: true });
   }
