@@ -1,0 +1,120 @@
+/** Faults under running pods: damaged blocks, a read-only file system, a blocked port, a disk or a mirror process that hangs. */
+import { execFileSync } from 'node:child_process';
+import { closeSync, openSync, writeSync } from 'node:fs';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { mirrorPort } from '../../../src/agent/mirror/mirror-process.ts';
+import { trySignal } from '../../../src/cli/lab/peers.ts';
+import { pods } from '../../../src/machinery/resources.ts';
+import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
+import { Machine } from '../../support/lab-machine.ts';
+import { Cluster, type Node } from './cluster.ts';
+import { Database } from './database.ts';
+
+const cluster = new Cluster();
+const { lab } = cluster;
+const local = new Database(cluster, 'local', 'peer-1');
+const flipped = new Database(cluster, 'flipped', 'peer-1', 'peer-2');
+const hung = new Database(cluster, 'hung', 'peer-3', 'peer-2');
+
+test.before(async () => {
+  await cluster.up();
+  await Promise.all([local, flipped, hung].map((database) => database.create()));
+});
+test.after(() => lab.vanish());
+
+/** Overwrites one block in the middle of the table, as a failing disk would. */
+function damageTable(file: string): void {
+  const ask = (request: string) => execFileSync('debugfs', ['-R', request, file], { encoding: 'utf8', stdio: 'pipe' });
+  const blockBytes = Number(/^Block size: +(\d+)$/m.exec(ask('stats -h'))?.[1]);
+  const descriptor = openSync(file, 'r+');
+  writeSync(descriptor, Buffer.alloc(blockBytes, 'damaged'), 0, blockBytes, Number(ask('bmap /table 5000')) * blockBytes);
+  closeSync(descriptor);
+}
+
+test('verify finds a damaged block, an alert fires, and resolve repairs it from the chosen replica', async () => {
+  await cluster.kontiki('volume', 'verify', flipped.claim);
+  await flipped.stop();
+  damageTable(flipped.replica('peer-1'));
+  await flipped.start();
+
+  const { code, stdout, stderr } = await cluster.attempt('volume', 'verify', flipped.claim, '-o', 'json');
+  assert.is(code, 1, stderr);
+  const { differing } = JSON.parse(stdout) as { differing: Record<string, number> };
+  assert.ok(
+    Object.values(differing).some((bytes) => bytes > 0),
+    stdout,
+  );
+  await cluster.alert('ReplicasDiffer', flipped.claim);
+
+  await cluster.kontiki('volume', 'resolve', flipped.claim, '--keep', 'peer-2', '--yes');
+  await flipped.assertIntact();
+  await flipped.inSync();
+  await cluster.kontiki('volume', 'verify', flipped.claim);
+  await flipped.assertEqualReplicas();
+});
+
+test('a file system that turns read-only is reported, and works again after a restart of its pod', async () => {
+  const { metadata } = await lab.ask((client) => client.get(pods, local.pod, { namespace: 'default' }));
+  const targets = execFileSync('findmnt', ['--raw', '--noheadings', '--types', 'ext4', '--output', 'TARGET'], {
+    encoding: 'utf8',
+  });
+  const target = targets.split('\n').find((path) => path.includes(`/${metadata.uid}/`) && path.endsWith('/data'));
+  assert.ok(target, targets);
+  // This aborts the journal, as a failed write does.
+  execFileSync('mount', ['-o', 'remount,abort', target]);
+
+  await local.event('VolumeReadOnly');
+  const fix = ioFaultFix({ type: 'ReadOnly', node: 'peer-1' });
+  for (const object of [`pvc/${local.claim}`, `pod/${local.pod}`]) assert.match(await cluster.kontiki('why', object), fix);
+  await cluster.alert('VolumeReadOnly', local.claim);
+
+  await lab.ok(['delete', 'pod', local.pod]);
+  await local.assertIntact();
+  await lab.eventually('the end of the fault', async () => (ioFaultOf(await local.volume()) ? undefined : true));
+});
+
+test('why names a blocked replication port', async () => {
+  const rules = `add table inet blocked; add chain inet blocked input { type filter hook input priority -10; }
+    add rule inet blocked input tcp dport ${mirrorPort} drop`;
+  await lab.on('peer-2', 'nft', rules);
+  try {
+    await hung.until('a replica out of sync', ({ behind }) => 'peer-2' in behind);
+    await lab.eventually('the port in the answer', async () => {
+      assert.match(await cluster.kontiki('why', `pvc/${hung.claim}`), String(mirrorPort));
+      return true;
+    });
+  } finally {
+    await lab.on('peer-2', 'nft', 'delete table inet blocked');
+  }
+  await hung.inSync();
+});
+
+test('a writer whose disk hangs is reported and fails over', async () => {
+  const machine = new Machine(lab, 'peer-3');
+  await machine.slow(600_000);
+  try {
+    await hung.event('VolumeStalled');
+    await hung.writes(3, 'peer-2');
+    await hung.assertIntact();
+  } finally {
+    await machine.heal();
+  }
+  await hung.inSync();
+});
+
+test('a writer whose mirror process does not answer fails over', async () => {
+  const { writer, term } = await hung.inSync();
+  const pid = cluster.mirrorPid(writer as Node);
+  process.kill(pid, 'SIGSTOP');
+  try {
+    // The timeout is short because nobody on this host can set up a loop device while the process is stopped.
+    await hung.until('a new term', (copies) => copies.term > term, 120_000);
+  } finally {
+    trySignal(pid, 'SIGCONT');
+  }
+  await hung.assertIntact();
+  await hung.assertEqualReplicas();
+});
+
+test.run();
