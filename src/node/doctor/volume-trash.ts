@@ -1,6 +1,5 @@
 /** Reports what the volume trash takes of this node's disk. */
 import type { TrashedVolume } from '../../machinery/history/deleted-volumes.ts';
-import { formatBytes } from '../../machinery/quantity.ts';
 import { type Finding, good } from './finding.ts';
 
 export function examineTrash(trash: readonly TrashedVolume[]): Finding[] {
@@ -8,6 +7,9 @@ export function examineTrash(trash: readonly TrashedVolume[]): Finding[] {
   const bytes = trash.reduce((sum, { allocatedBytes }) => sum + allocatedBytes, 0);
   const count = trash.length === 1 ? '1 deleted volume takes' : `${trash.length} deleted volumes take`;
   return [
-    good('volume trash', `${count} ${formatBytes(bytes)}, freed when the disk runs short; see kontiki volume list --deleted`),
+    good(
+      'volume trash',
+      `${count} ${Math.ceil(bytes / 2 ** 20)} MiB, freed when the disk runs short; see kontiki volume list --deleted`,
+    ),
   ];
 }

@@ -8,6 +8,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { copiesOf } from '../../../src/machinery/volumes/copies.ts';
+import { openBrowser, signInLink } from '../../support/browser.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
 const lab = new Lab();
@@ -117,7 +118,7 @@ test('a deleted namespace comes back with the data of its local, mirrored and ra
   await lab.ok(['delete', 'namespace', 'shop']);
   const rows = await trashHas('shop/local-db-0', 'shop/mirrored-db-0', 'shop/mirrored-db-0', 'shop/raw-db-0');
   for (const { claim, allocatedBytes } of rows) assert.ok(allocatedBytes < 12 * mebibyte, `${claim} takes ${allocatedBytes}`);
-  assert.is(await lab.ok(['get', 'pv', '-o', 'name']), '');
+  await lab.prints('', ['get', 'pv', '-o', 'name']);
   await kontiki('restore', 'namespace/shop', '--yes');
   assert.is(await shell('db-0', read, 'shop'), 'one\none\none\n');
   await twoReplicas();
@@ -169,7 +170,7 @@ test('a new PVC of the same name is empty, and a restore waits for the node that
   await lab.ok(['delete', 'pvc/data']);
 });
 
-test('the cluster setting turns the trash off, a StorageClass overrides it, and purge erases left-behind files', async () => {
+test('the cluster setting turns the trash off, a StorageClass overrides it, the dashboard lists it, and purge erases left-behind files', async () => {
   const retention = (trashRetention: string) =>
     lab.ok([
       'patch',
@@ -187,6 +188,16 @@ test('the cluster setting turns the trash off, a StorageClass overrides it, and 
   await Promise.all([deleted('erased', 'peer-1', 'true'), deleted('kept', 'peer-1', 'true', claimSpec('kept', '8Mi'))]);
   await trashHas('default/kept');
   await retention('7d');
+  const browser = await openBrowser(lab);
+  try {
+    const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage();
+    page.setDefaultTimeout(240_000);
+    await page.goto(await signInLink(lab, 1));
+    await page.getByRole('link', { name: 'Deleted' }).click();
+    await page.getByRole('region', { name: 'Volume trash' }).getByText('default/kept').waitFor();
+  } finally {
+    await browser.close();
+  }
 
   const orphan = 'pvc-1-orphan-20260101T000000Z';
   writeFileSync(join(volumesDirectory('1'), `${orphan}.ext4`), 'data');
@@ -197,7 +208,9 @@ test('the cluster setting turns the trash off, a StorageClass overrides it, and 
 });
 
 test('the trash yields, oldest first, before a pod is evicted or a PVC refused', async () => {
-  for (const name of ['a', 'b', 'c']) await deleted(name, 'peer-2', 'head -c 94371840 /dev/urandom > /data/file');
+  // A volume with much space left to fill would make the trash yield already, while it is in use.
+  const fill = `head -c ${95 * mebibyte} /dev/urandom > /data/file`;
+  for (const name of ['a', 'b', 'c']) await deleted(name, 'peer-2', fill, claimSpec('local', '120Mi'));
   await apply(pod('bystander', 'peer-2', { emptyDir: {} }));
   await shell('bystander', 'true');
   await trashHas('default/a', 'default/b', 'default/c');

@@ -180,6 +180,19 @@ test('what a volume was when it left never replaces what has come back', async (
   await diskOf('one').remove('again', { type: 'command', command: 'test' });
 });
 
+test('a volume file that an arriving copy would replace is kept as an orphan', async () => {
+  const { folder } = machines.get('one')!;
+  writeFileSync(join(folder, 'twice.ext4'), 'unexpected');
+  writeFileSync(join(folder, 'twice.ext4.copied'), 'arrived');
+  await diskOf('one').copies.adopt('twice');
+  const files = filesOf('one').filter((name) => name.startsWith('twice'));
+  assert.equal(
+    files.map((name) => readFileSync(join(folder, name), 'utf8')),
+    ['unexpected', 'arrived', ''],
+  );
+  for (const name of files) rmSync(join(folder, name));
+});
+
 test('a move that is called off at its last step leaves the volume as it was', async () => {
   await volume('stays');
   await until('made', () => annotations('stays')[localSize]);
