@@ -42,7 +42,8 @@ export function memberRoutes({ administration, orders, joinService, config, stor
     'POST /members/remove': async (body, signal) => {
       const name = textOf(body, 'name');
       if (flagOf(body, 'stolen')) return orders.removeStolen(name, (body as { sinceMs?: number }).sinceMs, signal);
-      return { message: await administration.remove(name, flagOf(body, 'force'), signal) };
+      const abandonReplicas = flagOf(body, 'abandonReplicas');
+      return { message: await administration.remove(name, flagOf(body, 'force'), signal, { abandonReplicas }) };
     },
     'GET /rotation': async (): Promise<RotationStep> => ({ step: rotationIn(store)?.record.step ?? null }),
     'POST /rotation': async (_body, signal) => ({ isReplaced: await orders.replaceAll(signal) }),

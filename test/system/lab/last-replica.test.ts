@@ -133,4 +133,14 @@ test('evacuate moves the replica and the pod off a node', async () => {
   await startedOn(/^peer-2\npeer-3\npeer-[12]\n$/);
 });
 
+test('member remove --abandon-replicas removes the node with the last replica', async () => {
+  const volume = await kontikiOn('peer-3', 'volume', 'mirror', 'data-db-0', '--copies', '1');
+  assert.is(volume.code, 0, volume.stderr);
+  const node = await lab.ok(['get', 'pod/db-0', '-o', 'jsonpath={.spec.nodeName}']);
+  await inSync([node]);
+  assert.match(await refusal('peer-3', 'member', 'remove', node, '--force'), 'has the last in-sync replica');
+  const { code, stderr } = await kontikiOn('peer-3', 'member', 'remove', node, '--force', '--abandon-replicas');
+  assert.is(code, 0, stderr);
+});
+
 test.run();
