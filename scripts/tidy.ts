@@ -1,6 +1,7 @@
 /** Checks what the linter cannot: dependencies between rooms and files, file sizes, names, and unfinished work. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
+import { destroysData, linesRemovingTrees, removalModule, removalPage } from './removals.ts';
 import { edges, linesReadingSentences } from './sentences.ts';
 
 /** What each room of src may import besides itself. docs/contributing/architecture.md has the same table. */
@@ -158,6 +159,18 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   }
   for (const [view, writer] of text.matchAll(/\b(?:RecordOf|RunOf)<'([^']+)'>/g))
     if (file !== `src/agent/${writer}`) problems.push(`${file}: ${view} belongs to ${writer} (src/agent/pod-facts/record.ts)`);
+}
+
+const listedRemovals = readFileSync(removalPage, 'utf8');
+for (const file of filesBelow('src').filter((path) => /\.(tsx?|pl|sh|lua)$/.test(path) && path !== removalModule)) {
+  const text = readFileSync(file, 'utf8');
+  for (const line of linesRemovingTrees(text))
+    problems.push(`${file}:${line}: only ${removalModule} removes recursively; call it`);
+  if (destroysData(text) && !listedRemovals.includes(`\`${file}\``))
+    problems.push(`${file} destroys data: add it to ${removalPage}, with what authorizes that`);
+}
+for (const [, file = ''] of listedRemovals.matchAll(/`(src\/[\w./-]+)`/g)) {
+  if (!statSync(file, { throwIfNoEntry: false })) problems.push(`${removalPage} lists ${file}, which does not exist`);
 }
 
 for (const circle of circles()) {
