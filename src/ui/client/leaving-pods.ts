@@ -16,13 +16,17 @@ const isOver = ({ status }: Pod) => status?.phase === 'Succeeded' || status?.pha
 const stays = (pod: Pod) =>
   pod.metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined || controllerOf(pod)?.kind === 'DaemonSet';
 
-export const leavingPods = <T extends Pod>(pods: readonly T[]): T[] => pods.filter((pod) => !isOver(pod) && !stays(pod));
+/** A completed placeholder whose eviction waits while the node has a last in-sync replica: src/machinery/volumes/last-replica.ts. */
+const isReplicaGuard = ({ metadata }: Pod) => metadata.namespace === 'kube-system' && metadata.name.startsWith('replica-guard-');
+
+export const leavingPods = <T extends Pod>(pods: readonly T[]): T[] =>
+  pods.filter((pod) => (!isOver(pod) || isReplicaGuard(pod)) && !stays(pod));
 
 export const podsText = (count: number) => (count === 1 ? '1 pod' : `${count} pods`);
 
 /** What draining the machine would do. `claims` are those whose volumes are on its disk, as `namespace/name`. */
 export function drainText(node: string, all: readonly Pod[], claims: ReadonlySet<string>): string {
-  const pods = leavingPods(all);
+  const pods = leavingPods(all).filter((pod) => !isReplicaGuard(pod));
   if (pods.length === 0) return `Give ${node} no new pods? It has none that would have to move.`;
   const namesOf = (some: readonly Pod[]) => some.map(({ metadata }) => metadata.name).join(', ');
   const alone = pods.filter((pod) => !controllerOf(pod));

@@ -1,5 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { guardPodOf } from '../../../../src/machinery/volumes/last-replica.ts';
 import { drainText, leavingPods } from '../../../../src/ui/client/leaving-pods.ts';
 
 const test = suite('leaving pods');
@@ -28,6 +29,12 @@ test('a drained machine keeps pods of DaemonSets, and the question names what en
   ]);
   assert.not.match(drainText('m1', pods, new Set(['other/data-db-0'])), 'These wait');
   assert.match(drainText('m1', [], new Set()), /none that would have to move/);
+});
+
+test('a drain waits for the placeholder of a last replica, which the question does not name', () => {
+  const guard = { metadata: guardPodOf('m1'), status: { phase: 'Succeeded' } };
+  assert.equal(leavingPods([guard]), [guard]);
+  assert.is(drainText('m1', [guard], new Set()), drainText('m1', [], new Set()));
 });
 
 test.run();
