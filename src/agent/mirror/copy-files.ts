@@ -68,7 +68,7 @@ export class CopyFiles implements VolumeCopy {
     const { size } = await file.stat();
     let noted = await readMarks(marks);
     let state = known?.state ?? fresh!;
-    // Release 6004f112 did not note the size, but its marks tell where there was data.
+    // Release 0.2.0 did not note the size, but its marks tell where there was data.
     const sizeMin = Math.max(1, known?.size ?? 0, noted.findLastIndex((mark) => mark !== 0) * regionBytes + 1);
     if (known && state.common > 0 && size < sizeMin) state = { term: state.term, line: state.line, common: 0 };
     if (!known || noted.length === 0) {

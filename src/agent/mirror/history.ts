@@ -30,7 +30,7 @@ export interface CopyState {
   line: number;
   /** See Regions. 0: it has never been complete, or has lost its data. */
   common: number;
-  /** Missing until the first checkpoint, and for replicas that release 6004f112 has written last. */
+  /** Missing until the first checkpoint, and for replicas that release 0.2.0 has written last. */
   history?: History | undefined;
   /** It is being resynchronized: parts of it are older than others. */
   partial?: boolean | undefined;

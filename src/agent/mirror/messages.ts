@@ -4,7 +4,7 @@ import type { CopyState, History } from './history.ts';
 export type ToCopy =
   /**
    * The first message. A writer of a former term is refused, and so is one that lacks writes of the replica. `state`: the writer's own, which
-   * release 6004f112 does not send. `isBehind`: writes are acknowledged without the replica.
+   * release 0.2.0 does not send. `isBehind`: writes are acknowledged without the replica.
    */
   | { type: 'hello'; term: number; line: number; mark: number; size: number; state?: CopyState; isBehind?: boolean }
   | { type: 'write'; at: number; data: Uint8Array }

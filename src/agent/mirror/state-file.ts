@@ -6,7 +6,7 @@ import type { CopyState } from './history.ts';
 interface Stored extends CopyState {
   /** The replica's file is at least this large. */
   size?: number;
-  /** The same as `term`, unless release 6004f112 has written since, which keeps `history` without advancing it. */
+  /** The same as `term`, unless release 0.2.0 has written since, which keeps `history` without advancing it. */
   historyTerm?: number;
 }
 

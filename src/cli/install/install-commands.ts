@@ -2,12 +2,10 @@
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { configVariable, loadConfig } from '../../node/config/config.ts';
+import { configVariable } from '../../node/config/config.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
-import { replicasOf } from '../../node/members/leaving/machine-reset.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
-import { reset } from '../machines/reset-command.ts';
-import { askCluster, judgeReset } from '../machines/reset-guard.ts';
+import { guardReplicas, reset } from '../machines/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { demandMachine, install, removeFiles, removeService } from './install.ts';
@@ -15,13 +13,6 @@ import { demandMachine, install, removeFiles, removeService } from './install.ts
 interface InstallOptions extends GivenToken {
   join?: string;
   witness?: boolean;
-}
-
-/** Refuses as `kontiki reset` does, but while the daemon still runs and the replicas can move. */
-async function guardReplicas(): Promise<void> {
-  const config = loadConfig(undefined);
-  const replicas = replicasOf(config);
-  if (replicas.length > 0) stdout.write(judgeReset(config.nodeName, replicas, await askCluster(config), false));
 }
 
 export function addInstallCommands(program: Command): void {
@@ -54,7 +45,7 @@ export function addInstallCommands(program: Command): void {
           `uninstall is about the installed service, which has its own configuration: unset ${configVariable}`,
         );
       demandMachine();
-      if (!abandonReplicas) await guardReplicas();
+      await guardReplicas({ abandonReplicas });
       const question = 'All containers of this machine end, and it leaves its place in the cluster. Continue?';
       if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
       removeService();

@@ -40,7 +40,12 @@ export function addResetCommand(program: Command): void {
 }
 
 /** This comes before the check that the daemon has stopped, because the replicas can only move while it runs. */
-async function guardReplicas({ config: file, keepData, deleteVolumes = false, abandonReplicas }: ResetOptions): Promise<void> {
+export async function guardReplicas({
+  config: file,
+  keepData,
+  deleteVolumes = false,
+  abandonReplicas,
+}: ResetOptions): Promise<void> {
   if (keepData || abandonReplicas) return;
   const config = loadConfig(file);
   const replicas = replicasOf(config);
@@ -83,7 +88,12 @@ export function resetText(
 ): string {
   const lost = `${nodeName} loses its containers, images, logs and place in the cluster (${dataDir}).\n`;
   if (volumes.length === 0) return `${lost}Its disk has no volumes of claims.\n`;
-  const rows = volumes.map(({ claim = 'unknown', bytes, handle }) => [nodeName, claim, formatBytes(bytes), handle]);
+  const rows = volumes.map(({ claim = 'unknown', bytes, handle, isTrashed }) => [
+    nodeName,
+    isTrashed ? `${claim} (deleted)` : claim,
+    formatBytes(bytes),
+    handle,
+  ]);
   const fate = deletes
     ? 'These volumes are DELETED with all their files:'
     : 'These volumes stay on its disk, and their claims can use them again when it joins under the same name; --delete-volumes deletes them:';

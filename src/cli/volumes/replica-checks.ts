@@ -22,7 +22,7 @@ import { print, say, wantsJson } from '../terminal/output.ts';
 import { lookMs, type VolumeOptions, volumeOf } from './volume-access.ts';
 import { readyNodes, writeConfirmed } from './volume-copies.ts';
 
-/** A slice takes less than a minute. A node of release 6004f112 never begins one. */
+/** A slice takes less than a minute. A node of release 0.2.0 never begins one. */
 const progressTimeoutMs = 5 * 60_000;
 
 export async function verify(claim: string, options: VolumeOptions): Promise<void> {

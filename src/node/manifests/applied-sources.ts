@@ -26,7 +26,7 @@ export interface MadeObject extends ObjectName {
   resource: Pick<Resource, 'group' | 'version' | 'resource' | 'kind' | 'namespaced'>;
   /** The UID of the object that the manifest was applied to. */
   uid?: string;
-  /** Whether a source created the object with that UID. Missing: unknown, after a crash or in an inventory of release 6004f112. */
+  /** Whether a source created the object with that UID. Missing: unknown, after a crash or in an inventory of release 0.2.0. */
   isCreated?: boolean;
   /** The store revision at which the object entered an inventory. */
   addedAt?: number;
@@ -68,7 +68,7 @@ export interface AppliedSource {
   /** Whether all of it is applied. */
   isDone: boolean;
   objects: MadeObject[];
-  /** The objects that wait to be pruned. They are not in `objects`, where a leader of release 6004f112 would delete them unasked. */
+  /** The objects that wait to be pruned. They are not in `objects`, where a leader of release 0.2.0 would delete them unasked. */
   dropped: DroppedObject[];
   provenance?: Provenance;
   /** What is wrong, each with its place. Left out: nothing. */
@@ -90,7 +90,7 @@ export function appliedSources(store: StoreReader): Inventory[] {
   return store.list(prefix).records.map(({ value, modRevision }) => ({ source: decode(value), revision: modRevision }));
 }
 
-/** Release 6004f112 has no `dropped`: it marks such objects as `leaving`. */
+/** Release 0.2.0 has no `dropped`: it marks such objects as `leaving`. */
 type StoredSource = Omit<AppliedSource, 'objects' | 'dropped'> & {
   objects: (MadeObject & { leaving?: true })[];
   dropped?: DroppedObject[];

@@ -4,6 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { syncNow } from '../../../lib/sync.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
 import { ifThere, readTrash } from './trash-files.ts';
 
@@ -77,8 +78,9 @@ export class VolumeClaims {
   #write(): void {
     mkdirSync(this.#agentDir, { recursive: true, mode: 0o700 });
     const file = join(this.#agentDir, volumeClaims);
-    writeFileSync(`${file}.new`, JSON.stringify(this.#claims), { mode: 0o600 });
+    writeFileSync(`${file}.new`, JSON.stringify(this.#claims), { mode: 0o600, flush: true });
     renameSync(`${file}.new`, file);
+    syncNow(this.#agentDir);
   }
 }
 

@@ -1,17 +1,17 @@
 /** Deletes the files of volumes below /tmp on this machine. */
 import { realpath } from 'node:fs/promises';
 import { errorCode } from '../../../lib/errors.ts';
-import { destroy, type Removal } from '../../../lib/removal.ts';
+import { destroy, type Removal, removalCommand } from '../../../lib/removal.ts';
 import { isTemporary } from '../../../machinery/volumes/temporary-folders.ts';
 import type { Executor } from '../../host/types.ts';
 
 const timeoutMs = 10 * 60_000;
 
-/** Does nothing when there is no such folder, or a link leads out of /tmp. What is mounted in it stays. */
+/** Does nothing when there is no such folder, or a link leads out of /tmp. Fails while something is mounted in it. */
 export async function removeTemporary(executor: Pick<Executor, 'check'>, path: string, removal: Removal): Promise<void> {
   const found = await realpath(path).catch((error: unknown) => {
     if (errorCode(error) !== 'ENOENT') throw error;
   });
   if (!found || !isTemporary(found)) return;
-  await destroy(found, removal, () => executor.check('rm', ['-rf', '--one-file-system', '--', found], { timeoutMs }));
+  await destroy(found, removal, () => executor.check(...removalCommand(found), { timeoutMs }));
 }

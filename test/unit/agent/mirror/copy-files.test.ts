@@ -41,7 +41,7 @@ const damages = {
 };
 for (const [how, damage] of Object.entries(damages)) {
   for (const isOld of [false, true]) {
-    test(`a ${how} file is a lost replica${isOld ? ', also with the state of release 6004f112' : ''}`, async ({ dir, path }) => {
+    test(`a ${how} file is a lost replica${isOld ? ', also with the state of release 0.2.0' : ''}`, async ({ dir, path }) => {
       if (isOld) writeFileSync(`${path}.json`, JSON.stringify({ term: 1, line: 1, common: 5 }));
       damage(path);
       assert.not.ok(isUsable((await regionsIn(dir)).state));
@@ -73,7 +73,7 @@ test('with a damaged state there is no replica, and its data stays', async ({ di
   assert.is(readFileSync(path).toString('utf8', regionBytes, regionBytes + 4), 'data');
 });
 
-test('a history that release 6004f112 has carried along is dropped', async ({ dir, path }) => {
+test('a history that release 0.2.0 has carried along is dropped', async ({ dir, path }) => {
   writeFileSync(`${path}.json`, JSON.stringify({ ...JSON.parse(readFileSync(`${path}.json`, 'utf8')), term: 2 }));
   assert.equal((await regionsIn(dir)).state, { term: 2, line: 1, common: 5 });
 });

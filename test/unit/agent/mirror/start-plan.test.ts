@@ -50,7 +50,7 @@ test('a disk from before the first checkpoint does not cover what was written si
   assert.not.ok(covers(used(putBack, 'other', 50), old));
 });
 
-test('a replica of release 6004f112 that has taken over covers its former writer, also after its upgrade', () => {
+test('a replica of release 0.2.0 that has taken over covers its former writer, also after its upgrade', () => {
   const successor = { term: old.term + 1, line: 1, common: old.common - 1 };
   assert.ok(covers(successor, old));
   assert.ok(covers(used(successor, 'other', 2), old));
@@ -94,7 +94,7 @@ test('a lost or partial replica begins no term, and an older one does not step i
   }
 });
 
-test('replicas of release 6004f112 are compared by their terms', () => {
+test('replicas of release 0.2.0 are compared by their terms', () => {
   assert.equal(start(restored, { a: { ...blank, term: 1 }, b: { ...blank, term: 2 } }).copies.current, ['b']);
   assert.is(start(restored, { a: { ...blank, term: 2 }, b: { ...blank, term: 1 } }).copies.writer, 'a');
   const filling = { ...record, current: ['a'], behind: { b: { since: at, mixed: true } } };
