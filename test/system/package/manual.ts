@@ -67,7 +67,7 @@ await countChecks(30, async (folder, signal, say) => {
     first.give(kubectl, 'kubectl');
     await first.run('install kubectl /usr/local/bin; ln -s /usr/local/bin/kubectl /usr/bin');
     await check('the first machine founds a cluster', async () => {
-      assert.match(await first.run(block('The first machine')), /^machine-1 +(Not)?Ready /m);
+      assert.match(await first.run(block('Install the first node')), /^machine-1 +(Not)?Ready /m);
     });
     let untouched = '';
     for (const name of ['machine-2', 'machine-3']) {
@@ -75,7 +75,7 @@ await countChecks(30, async (folder, signal, say) => {
       untouched = await machine.run(traces);
       await check(`${name} joins by a token`, async () => {
         const token = (await first.run('kontiki token create --machines 1')).trim();
-        await machine.run(block('Without ssh').replace('kontiki.…', token));
+        await machine.run(block('Join with a token').replace('kontiki.…', token));
       });
     }
     await check('pods run on all three', async () => {

@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const upgrade: YearEvent = {
   name: 'a new version is installed everywhere',
-  manual: 'upgrade.md: Upgrade',
+  manual: 'upgrade.md: Rolling upgrade',
   happen: async (owner) => {
     const { program, version } = owner.otherVersion();
     for (const machine of owner.machines) {
