@@ -3,7 +3,7 @@ import type { YearEvent } from '../event.ts';
 
 export const allLost: YearEvent = {
   name: 'a fire: all machines are lost, and new ones are bought',
-  manual: 'recovery.md: Restore: everything is lost; storage.md: Lost volumes',
+  manual: 'recovery.md: Restore a cluster from a snapshot; storage.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, first) => {
     await Promise.all(owner.machines.map((machine) => machine.switchOff()));

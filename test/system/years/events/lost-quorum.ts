@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const lostQuorum: YearEvent = {
   name: 'a flood: all machines but one seem to be lost, and are dry again weeks later',
-  manual: 'recovery.md: Recover: the quorum is lost',
+  manual: 'recovery.md: Recover from quorum loss',
   happen: async (owner, survivor) => {
     const lost = owner.machines.filter((machine) => machine !== survivor);
     await Promise.all(lost.map((machine) => machine.switchOff()));
