@@ -33,7 +33,7 @@ const heartbeatMs = 500;
 const tickMs = 250;
 const linkingMs = 500;
 
-/** The time from the verdict until a machine's pods are replaced (docs/user/machines.md). */
+/** The time from the verdict until a machine's pods are replaced (docs/user/high-availability.md). */
 const replacedMs = 2_000;
 
 const nothing = { cpuMilli: 0, memoryBytes: 0, ephemeralStorageBytes: 0, pods: 0 };
