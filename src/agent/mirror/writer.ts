@@ -194,6 +194,8 @@ export class Writer {
 
   /** Compares a part of the in-sync replicas with this one. Rejects when one of them is not connected. */
   async scrub(slice: ScrubSlice): Promise<ScrubbedSlice> {
+    // The term may have just begun for this scrub. A flush waits until the replicas are connected.
+    await this.#flushAll();
     const needed = this.#needed();
     const links = new Map([...this.#links].filter(([machine, link]) => link.isWhole && needed.includes(machine)));
     if (links.size === 0 || links.size < needed.length) throw new LinkEnded();

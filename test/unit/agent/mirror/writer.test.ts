@@ -49,7 +49,7 @@ class Pair {
   }
 
   /** Begins a term, and lets the other replica join if it can. */
-  async begin(machine: 'a' | 'b'): Promise<Writer> {
+  async begin(machine: 'a' | 'b', waitMs = 5_000): Promise<Writer> {
     const { clock } = this;
     const copies = this.change({ type: 'begin', machine, at: 'then' });
     await this.run(this.#followers[machine].end(copies.term));
@@ -65,7 +65,7 @@ class Pair {
         return ours;
       },
     });
-    await this.wait(5_000);
+    if (waitMs > 0) await this.wait(waitMs);
     return writer;
   }
 
@@ -113,6 +113,16 @@ test('a scrub finds a damaged block in either replica, in slices, and changes no
     });
     assert.not.ok(pair.disks.a.hasSameBytes(pair.disks.b));
   }
+});
+
+test('a scrub in a term that has just begun for it waits for the other replica', async () => {
+  const pair = new Pair();
+  const first = await pair.begin('a');
+  await pair.save(first, 0);
+  await pair.run(first.close());
+  const writer = await pair.begin('a', 0);
+  const found = await pair.run(writer.scrub({ from: 0, bytes: 1e9, bytesPerSecond: 1e9 }));
+  assert.equal(found, { next: undefined, differing: { b: 0 } });
 });
 
 test('a writer on an outdated disk stops instead of overwriting the newer replica', async () => {
