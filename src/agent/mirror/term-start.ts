@@ -47,6 +47,8 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
     const survey = (await records.survey(name, others)).set(nodeName, await replicas.stateOf(file));
     const next = planStart(before, nodeName, survey, new Date(clock.wallMs()).toISOString());
     if (next.step === 'wait') throw refusal(next.obstacle, volume, nodeName);
+    // Serving it would make it the volume, in place of the file that is being imported.
+    if (next.step === 'begin' && isReplaced(survey.get(nodeName)!, before)) throw refusal({ type: 'lost' }, volume, nodeName);
     // The plan holds only for the record that it was made for.
     const copies = changedCopies(before, next.change);
     if (!copies || !(await records.replace(name, before, copies)) || next.step === 'correct') continue;
@@ -68,15 +70,16 @@ async function adoptNewFile(
   volume: PersistentVolume,
   copies: Copies,
 ) {
-  if (!copies.equal || copies.current[0] !== nodeName) return;
+  // A restore takes `equal` from the record, also while the file still waits for its first term.
+  if (copies.current[0] !== nodeName || (!copies.equal && copies.current.length > 1)) return;
   const file = fileOf(volume);
   const state = await replicas.stateOf(file);
-  if (state && !isReplaced(state, copies)) return;
+  if (state && state.line >= copies.line) return;
   if (await hasPlainFile(process, file)) {
     await replicas.orphan(volume, 'was replaced by an imported file');
     if (!(await takeFile(localVolumeOf(volume)!.handle)))
       throw new AgentError('Volume', 'pods still use the volume as they did before it was mirrored');
-  } else if (state || copies.current.length > 1 || !(await replicas.hasData(file))) return;
+  } else if (state || !copies.equal || copies.current.length > 1 || !(await replicas.hasData(file))) return;
   // Also reached when the node failed between the two steps, or the only replica has lost its state after a clean end.
   await process.call('adopt', { file, line: copies.line, term: copies.term });
 }
