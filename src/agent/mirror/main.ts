@@ -66,7 +66,8 @@ class Volumes implements ProcessCalls {
 
   async follow({ file, copies }: { file: string; copies: Copies }): Promise<void> {
     (await this.#open.get(file))?.follow(copies);
-    await this.#checkFile(file);
+    // The agent must not wait for a disk that hangs or fails: it has that volume's pods to replace.
+    this.#checkFile(file).catch((error) => this.logger.warn({ file, error }, 'the file of a replica could not be checked'));
   }
 
   async scrub({ file, slice }: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice> {
@@ -127,18 +128,21 @@ class Volumes implements ProcessCalls {
   }
 
   /** `state`: when there is none, it is made with it. */
-  async #volume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
-    const known = this.#open.get(file);
-    if (known && ((await known) || !state)) return known;
-    const opened = this.#openVolume(file, state);
-    this.#open.set(file, opened);
-    const volume = await opened.catch((error) => {
-      this.#open.delete(file);
-      throw error;
+  #volume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
+    // A replica that was opened twice would have two states, which overwrite each other.
+    return this.#turns.run(file, async () => {
+      const known = this.#opened.get(file);
+      if (known) return known;
+      const opened = this.#openVolume(file, state);
+      this.#open.set(file, opened);
+      const volume = await opened.catch((error) => {
+        this.#open.delete(file);
+        throw error;
+      });
+      if (volume) this.#opened.set(file, volume);
+      else this.#open.delete(file);
+      return volume;
     });
-    if (volume) this.#opened.set(file, volume);
-    else this.#open.delete(file);
-    return volume;
   }
 
   async #openVolume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
