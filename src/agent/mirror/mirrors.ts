@@ -11,6 +11,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { persistentVolumes } from '../../machinery/resources.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import { notFound } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
@@ -252,7 +253,8 @@ export class Mirrors {
     const { term, step } = served.copies;
     if (!served.isStopped) {
       // Either the informer lags, or the cluster was restored under a running writer.
-      if (known.step >= step || (await this.#records.read(name)).step >= step) return;
+      const isUpToDate = (copies: Copies) => copies.step > step || sameJson(copies, served.copies);
+      if (isUpToDate(known) || isUpToDate(await this.#records.read(name))) return;
       await process.call('fail', served.file);
     } else if (!served.hasFailed && !served.isDeposed) return;
     this.onLost?.(volume, served.hasFailed ? 'disk' : 'process');

@@ -1,0 +1,46 @@
+/** What the agent does about a writer, given the record in the cluster. The replica process only remembers. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Mirrors } from '../../../../src/agent/mirror/mirrors.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { type Copies, changedCopies } from '../../../../src/machinery/volumes/copies.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
+
+const test = suite('the agent and its writer');
+const saved: Copies = { wanted: 2, step: 5, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
+const struck = changedCopies(saved, { type: 'strike', term: 1, machines: ['b'], at: '2026-12-27T00:00:00.000Z' })!;
+
+/** Whether node a stops a writer that has the record `struck`. */
+async function stops(inInformer: Copies, inCluster: Copies): Promise<boolean> {
+  const [clock, stop] = [new ManualClock(), new AbortController()];
+  const served = [{ file: 'pv-data.ext4', copies: { ...struck, equal: undefined }, progress: {}, isStopped: false }];
+  const answers: Record<string, unknown> = { served, keep: true, look: { term: 1, line: 1, common: 1 } };
+  const called: string[] = [];
+  const call = async (name: string) => called.push(name) && answers[name];
+  const mirrors = new Mirrors({
+    nodeName: 'a',
+    process: { hasCopies: true, places: '/nonexistent', answer() {}, call, served: async () => served },
+    client: { get: async () => replicatedVolume('data', inCluster) },
+    ...{ clock, logger: silentLogger, signal: stop.signal },
+  } as never);
+  const volume = replicatedVolume('data', inInformer);
+  volume.metadata.creationTimestamp = new Date(clock.wallMs()).toISOString();
+  const ended = mirrors.start({ onChange() {}, list: () => [volume] } as never, stop.signal);
+  await clock.advance(6_000);
+  stop.abort();
+  await ended;
+  return called.includes('fail');
+}
+
+test('a writer goes on while the informer lags', async () => {
+  assert.not.ok(await stops(saved, struck));
+  assert.not.ok(await stops(struck, struck));
+});
+
+test('a writer is stopped when the cluster was restored under it, also if both records have the same step', async () => {
+  const restored = changedCopies(saved, { type: 'restore' })!;
+  for (const record of [restored, { ...restored, step: 2 }]) assert.ok(await stops(record, record));
+});
+
+test.run();
