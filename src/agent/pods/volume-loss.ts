@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import type { Pod } from '../../machinery/types.ts';
 import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
 import { mountsBelow } from '../host/mounts.ts';
 import type { VolumeFailure } from '../mirror/mirrors.ts';
@@ -21,9 +22,8 @@ export async function loseVolume(
     const volume = pod().spec?.volumes?.find((each) => claimNameOf(pod(), each) === name);
     if (!volume || pod().metadata.namespace !== namespace) continue;
     const isMounted = (await mountsBelow(join(paths.volumes, volume.name))).length > 0;
-    const isReplaceable = pod().metadata.ownerReferences?.some(({ controller }) => controller) ?? false;
     // Nothing is mounted after a reboot, and the pod mounts it when it starts. Beside a replica that is out of sync, that may take hours.
-    if (!isMounted && !(failure === 'behind' && isReplaceable)) continue;
+    if (!isMounted && !(failure === 'behind' && isReplaceable(pod()))) continue;
     const message = {
       disk: `The disk of this machine has failed under the volume "${volume.name}"`,
       process: `The volume "${volume.name}" was interrupted on this machine`,
@@ -33,4 +33,10 @@ export async function loseVolume(
       logger.warn({ error, pod: pod().metadata.name }, 'a pod whose volume was interrupted could not be evicted'),
     );
   }
+}
+
+/** Whether another pod would take its place on another node. With `nodeName` in its template, each new pod would be evicted here again. */
+function isReplaceable({ metadata, status }: Pod): boolean {
+  const isScheduled = status?.conditions?.some(({ type }) => type === 'PodScheduled') ?? false;
+  return isScheduled && (metadata.ownerReferences?.some(({ controller }) => controller) ?? false);
 }

@@ -5,21 +5,23 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 
 async function evicted(failure: 'process' | 'behind'): Promise<string[]> {
   const names: string[] = [];
-  const worker = (name: string, claimName: string, ownerReferences: object[]) => ({
+  const worker = (name: string, claimName: string, ownerReferences: object[], isScheduled = true) => ({
     pod: () => ({
       metadata: { name, namespace: 'shop', ownerReferences },
       spec: { volumes: [{ name: 'v', persistentVolumeClaim: { claimName } }] },
+      status: { conditions: isScheduled ? [{ type: 'PodScheduled', status: 'True' }] : [] },
     }),
     paths: { volumes: `/nonexistent/${name}` },
     evict: async () => void names.push(name),
   });
   const owners = [{ controller: true }];
   const workers = [worker('db-0', 'data', owners), worker('bare', 'data', []), worker('other', 'logs', owners)];
+  workers.push(worker('pinned-by-node-name', 'data', owners, false));
   await loseVolume(workers as never, { spec: { claimRef: { namespace: 'shop', name: 'data' } } } as never, failure, silentLogger);
   return names;
 }
 
-test('a pod that waits beside an out-of-sync replica is replaced, if a controller creates it again', async () => {
+test('a pod that waits beside an out-of-sync replica is replaced, if its replacement can go elsewhere', async () => {
   assert.equal(await evicted('behind'), ['db-0']);
 });
 
