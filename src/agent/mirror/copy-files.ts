@@ -86,10 +86,12 @@ export class CopyFiles implements VolumeCopy {
     for (const ending of ['.json', '.marks']) await rm(join(folder, name + ending), { force: true });
   }
 
-  /** Whether the open file is still the one in the directory, and not shorter than it was. */
+  /** Whether the open file is still the one in the directory, and not shorter than it was. A shorter one is marked as lost. */
   async isInPlace(): Promise<boolean> {
     const size = this.#size;
     const [opened, found] = await Promise.all([this.#file.stat(), stat(this.#path).catch(ignoring('ENOENT'))]);
+    // Later writes may extend it to its size again.
+    if (opened.size < size && this.regions.state.common > 0) await this.regions.setState({ common: 0, history: undefined });
     return found?.ino === opened.ino && opened.size >= size;
   }
 

@@ -119,10 +119,11 @@ export class MirroredVolume {
     this.#served.writer.stop();
   }
 
-  /** The file was deleted or cut short while it is served. Without another replica, what is still open is all there is. */
+  /** The file was deleted or cut short while it is served. Without another replica, a deleted file that is still open is all there is. */
   onFileLost(): void {
     const writer = this.#served?.writer;
-    if (writer && writer.copies.current.length > 1) writer.fail(new Error("the replica's file was deleted or truncated"));
+    if (writer && (writer.copies.current.length > 1 || !isUsable(this.copy.regions.state)))
+      writer.fail(new Error("the replica's file was deleted or truncated"));
   }
 
   async scrub(slice: ScrubSlice): Promise<ScrubbedSlice> {

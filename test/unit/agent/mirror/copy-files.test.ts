@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { linkSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -57,6 +57,22 @@ for (const [how, damage] of Object.entries(damages)) {
     await copy.close();
   });
 }
+
+test('an open file that was truncated stays lost when writes extend it again; a deleted one still has its data', async ({
+  dir,
+  path,
+}) => {
+  const copy = (await CopyFiles.open(dir, name))!;
+  linkSync(path, `${path}.link`);
+  rmSync(path);
+  assert.equal([await copy.isInPlace(), isUsable(copy.regions.state)], [false, true]);
+  renameSync(`${path}.link`, path);
+  truncateSync(path, 0);
+  assert.not.ok(await copy.isInPlace());
+  await copy.write(3 * regionBytes - 4, Buffer.from('last'));
+  await copy.close();
+  assert.not.ok(isUsable((await regionsIn(dir)).state));
+});
 
 test('without its marks every region is compared', async ({ dir, path }) => {
   rmSync(`${path}.marks`);
