@@ -1,10 +1,10 @@
 /**
  * Removes what a machine's daemon has made: processes, mounts, cgroups, data; claims' volumes only when asked to. Works without the daemon,
- * from what the kernel reports, so it also cleans up after a crash. Deletes nothing while anything is mounted below the data folder.
+ * from what the kernel reports, so it also cleans up after a crash. A user's files and mounts beside Kontiki's stay.
  */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
 import { isAgentError } from '../../../agent/errors.ts';
@@ -14,9 +14,11 @@ import { copiesFolder, storedVolumes, volumesFolder } from '../../../agent/volum
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';
+import { mountsAt } from '../../../lib/mount-table.ts';
 import { type Removal, removeDataSync } from '../../../lib/removal.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { realFolder } from '../../config/real-folder.ts';
+import { foreignAgentNames } from '../../disk/agent-entries.ts';
 import { foreignNames } from '../../disk/private-folder.ts';
 import { NodeError } from '../../errors.ts';
 import { demandUnlocked } from '../../machine-lock.ts';
@@ -44,15 +46,35 @@ export async function resetMachine(
   const command = volumes === 'delete' ? 'kontiki reset --delete-volumes' : 'kontiki reset';
   // The command has listed what it deletes, and the node's log goes with the data.
   const removal: Removal = { reason: { type: 'command', command }, logger: createLogger('node', 'error') };
-  const kept = volumes === 'delete' ? [] : volumeEntriesIn(realFolder(agent));
-  const foreign = existsSync(config.dataDir) ? foreignNames(config.dataDir) : [];
-  removeFolder(realFolder(agent), kept, removal);
-  removeFolder(config.dataDir, kept.length > 0 ? [...foreign, basename(agent)] : foreign, removal);
+  const [ofAgent, ofNode] = directoriesOf(config);
+  const kept = volumes === 'delete' ? [] : volumeEntriesIn(ofAgent);
+  removeFolder(ofAgent.path, [...ofAgent.foreign, ...kept], removal);
+  removeFolder(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign, removal);
+}
+
+interface Directory {
+  path: string;
+  /** The entries that are a user's. They are neither deleted nor unmounted. */
+  foreign: string[];
+}
+
+/** The agent's directory may be a disk of its own, or a symlink to a directory on one. */
+function directoriesOf({ dataDir }: NodeConfig): [agent: Directory, node: Directory] {
+  const { agent } = pathsOf(dataDir);
+  const entry = lstatSync(agent, { throwIfNoEntry: false });
+  const isMounted = entry !== undefined && mountsAt(agent).some(({ point }) => point === agent);
+  const path = realFolder(agent);
+  const foreign = existsSync(dataDir) ? foreignNames(dataDir) : [];
+  return [
+    { path, foreign: isMounted || entry?.isSymbolicLink() ? foreignAgentNames(path) : [] },
+    { path: dataDir, foreign: isMounted ? [...foreign, basename(agent)] : foreign },
+  ];
 }
 
 /** What a reset keeps: none if there is no file in these directories. Files that `volumesOf` does not list count too, such as the trash. */
-function volumeEntriesIn(agent: string): string[] {
-  const entries = existsSync(agent) ? readdirSync(agent).filter((name) => name.startsWith(volumePrefix)) : [];
+function volumeEntriesIn({ path: agent, foreign }: Directory): string[] {
+  const isOfVolumes = (name: string) => name.startsWith(volumePrefix) && !foreign.includes(name);
+  const entries = existsSync(agent) ? readdirSync(agent).filter(isOfVolumes) : [];
   // A link whose disk is not mounted may lead to volumes.
   const hasFiles = (path: string) =>
     !existsSync(path) ||
@@ -67,9 +89,6 @@ export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realFolder(p
 /** Those of them that are replicas of a replicated volume. */
 export const replicasOf = (config: NodeConfig) =>
   volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesFolder);
-
-/** That of the agent may be a link to a larger disk. */
-const foldersOf = ({ dataDir }: NodeConfig) => [realFolder(pathsOf(dataDir).agent), dataDir];
 
 /** The directory itself stays if anything in it is kept. */
 function removeFolder(folder: string, kept: readonly string[], removal: Removal): void {
@@ -101,7 +120,7 @@ export async function clearMachine(config: NodeConfig, clock: Clock = systemCloc
   await killAll(config, clock);
   // A runtime that could not end a pod may remove it now.
   const left = stuck.length > 0 ? await leave() : [];
-  for (const folder of foldersOf(config)) unmountBelow(folder);
+  for (const directory of directoriesOf(config)) unmountBelow(directory);
   for (const root of roots) await removeCgroup(root, clock);
   return left;
 }
@@ -143,14 +162,13 @@ async function processesBelow(folder: string): Promise<number[]> {
 }
 
 /** Unmounts the latest and deepest mounts first. */
-function unmountBelow(dataDir: string): void {
+function unmountBelow({ path, foreign }: Directory): void {
+  if (!existsSync(path)) return;
+  const isOurs = (point: string) => point !== path && !foreign.some((name) => `${point}/`.startsWith(join(path, name, '/')));
   for (let round = 0; round < roundsMax; round++) {
-    const mounts = readFileSync('/proc/self/mountinfo', 'utf8')
-      .split('\n')
-      .map((line) => (line.split(' ')[4] ?? '').replaceAll('\\040', ' '))
-      .filter((path) => path.startsWith(`${dataDir}/`));
+    const mounts = mountsAt(path).filter(({ point }) => isOurs(point));
     if (mounts.length === 0) return;
-    for (const mount of mounts.reverse()) spawnSync('umount', ['--lazy', mount], { stdio: 'ignore' });
+    for (const { point } of mounts) spawnSync('umount', ['--lazy', point], { stdio: 'ignore' });
   }
-  throw new NodeError('InvalidConfig', `something below ${dataDir} stays mounted; see: grep ${dataDir} /proc/self/mountinfo`);
+  throw new NodeError('InvalidConfig', `something below ${path} stays mounted; see: grep ${path} /proc/self/mountinfo`);
 }

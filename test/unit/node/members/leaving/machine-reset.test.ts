@@ -77,7 +77,7 @@ asRoot(test)(
   "the agent's folder may be a link: it works at the real place, and a reset removes that, but not what is mounted there",
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-    const [agent, volume, theirs] = ['disk/agent', 'disk/agent/volume', 'theirs'].map((name) => join(folder, name)) as [
+    const [agent, volume, theirs] = ['disk/agent', 'disk/agent/pods/volume', 'theirs'].map((name) => join(folder, name)) as [
       string,
       string,
       string,
@@ -155,6 +155,55 @@ test("a reset leaves a user's files in the data directory", async () => {
     await resetMachine(configOf(dataDir), 'delete');
     assert.equal(readdirSync(dataDir).sort(), ['backups', 'state.snapshot']);
   } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
+test("a reset leaves a user's files in the target of a symlinked agent directory", async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, disk] = [join(folder, 'data'), join(folder, 'disk')];
+  const theirs = ['images.tar', 'photos', 'volume-backups'];
+  for (const path of [dataDir, ...['images', 'volumes', 'volumes.held', ...theirs].map((name) => join(disk, name))])
+    mkdirSync(path, { recursive: true });
+  writeFileSync(join(disk, 'dns.json.new'), '');
+  symlinkSync(disk, join(dataDir, 'agent'));
+  try {
+    await resetMachine(configOf(dataDir), 'delete');
+    assert.equal([existsSync(dataDir), readdirSync(disk).sort()], [false, theirs]);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+asRoot(test)("a reset leaves a user's mounts in the data directory and beside the agent's files", async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const mounts = ['data/my backups', 'disk/media/films'].map((name) => join(folder, name));
+  for (const path of mounts) mkdirSync(path, { recursive: true });
+  symlinkSync(join(folder, 'disk'), join(folder, 'data/agent'));
+  try {
+    for (const path of mounts) {
+      execFileSync('mount', ['-t', 'tmpfs', 'test', path]);
+      writeFileSync(join(path, 'file'), '');
+    }
+    await resetMachine(configOf(join(folder, 'data')));
+    for (const path of mounts) assert.ok(existsSync(join(path, 'file')), path);
+  } finally {
+    for (const path of mounts) spawnSync('umount', [path]);
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+asRoot(test)("a disk that is mounted as the agent's directory stays mounted, and loses only Kontiki's files", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const agent = join(dataDir, 'agent');
+  mkdirSync(agent);
+  execFileSync('mount', ['-t', 'tmpfs', 'test', agent]);
+  try {
+    for (const name of ['images', 'photos']) mkdirSync(join(agent, name));
+    await resetMachine(configOf(dataDir));
+    assert.equal(readdirSync(agent), ['photos']);
+  } finally {
+    spawnSync('umount', [agent]);
     rmSync(dataDir, { recursive: true, force: true });
   }
 });
