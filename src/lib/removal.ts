@@ -22,7 +22,7 @@ export type RemovalReason =
   | { type: 'disk-pressure' }
   /** A complete copy that is at least as new was verified to exist at `by`. */
   | { type: 'superseded'; by: string }
-  /** A complete, valid revision of a GitOps source has dropped an object that the source created. */
+  /** A complete, valid revision of a GitOps source has dropped an object that the source created, or replaces a Job. */
   | { type: 'pruned'; source: string };
 
 export interface Removal {

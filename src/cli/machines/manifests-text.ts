@@ -31,7 +31,8 @@ const isCalm = ({ isDone, objects, pause, differing, changed, problems, trouble,
   changed.length === 0 &&
   problems.length === 0;
 
-function stateText({ pause, problems, isDone, isRemoved, objects, trouble }: ManifestStatus): string {
+function stateText({ kind, pause, problems, isDone, isRemoved, objects, trouble }: ManifestStatus): string {
+  if (kind === 'directory') return 'is not read in full';
   if (pause) return pauses[pause];
   if (problems.length > 0) return 'is wrong; what was there before stays';
   if (isRemoved) return 'was removed';

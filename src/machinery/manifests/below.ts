@@ -1,36 +1,43 @@
 /** Reads a directory of a repository: its kustomization, or else all manifests below it. */
+import { decodeText } from '../bodies/text-encoding.ts';
 import { ManifestMistake } from '../errors.ts';
 import type { Files } from './files.ts';
 import { kustomizationIn, kustomized } from './kustomize/build.ts';
 import { isManifestFile, type Manifest, manifestsIn } from './reading.ts';
+
+/** A file that an accident may have left. `renamed`: it looks like a manifest, but its name is ignored. */
+export interface Suspect {
+  file: string;
+  doubt: 'emptied-file' | 'renamed' | 'truncated';
+}
 
 /** The manifests of a source, and everything that may hide further ones. */
 export interface Contents {
   manifests: Manifest[];
   /** Entries that may hold manifests and were not read, each with its reason. */
   unread: string[];
-  /** Manifest files with nothing but comments and separators. */
-  emptyFiles: string[];
+  suspects: Suspect[];
   /** The manifests of files with a `NAME.skip` beside them. They are not applied. */
   skipped: Manifest[];
   /** Whether a skipped file cannot be parsed, so that its objects are unknown. */
   hasUnknownSkipped: boolean;
 }
 
-export const contentsOf = (manifests: Manifest[]): Contents => ({
-  manifests,
-  unread: [],
-  emptyFiles: [],
-  skipped: [],
-  hasUnknownSkipped: false,
+const noContents = (): Contents => ({ manifests: [], unread: [], suspects: [], skipped: [], hasUnknownSkipped: false });
+
+/** The contents of a source that is a single file. Throws ManifestMistake. */
+export const contentsOf = (content: Uint8Array, file: string): Contents => ({
+  ...noContents(),
+  manifests: manifestsIn(content, file),
+  suspects: damageIn(content, file),
 });
 
 /** Throws ManifestMistake. Names that begin with a dot are ignored. */
 export function contentsBelow(files: Files, folder: string): Contents {
-  const contents = contentsOf([]);
+  const contents = noContents();
   const read = (path: string) => {
     const content = files.read(path);
-    if (content && isManifestFile(path) && isBlank(content)) contents.emptyFiles.push(path);
+    if (content && isManifestFile(path)) contents.suspects.push(...damageIn(content, path));
     return content;
   };
   const walk = (directory: string): Manifest[] => {
@@ -39,7 +46,10 @@ export function contentsBelow(files: Files, folder: string): Contents {
     if (kustomizationIn(files, directory) !== undefined) return kustomized({ ...files, read }, directory);
     return names.toSorted().flatMap((name) => {
       const path = directory === '' ? name : `${directory}/${name}`;
-      if (name.startsWith('.')) return [];
+      const isHidden = name.startsWith('.');
+      if ((isHidden || !isManifestFile(name)) && looksLikeManifest(files.read(path)))
+        contents.suspects.push({ file: path, doubt: 'renamed' });
+      if (isHidden) return [];
       if (files.list(path)) return walk(path);
       if (names.includes(`${name}.skip`)) {
         if (isManifestFile(name)) addSkipped(contents, files.read(path), path);
@@ -65,4 +75,23 @@ function addSkipped(contents: Contents, content: Uint8Array | undefined, path: s
   }
 }
 
-const isBlank = (content: Uint8Array) => !/^(?!---\s*$)[ \t]*[^\s#]/m.test(new TextDecoder().decode(content));
+function damageIn(content: Uint8Array, file: string): Suspect[] {
+  const { text } = decodeText(content);
+  // The test for a name spares most files a second parse.
+  if (!/^[ \t]*"?name"?:/m.test(text) && hasNoObjects(content, file)) return [{ file, doubt: 'emptied-file' }];
+  // YAML that is cut off within a line is often still valid. JSON is not.
+  return text.endsWith('\n') || file.endsWith('.json') ? [] : [{ file, doubt: 'truncated' }];
+}
+
+function hasNoObjects(content: Uint8Array, file: string): boolean {
+  try {
+    return manifestsIn(content, file).length === 0;
+  } catch (error) {
+    // A kustomization also reads files that are no manifests, such as patches.
+    if (error instanceof ManifestMistake) return false;
+    throw error;
+  }
+}
+
+const looksLikeManifest = (content: Uint8Array | undefined) =>
+  content !== undefined && /^[ \t{]*"?apiVersion"?:/m.test(decodeText(content).text);

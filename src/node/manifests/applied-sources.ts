@@ -1,4 +1,5 @@
 /** The inventory of each file and repository, in the replicated state, so that the next leader knows what was applied and what was dropped. */
+import type { Suspect } from '../../machinery/manifests/below.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import { manifestsPrefix } from '../records/cluster-records.ts';
@@ -39,7 +40,7 @@ export interface MadeObject extends ObjectName {
 }
 
 /** A reason to suspect that an object was dropped by accident. It sticks to the object until that is pruned or returns. */
-export type Doubt = 'bulk' | 'emptied-file' | 'older-file' | 'other-origin' | 'renamed' | 'restored';
+export type Doubt = Suspect['doubt'] | 'bulk' | 'older-file' | 'other-origin' | 'restored';
 
 export interface DroppedObject extends MadeObject {
   /** The store revision at which its source dropped it. */
@@ -55,7 +56,7 @@ export interface Provenance {
   origins: string[];
   /** The modification time of a file. */
   mtimeMs?: number;
-  emptyFiles: string[];
+  suspects: Suspect[];
 }
 
 export interface AppliedSource {

@@ -1,5 +1,7 @@
 /** Brings the objects of one file or repository to what it says: all of them, or none if the cluster refuses one. */
 import { type Clock, delay } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { destroy } from '../../lib/removal.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
@@ -67,6 +69,7 @@ export interface Wishes {
   undo: boolean;
   /** The revision at which each object was compared last, by `keyOf`; 0: it was missing. Objects that have not changed since are not read again. */
   compared: Map<string, number>;
+  logger: Logger;
   /** Notes what may be there from now on. False when another machine leads. */
   note(source: AppliedSource): Promise<boolean>;
 }
@@ -102,7 +105,7 @@ export class SourceWork {
     const isNew = before?.version !== version;
     const sinceMs = isNew ? this.#cluster.clock.wallMs() : before.sinceMs;
     const { objects = [], dropped = [], provenance: former } = before ?? {};
-    const { unread = [], emptyFiles = [] } = summary ?? {};
+    const { unread = [], suspects = [] } = summary ?? {};
     const state = {
       id,
       version,
@@ -115,7 +118,7 @@ export class SourceWork {
       ...(trouble && { trouble }),
     };
     const { clusterId, revision } = this.#wishes;
-    const provenance: Provenance = { clusterId, origins, ...(mtimeMs !== undefined && { mtimeMs }), emptyFiles };
+    const provenance: Provenance = { clusterId, origins, ...(mtimeMs !== undefined && { mtimeMs }), suspects };
     // The count differs where an older release has read less of the same commit.
     if (!isNew && before.isDone && summary?.objects.length === objects.length) {
       // The former cluster id stays until the next version, since a node may not have read its directory since the restore.
@@ -221,13 +224,16 @@ export class SourceWork {
     }
   }
 
-  async #apply({ program }: WantedSource, made: MadeObject, object: KubeObject): Promise<MadeObject> {
+  async #apply({ id, program }: WantedSource, made: MadeObject, object: KubeObject): Promise<MadeObject> {
     const { resource, namespace, name } = made;
     const of = { ...(namespace && { namespace }), signal: this.#signal };
     const client = this.#cluster.client(program);
     const write = () => client.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true });
     const uidBefore = this.#cluster.live(made)?.object.metadata.uid;
-    const after = await orAnew(client, { resource: resource as Resource, name, of }, write);
+    const removal = { reason: { type: 'pruned', source: id }, logger: this.#wishes.logger } as const;
+    const after = await orAnew(client, { resource: resource as Resource, name, of }, write, (remove) =>
+      destroy(nameOf(made), removal, remove),
+    );
     const { uid, resourceVersion } = after.metadata;
     // Another client may create the object at the same moment, so the revisions decide.
     const isCreated = uid !== uidBefore && this.#cluster.live(made)?.createRevision === Number(resourceVersion);

@@ -41,7 +41,8 @@ export function doubtBetween(before: Provenance | undefined, now: Provenance): D
   if (before.clusterId !== now.clusterId) return 'restored';
   if (!now.origins.some((origin) => before.origins.includes(origin))) return 'other-origin';
   if ((now.mtimeMs ?? 0) < (before.mtimeMs ?? 0)) return 'older-file';
-  return now.emptyFiles.some((file) => !before.emptyFiles.includes(file)) ? 'emptied-file' : undefined;
+  const known = new Set(before.suspects.map(({ file, doubt }) => `${doubt} ${file}`));
+  return now.suspects.find(({ file, doubt }) => !known.has(`${doubt} ${file}`))?.doubt;
 }
 
 /** Moves the objects whose keys are not in `wanted` to `dropped`, and forgets dropped objects that are wanted again. */

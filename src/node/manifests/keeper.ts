@@ -114,6 +114,7 @@ export class ManifestsKeeper {
       clusterId: clusterIdOf(store),
       undo: settings().undoChanges,
       compared: this.#compared,
+      logger: this.#options.logger,
     };
     for (const source of wanted) {
       await this.#apart(source.id, signal, () => this.#bringUp(source, known.get(source.id), round, signal));

@@ -4,13 +4,14 @@ import { appliedSources, fileId, isRepository, nameOf, sourceName } from './appl
 import { fileSources } from './file-sources.ts';
 import { reasonText } from './pruning/reasons.ts';
 import { type PendingObject, pruneReport } from './pruning/records.ts';
-import { type Pause, savedFiles } from './saved-files.ts';
+import { type Pause, savedDirectories, savedFiles } from './saved-files.ts';
 import { controlPlane } from './survey.ts';
 
 export interface ManifestStatus {
   /** The name of the file in the folder, or of the repository. */
   name: string;
-  kind: 'file' | 'git';
+  /** `directory`: a node's manifests directory as a whole. It is listed only while it is not read in full. */
+  kind: 'file' | 'git' | 'directory';
   /** What was applied last, such as a commit. */
   title?: string;
   /** The machines that have the file. */
@@ -26,7 +27,7 @@ export interface ManifestStatus {
   trouble?: string;
   /** Objects that somebody has changed, and which fields; `deleted` for those that are gone. */
   changed: { object: string; fields: string[] | 'deleted' }[];
-  /** Entries of a repository that may hold manifests and were not read. */
+  /** Entries of a repository or directory that may hold manifests and were not read. */
   unread?: string[];
   /** The file or repository is gone, and only dropped objects are left. */
   isRemoved?: true;
@@ -62,7 +63,8 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
       ...(pending.length > 0 && errors.length > 0 && { pruneErrors: errors }),
     };
   };
-  const files = fileSources(savedFiles(store), controlPlane(store));
+  const present = controlPlane(store);
+  const files = fileSources(savedFiles(store), present);
   const ofFiles = files.map(
     ({ name, on, differing, pause }): ManifestStatus => ({
       name,
@@ -77,5 +79,11 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
   const rest = others.map((id): ManifestStatus => {
     return { name: sourceName(id), kind: isRepository(id) ? 'git' : 'file', ...about(id) };
   });
-  return [...ofFiles, ...rest];
+  const directories = savedDirectories(store)
+    .filter(({ nodeName, problems }) => present.has(nodeName) && problems.length > 0)
+    .map(({ nodeName, problems: unread }): ManifestStatus => {
+      const name = `the directory on ${nodeName}`;
+      return { name, kind: 'directory', isDone: false, objects: 0, problems: [], changed: [], unread };
+    });
+  return [...ofFiles, ...rest, ...directories];
 }

@@ -2,7 +2,6 @@
 import { ManifestMistake } from '../../machinery/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { contentsOf } from '../../machinery/manifests/below.ts';
-import { manifestsIn } from '../../machinery/manifests/reading.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { holdsState, type SettingsRecord, settingsKey } from '../records/cluster-records.ts';
@@ -48,7 +47,7 @@ export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
   program: name,
   origins: on,
   mtimeMs: file.mtimeMs,
-  read: () => contentsOf(manifestsIn(sourceOf(file), name)),
+  read: () => contentsOf(sourceOf(file), name),
 });
 
 /** Parses each version of a source once. */

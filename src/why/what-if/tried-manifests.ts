@@ -92,13 +92,18 @@ interface Place {
   of: { namespace?: string; signal: AbortSignal };
 }
 
-/** The pods of a Job cannot be changed, so a new one takes its place. */
-export async function orAnew<T>(client: Client, { resource, name, of }: Place, write: () => Promise<T>): Promise<T> {
+/** The pods of a Job cannot be changed, so a new one takes its place. `deleting` runs the deletion of the old one. */
+export async function orAnew<T>(
+  client: Client,
+  { resource, name, of }: Place,
+  write: () => Promise<T>,
+  deleting = (remove: () => Promise<unknown>) => remove(),
+): Promise<T> {
   try {
     return await write();
   } catch (error) {
-    if (resource.kind !== 'Job' || !isReason(error, 'Invalid')) throw error;
-    await client.delete(resource, name, { ...of, propagationPolicy: 'Background' });
+    if (resource.group !== r.jobs.group || resource.kind !== 'Job' || !isReason(error, 'Invalid')) throw error;
+    await deleting(() => client.delete(resource, name, { ...of, propagationPolicy: 'Background' }));
     return write();
   }
 }

@@ -17,6 +17,7 @@ import {
   crdType,
   deletesClaims,
   holdsData,
+  isClaimOf,
   isDerived,
   isKept,
   isVolatile,
@@ -76,14 +77,30 @@ export function planPruning(facts: PruneFacts): Decision[] {
     return hold ? { ...decision, hold } : decision;
   });
   // A Namespace must not take along what waits for a confirmation, or what no source created.
+  const isForeignData = foreignData(decisions.filter(isAction));
   const spared = new Set(
     decisions.flatMap((one) => (isAction(one) && (one.hold || one.action === 'release') ? [one.live.metadata.uid] : [])),
   );
   return decisions.map((one) =>
-    isAction(one) && !one.hold && one.cascade.some(({ metadata }) => spared.has(metadata.uid))
+    isAction(one) && !one.hold && one.cascade.some((other) => spared.has(other.metadata.uid) || isForeignData(other))
       ? { ...one, hold: 'cascade' }
       : one,
   );
+}
+
+/** Finds the PVCs and snapshots that would go only because they are in a Namespace, or of a CRD, and come from no dropped object. */
+function foreignData(actions: readonly Action[]): (object: KubeObject) => boolean {
+  const deleted = actions.filter(({ action }) => action === 'delete');
+  const isContainer = (live: KubeObject) => ['Namespace', crdType].includes(typeOf(live));
+  const own = new Set(
+    deleted.flatMap(({ live, cascade }) => [live, ...(isContainer(live) ? [] : cascade)]).map(({ metadata }) => metadata.uid),
+  );
+  return (object) =>
+    holdsData(object) &&
+    // A PV goes with its PVC.
+    typeOf(object) !== 'PersistentVolume' &&
+    !own.has(object.metadata.uid) &&
+    !deleted.some(({ live }) => isClaimOf(object, live));
 }
 
 /** What the sources still have. */

@@ -53,6 +53,14 @@ export const deletesClaims = (object: KubeObject, when: 'whenDeleted' | 'whenSca
   typeOf(object) === 'StatefulSet.apps' &&
   (object as StatefulSet).spec?.persistentVolumeClaimRetentionPolicy?.[when] === 'Delete';
 
+/** Whether `set` is a StatefulSet whose controller gives this name to one of its PVCs. */
+export const isClaimOf = ({ metadata: { namespace, name } }: KubeObject, set: KubeObject): boolean =>
+  typeOf(set) === 'StatefulSet.apps' &&
+  set.metadata.namespace === namespace &&
+  ((set as StatefulSet).spec?.volumeClaimTemplates ?? []).some(
+    ({ metadata }) => name.replace(/-\d+$/, '-') === `${metadata?.name}-${set.metadata.name}-`,
+  );
+
 const derivedTypes = ['Pod', 'ReplicaSet.apps', 'ControllerRevision.apps', 'Job.batch', 'EndpointSlice.discovery.k8s.io'];
 const volatileTypes = ['Event', 'Event.events.k8s.io', 'Endpoints', 'Lease.coordination.k8s.io'];
 

@@ -14,10 +14,11 @@ const reasons: Record<Exclude<PendingObject['reason'], 'empty' | 'needed'>, stri
   'older-file': 'the file was replaced by an older one',
   'other-origin': 'the manifests now come from another node, URL, branch or path',
   refused: 'the API refused to prune it',
-  renamed: 'the file seems to have been renamed',
+  renamed: 'a file seems to have been renamed',
   restored: 'the cluster was restored since the source was last applied',
   skipped: 'it is in a skipped file',
   'source-removed': 'the repository is no longer in the settings',
+  truncated: 'a file may be cut off: its last line has no line break',
   unknown: 'it is not known whether the source created it',
   'unknown-skipped': 'it may be in a skipped file that cannot be parsed',
 };

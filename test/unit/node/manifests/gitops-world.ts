@@ -60,9 +60,11 @@ export interface World extends WholeCluster {
   /** The names of the ConfigMaps in `namespace`, sorted and separated by spaces. */
   maps(): Promise<string>;
   lines(): string[];
+  /** The targets of the leader's removals, from its log. */
+  removals: unknown[];
 }
 
-export function commitOf(files: Record<string, string>, gaps: Record<string, Gap> = {}): Commit {
+export function commitOf(files: Record<string, string | Buffer>, gaps: Record<string, Gap> = {}): Commit {
   const contents = new Map(Object.entries(files).map(([path, text]) => [path, Buffer.from(text)]));
   const hash = hashOf(Buffer.from(JSON.stringify([files, gaps])));
   return { branch: 'main', hash, subject: 'Change', files: filesOf(contents, new Map(Object.entries(gaps))) };
@@ -131,6 +133,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
     onChange();
   };
   const warnings: unknown[] = [];
+  const removals: unknown[] = [];
   const lead = () => {
     const keeper = new ManifestsKeeper({
       store,
@@ -143,7 +146,11 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
       settings: () => settings,
       events: new EventRecorder({ client, component: 'manifests', clock, logger: silentLogger }),
       clock,
-      logger: { ...silentLogger, warn: (fields) => void ('error' in fields && warnings.push(fields.error)) },
+      logger: {
+        ...silentLogger,
+        info: (fields) => void ('target' in fields && removals.push(fields.target)),
+        warn: (fields) => void ('error' in fields && warnings.push(fields.error)),
+      },
     });
     keeper.start();
     return keeper;
@@ -155,7 +162,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   const world: World = {
     ...cluster,
-    ...{ machines, settings, remotes, poll },
+    ...{ machines, settings, remotes, removals, poll },
     async settle() {
       await poll();
       await clock.advance(25_000);

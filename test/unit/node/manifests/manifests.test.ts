@@ -94,9 +94,41 @@ test('a Job that has changed runs again; one that the cluster refuses stays', as
     machines.a.write('job.yaml', job('two'));
     const [second, image] = await now();
     assert.ok(second && second !== first && image === 'two');
+    assert.equal(world.removals, ['Job shop/once']);
     machines.a.write('job.yaml', job('three', 'parallelism: -1,'));
     assert.equal(await now(), [second, 'two']);
     assert.match(lines().join('\n'), /job\.yaml:4: Job shop\/once: .*parallelism/);
+  });
+});
+
+test('a custom resource of the kind Job is not deleted for a change that the cluster refuses', async () => {
+  await withGitOps(async ({ machines, settle, find }) => {
+    const manifests = (queue: string) => `apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: jobs.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: jobs, kind: Job}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    schema: {openAPIV3Schema: {type: object, properties: {queue: {type: string, x-kubernetes-validations: [{rule: self == oldSelf}]}}}}
+---
+apiVersion: example.com/v1
+kind: Job
+metadata: {name: train, namespace: ${namespace}}
+queue: ${queue}
+`;
+    const uidAfter = async (queue: string) => {
+      machines.a.write('job.yaml', manifests(queue));
+      await settle();
+      return (await find({ ...r.jobs, group: 'example.com' }, 'train'))?.metadata.uid;
+    };
+    const first = await uidAfter('one');
+    assert.ok(first);
+    assert.is(await uidAfter('two'), first);
   });
 });
 

@@ -91,6 +91,21 @@ test('the opt-in counts for one source, and a Namespace does not take along what
   });
 });
 
+test('with the opt-in, a Namespace waits only if it holds a PVC that does not come from a source', async () => {
+  await withGitOps(async (world) => {
+    world.settings.directory.prune = 'auto';
+    const own = space('own') + claim('own') + statefulSet('db', 'Retain').replace(`namespace: ${namespace}`, 'namespace: own');
+    await dropFile(world, own + space('shared'), async () => {
+      assert.ok(await world.find(r.persistentVolumeClaims, 'data-db-0', 'own'));
+      const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } };
+      await world.client.create(r.persistentVolumeClaims, { metadata: { name: 'mine' }, spec } as never, { namespace: 'shared' });
+    });
+    assert.equal(world.pending(), { 'Namespace shared': 'delete cascade' });
+    assert.not.ok(await world.find(r.namespaces, 'own'));
+    assert.equal(await world.confirm(), { pruned: 1, failures: [] });
+  });
+});
+
 test('more than half waits: a truncated file, a replaced commit, most files of the directory', async () => {
   await withGitOps(async (world) => {
     const { a } = world.machines;

@@ -84,6 +84,55 @@ test('a commit without manifests, with an emptied file or with an empty kustomiz
   });
 });
 
+test('a file of a commit that is emptied in any form, cut off or given an ignored name prunes nothing', async () => {
+  await withSources(async (world, home) => {
+    const intact = home.commit;
+    const cases: [name: string, content: string | Buffer, doubt: string][] = [
+      ['i.yaml', Buffer.from('\ufeff# failed\r\n', 'utf16le'), 'emptied-file'],
+      ['i.yaml', 'apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: ""\n', 'emptied-file'],
+      ['i.yaml', 'null\n', 'emptied-file'],
+      ['i.yaml', '--- # failed\n', 'emptied-file'],
+      ['i.yaml', map('j').slice(0, map('j').indexOf('\ndata')), 'truncated'],
+      ['i.ymal', map('i'), 'renamed'],
+      ['.i.yaml', map('i'), 'renamed'],
+    ];
+    for (const [name, content, doubt] of cases) {
+      home.commit = commitOf({ 'g.yaml': maps('g h'), [name]: content });
+      await world.settle();
+      assert.is(world.pending()['ConfigMap shop/i'], `delete ${doubt}`, `${name}: ${content}`);
+      home.commit = intact;
+      await world.settle();
+    }
+    const odd = { 'g.yaml': maps('g h').trimEnd(), 'example.txt': map('x'), 'later.yaml': '' };
+    for (const files of [{ ...odd, 'i.yaml': map('i') }, odd]) {
+      home.commit = commitOf(files);
+      await world.settle();
+    }
+    assert.is(await world.maps(), 'a b db g h', 'files that were like that before do not count');
+  });
+});
+
+test('a file of the directory that is cut off within a line prunes nothing', async () => {
+  await withSources(async (world) => {
+    world.machines.a.write('base.yaml', map('a').slice(0, map('a').indexOf('\ndata')));
+    await world.settle();
+    assert.equal(world.pending(), { 'ConfigMap shop/b': 'delete truncated' });
+  });
+});
+
+test('a directory that is not read in full is reported before anything is dropped', async () => {
+  await withSources(async (world) => {
+    const { b } = world.machines;
+    b.write('1/2/3/4/5/6/new.yaml', map('new'));
+    await world.settle();
+    assert.equal(alerts(world), ['ManifestsNotApplied manifests/directory/the directory on b']);
+    assert.ok(world.lines().some((line) => line.includes('1/2/3/4/5/6')));
+    b.remove('1');
+    await world.settle();
+    assert.equal(alerts(world), []);
+  });
+});
+
 test('an entry of a commit that is not read, or a failed fetch, stops pruning in all sources', async () => {
   await withSources(async (world, home) => {
     home.commit = commitOf({ 'g.yaml': maps('g h new') }, { apps: { why: 'is a submodule', mayBeDirectory: true } });
