@@ -73,6 +73,8 @@ export class MirrorProcess {
   onEnd: (() => void) | undefined;
   #answers: AgentCalls | undefined;
   #connected: Promise<ThreadRpc> | undefined;
+  /** The process is of another version. */
+  #isOutdated = false;
 
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
@@ -104,7 +106,7 @@ export class MirrorProcess {
     return rpc.call<Answer<M>>(method, argument);
   }
 
-  /** The volumes that this node writes. A process that does not answer is killed, so that they fail over. */
+  /** The volumes that this node writes. A process that does not answer is killed, so that they fail over. An idle, outdated one is replaced. */
   async served(): Promise<ServedVolume[]> {
     // Seconds are counted, not measured, so that an agent that was frozen does not blame the process.
     let seconds = 0;
@@ -114,7 +116,9 @@ export class MirrorProcess {
       this.#process.signal('SIGKILL').catch((error) => this.#options.logger.error({ error }, 'it could not be killed'));
     }, 1_000);
     try {
-      return await this.call('served', undefined);
+      const served = await this.call('served', undefined);
+      if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
+      return served;
     } finally {
       clearInterval(timer);
     }
@@ -138,9 +142,11 @@ export class MirrorProcess {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
       const about = await rpc.call<Answer<'about'>>('about', undefined);
-      if (about.version === version || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) return rpc;
+      this.#isOutdated = about.version !== version;
+      if (!this.#isOutdated || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) return rpc;
       await this.#end();
     }
+    this.#isOutdated = false;
     await this.#start();
     return this.#open();
   }

@@ -7,7 +7,7 @@ export interface RecordAccess {
   /** Whether the record was still `before`. Rejects when nobody can tell whether it was replaced. */
   replace(before: Copies, after: Copies): Promise<boolean>;
   /** Waits before another attempt. Rejects when there shall be none. */
-  pause(): Promise<void>;
+  pause(error: unknown): Promise<void>;
 }
 
 /**
@@ -21,8 +21,8 @@ export async function changeRecord({ read, replace, pause }: RecordAccess, chang
       const after = changedCopies(before, change);
       if (!after) return before;
       if (await replace(before, after)) return after;
-    } catch {
-      await pause();
+    } catch (error) {
+      await pause(error);
     }
   }
 }

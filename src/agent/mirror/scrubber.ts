@@ -1,5 +1,6 @@
 /** Scrubs the replicated volumes that this node answers for: one at a time, in slices, with the progress in the PersistentVolume. */
 import { type Clock, delay } from '../../lib/clock.ts';
+import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, copiesOf, isOnHold } from '../../machinery/volumes/copies.ts';
@@ -51,7 +52,11 @@ export class Scrubber {
         await delay(clock, pollMs, signal);
       } catch (error) {
         if (signal.aborted || !volume) return;
-        logger.warn({ volume: volume.metadata.name, error }, 'the scrub of a volume was interrupted; it resumes later');
+        // The process of an earlier release cannot scrub, and stays until the volume's pods have stopped.
+        logger[errorCode(error) === 'UnknownMethod' ? 'debug' : 'warn'](
+          { volume: volume.metadata.name, error },
+          'the scrub of a volume was interrupted; it resumes later',
+        );
         this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
       }
     }

@@ -69,10 +69,12 @@ interface Candidate {
 
 /** The replicas that may have the newest data: this node's first, then the most advanced. */
 function candidatesOf(copies: Copies, self: string, survey: Survey): Candidate[] {
+  const ownCommon = survey.get(self)?.common ?? 0;
   const found = [...survey].flatMap(([node, state]) => {
     if (!state || !isUsable(state) || isGivenUp(node, state, copies)) return [];
-    // Without a history, only the record knows that a replica is incomplete.
-    return !state.history && copies.behind[node]?.mixed ? [] : [{ node, state }];
+    // Without a history, only the record knows that a replica is incomplete, unless the record does not know how far it has come.
+    const isBeyondRecord = state.term > copies.term || state.common > ownCommon + 1;
+    return !state.history && copies.behind[node]?.mixed && !isBeyondRecord ? [] : [{ node, state }];
   });
   return found.sort(
     (a, b) => Number(b.node === self) - Number(a.node === self) || checkpointOf(b.state.history) - checkpointOf(a.state.history),

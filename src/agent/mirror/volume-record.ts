@@ -41,11 +41,15 @@ export class VolumeRecords {
     return copies;
   }
 
-  /** See changeRecord. */
+  /** See changeRecord. Rejects when the volume is gone. */
   change(name: string, change: CopiesChange): Promise<Copies> {
     const { clock, signal } = this.#options;
     const replace = (before: Copies, after: Copies) => this.replace(name, before, after);
-    return changeRecord({ read: () => this.read(name), replace, pause: () => delay(clock, retryMs, signal) }, change);
+    const pause = async (error: unknown) => {
+      if (isReason(error, 'NotFound')) throw error;
+      await delay(clock, retryMs, signal);
+    };
+    return changeRecord({ read: () => this.read(name), replace, pause }, change);
   }
 
   /** False when the record is no longer `before`. */

@@ -112,7 +112,7 @@ What only ${listed(others, 'or')} has will not be in it. Those replicas are kept
 }
 
 /** The nodes whose replica a person may choose. Empty when there is nothing to decide. */
-export function choicesOf(volume: PersistentVolume, { conflict, current }: Copies): readonly string[] {
+export function choicesOf(volume: PersistentVolume, { conflict, unverified, current }: Copies): readonly string[] {
   if (conflict) return Object.keys(conflict);
-  return differingReplicas(volume).length > 0 ? current : [];
+  return unverified || differingReplicas(volume).length > 0 ? current : [];
 }

@@ -97,8 +97,11 @@ test('a lost or partial replica begins no term, and an older one does not step i
 test('replicas of release 0.2.0 are compared by their terms', () => {
   assert.equal(start(restored, { a: { ...blank, term: 1 }, b: { ...blank, term: 2 } }).copies.current, ['b']);
   assert.is(start(restored, { a: { ...blank, term: 2 }, b: { ...blank, term: 1 } }).copies.writer, 'a');
-  const filling = { ...record, current: ['a'], behind: { b: { since: at, mixed: true } } };
+  const filling = { ...record, term: 2, current: ['a'], behind: { b: { since: at, mixed: true } } };
   assert.is(start(filling, { a: { ...blank, term: 1 }, b: { ...blank, term: 2 } }).copies.writer, 'a');
+  for (const ahead of [{ term: 3 }, { term: 2, common: 9 }]) {
+    assert.equal(start(filling, { a: { ...blank, term: 1 }, b: { ...blank, ...ahead } }).copies.current, ['b']);
+  }
 });
 
 test('a replica that the record does not name is deleted only when another one has its data', () => {

@@ -42,7 +42,7 @@ test('a restored volume waits for its node, for accept-loss or for an import', (
   const restored = { ...inSync, unverified: ['a', 'b'] };
   const { fixes, alerts, listed, choices, offer } = seen(restored, ['a']);
   assert.match(fixes, 'kontiki volume accept-loss data -n shop');
-  assert.equal([alerts, listed.unverified, choices], [['ReplicasUnverified'], ['a', 'b'], []]);
+  assert.equal([alerts, listed.unverified, choices], [['ReplicasUnverified'], ['a', 'b'], ['a', 'b']]);
   assert.equal(offer, { machine: 'a', holders: ['b'] });
   assert.not.ok(isOnHold(importedCopy(restored, 'a', at)));
 });
