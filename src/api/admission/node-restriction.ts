@@ -86,13 +86,15 @@ type ProxyOptions = KubeObject & { path?: string };
 
 /** Whether the path is that of a volume which moves from the machine that is asked to the one that asks. */
 function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions, { store }: AdmissionContext): boolean {
-  const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica)(?:\/(\d+))?$/.exec(path) ?? [];
+  const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored)(?:\/(\d+))?$/.exec(path) ?? [];
   const record = name && store.get(`/registry/core/persistentvolumes/${name}`);
   const volume = record ? (objectOf(record) as PersistentVolume) : undefined;
   if (!volume) return false;
   if (what === 'way') return writesTo(copiesOf(volume), node, Number(term), metadata.name);
   // A node that the record no longer names asks, too, before it deletes its replica. The answer has none of the volume's content.
   if (what === 'replica') return node !== undefined && copiesOf(volume) !== undefined;
+  // The same holds for a node that a move has left with a copy.
+  if (what === 'stored') return node !== undefined && localVolumeOf(volume)?.node === metadata.name;
   const move = moveOf(volume);
   return move !== undefined && move.to === node && move.from === metadata.name;
 }

@@ -5,6 +5,7 @@ import type { DeletedVolumes, TrashedVolume } from '../../machinery/history/dele
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { isReason } from '../../machinery/status.ts';
+import { backupSeries } from '../../machinery/volumes/backups.ts';
 import { boundByController } from '../../machinery/volumes/binding.ts';
 import { copiesAnnotation, copiesOf, copiesText, firstCopy, isOnHold } from '../../machinery/volumes/copies.ts';
 import { awaitsBackup, isMade, localFinalizer, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
@@ -157,8 +158,9 @@ async function lastVersion(source: PastSource, name: string): Promise<Persistent
 function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, node: string, trashed: string): PersistentVolume {
   const { name, labels, annotations: former = {} } = last.metadata;
   const copies = copiesOf(last);
+  const isKept = (key: string) => key === backupSeries || (!key.startsWith('kontiki.io/') && key !== boundByController);
   const annotations = {
-    ...Object.fromEntries(Object.entries(former).filter(([key]) => !key.startsWith('kontiki.io/') && key !== boundByController)),
+    ...Object.fromEntries(Object.entries(former).filter(([key]) => isKept(key))),
     [fromTrash]: trashed,
     // An agent that was rolled back to a release without the trash would make an empty volume otherwise.
     [awaitsBackup]: 'true',

@@ -18,6 +18,11 @@ export interface BackupKey {
 export const backupWanted = 'kontiki.io/backup';
 /** The annotation of a volume with the time of its latest backup, written by its machine. */
 export const backedUp = 'kontiki.io/backed-up';
+/**
+ * A random value that a lost volume gets with an import. Retention applies to each series by itself, so a cluster that was restored from a
+ * snapshot, as in a drill, never deletes the backups of the original one.
+ */
+export const backupSeries = 'kontiki.io/backup-series';
 
 /** The annotation that the volume lacks, as a merge patch; undefined when it has it. */
 export function backupChange(volume: PersistentVolume, claim: PersistentVolumeClaim): Record<string, string | null> | undefined {

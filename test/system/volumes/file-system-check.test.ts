@@ -85,6 +85,19 @@ test('other damage is left to a person, and is not checked again until the volum
     assert.is(readFileSync(join(found, readdirSync(found)[0]!, 'file'), 'utf8'), 'kept');
   }));
 
+test('the check before a growth names the repair, too, and a damaged clone can be mounted read-only', () =>
+  withVolume(async (on, file) => {
+    debugfs(file, 'unlink directory');
+    await on.disk.clone('db', 'clone', 32 * mebibyte, new AbortController().signal);
+    const fix = (work: Promise<unknown>) => work.catch(({ code, message }) => [code, /e2fsck -f (\S+)/.exec(message)?.[1]]);
+    assert.equal(await fix(on.disk.grow('db', 48 * mebibyte)), ['Volume', file]);
+    assert.equal(await fix(on.mount('clone')), ['Volume', on.fileOf('clone')]);
+    await on.mount('clone', 'rescue', ['ro']);
+    await on.unmountAll();
+    assert.is(spawnSync('flock', [file, 'e2fsck', '-f', '-y', file]).status, 1);
+    assert.is(await on.disk.grow('db', 48 * mebibyte), 48 * mebibyte);
+  }, 32 * mebibyte));
+
 test('a destroyed superblock is left to a person, and a wrong mount option is no damage', () =>
   withVolume(async (on, file) => {
     assert.is(await refusal(on.mount('db', 'db', ['no-such-option'])), 'CommandFailed');

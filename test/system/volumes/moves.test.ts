@@ -56,7 +56,9 @@ test.before(async () => {
     const read = async (node: string, path: string, signal: AbortSignal) => {
       const { pathname, searchParams } = new URL(path, 'http://agent');
       const [, , name = '', what] = pathname.split('/');
-      const file = await machines.get(node)!.volumes.moves.open(name);
+      const { moves } = machines.get(node)!.volumes;
+      if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
+      const file = await moves.open(name);
       return Readable.from(volumeAnswer(file, what, searchParams, signal)!, { objectMode: false }).on('close', () =>
         file.close(),
       );

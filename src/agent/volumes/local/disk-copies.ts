@@ -89,6 +89,11 @@ export class DiskCopies {
     return (await sizeOf(`${this.#options.fileOf(handle)}.resting`)) !== undefined;
   }
 
+  /** Whether a complete copy from a move is here. */
+  async hasCopy(handle: string): Promise<boolean> {
+    return (await this.isResting(handle)) || (await sizeOf(`${this.#options.fileOf(handle)}.copied`)) !== undefined;
+  }
+
   /** The volume stays here after all. */
   async wake(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
@@ -107,6 +112,12 @@ export class DiskCopies {
   async forget(handle: string, reason: RemovalReason): Promise<void> {
     const file = this.#options.fileOf(handle);
     for (const kind of ['copied', 'resting']) await this.#remove(`${file}.${kind}`, reason);
+    await this.dropUnfinished(handle);
+  }
+
+  /** Deletes the unfinished copy, and keeps complete ones. */
+  async dropUnfinished(handle: string): Promise<void> {
+    const file = this.#options.fileOf(handle);
     // It may have left again before anybody mounted it.
     for (const scratch of [`${file}.copying`, unfinishedGrowth(file)]) await rm(scratch, { force: true });
   }

@@ -29,5 +29,7 @@ export function disposalOf(volume: PersistentVolume, node: string, all: readonly
   const copies = copiesOf(volume);
   // Nobody knows which replica is the newest, so a restore could not choose one.
   if (copies && isOnHold(copies)) return 'keep';
-  return !copies || copies.current.includes(node) ? 'trash' : 'erase';
+  if (!copies || copies.current.includes(node)) return 'trash';
+  // A complete replica stays out of sync only while the others are away, so it may be all that is left. A restore must not take it for the latest.
+  return copies.behind[node]?.mixed ? 'erase' : 'keep';
 }

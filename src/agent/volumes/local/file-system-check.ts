@@ -89,16 +89,19 @@ export class FileSystemCheck {
       return exitCode === exit.repaired;
     }
     logger.error({ file, exitCode, output }, 'the file system of a volume needs a repair by hand');
-    const error = new AgentError(
-      'Volume',
-      `its file system has errors that e2fsck does not repair automatically. Save it with "kontiki volume backup", then run on this node: ` +
-        `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see "Repair a volume" in docs/user/storage.md)`,
-    );
+    const error = needsRepair(file);
     // A failed read or a killed e2fsck is no verdict about the file system.
     if (exitCode === exit.uncorrected) this.#failures.set(file, { superblock: await superblockOf(file), error });
     throw error;
   }
 }
+
+export const needsRepair = (file: string): AgentError =>
+  new AgentError(
+    'Volume',
+    `its file system has errors that e2fsck does not repair automatically. Save it with "kontiki volume backup", then run on this node: ` +
+      `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see "Repair a volume" in docs/user/storage.md)`,
+  );
 
 const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`);
 

@@ -17,6 +17,7 @@ import type { Mirrors } from '../../mirror/mirrors.ts';
 import { BlankFileSystems } from './blank-file-systems.ts';
 import { DiskCopies } from './disk-copies.ts';
 import { DiskSnapshots } from './disk-snapshots.ts';
+import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
 import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
 import { isSparse, roomToBegin, VolumeRoom } from './volume-room.ts';
@@ -48,9 +49,10 @@ const growRawScript = `
   [ -z "$device" ] || losetup --set-capacity "$device"`;
 /**
  * The kernel resizes a mounted file system, if the process has CAP_SYS_RESOURCE. Then pods can write to the new part at once, so the disk must
- * hold all of it: $2 bytes are free. Exit code 3: not possible now. The volume may be unmounted meanwhile, and its device reused for another
- * file. One at rest would be damaged if resize2fs were killed with its agent: it has a session of its own, and the next agent waits for the lock.
- * After it was unmounted, its device stays until no process of a container has a copy of the mount any more. Only then is it at rest.
+ * hold all of it: $2 bytes are free. Exit code 3: not possible now; 4: e2fsck has failed. The volume may be unmounted meanwhile, and its
+ * device reused for another file. One at rest would be damaged if resize2fs were killed with its agent: it has a session of its own, and the next
+ * agent waits for the lock. After it was unmounted, its device stays until no process of a container has a copy of the mount any more. Only then
+ * is it at rest.
  */
 const growScript = `
   device_of() { losetup --associated "$1" --noheadings --output NAME; }
@@ -72,7 +74,7 @@ const growScript = `
     # Its new tables may have been written as holes.
     [ "$more" -le 0 ] || fallocate --offset "$before" --length "$more" "$1"
   else
-    setsid --wait sh -c 'e2fsck -f -p "$1"; [ $? -le 1 ] && resize2fs "$1" && debugfs -w -R "rmdir lost+found" "$1"' sh "$1"
+    setsid --wait sh -c 'e2fsck -f -p "$1"; [ $? -le 1 ] || exit 4; resize2fs "$1" && debugfs -w -R "rmdir lost+found" "$1"' sh "$1"
   fi`;
 /** The script also keeps a file that is mounted. */
 const giveScript = '[ -z "$(losetup --associated "$1")" ] && mv "$1" "$2" && sync "$2" "$(dirname "$2")" "$(dirname "$1")"';
@@ -144,23 +146,25 @@ export class LocalDisk {
   /** Makes a volume with the content that another one has now. Returns the size. AgentError 'Volume' when the disk cannot hold it. */
   async clone(original: string, handle: string, bytes: number, signal: AbortSignal): Promise<number> {
     const file = this.#file(handle);
-    const size = sizeFor(bytes);
-    if ((await sizeOf(file)) !== undefined) return size;
+    const made = await sizeOf(file);
+    if (made !== undefined) return made;
     const copy = await this.#using(original, async () => {
       if ((await sizeOf(this.#file(original))) === undefined) throw missing(original);
       return this.snapshots.take(original, signal);
     });
     try {
+      // The original may be larger than its PersistentVolume says: it is growing, or a snapshot of the cluster was restored.
+      const size = Math.max(sizeFor(bytes), (await stat(copy)).size);
       await this.#inTurn(() => this.#extend(copy, size));
       await writeFile(unfinishedGrowth(file), '');
       await sync(copy);
       await rename(copy, file);
       await sync(this.#options.folder);
+      return size;
     } catch (error) {
       await rm(copy, { force: true });
       throw fullDisk(error);
     }
-    return size;
   }
 
   /**
@@ -210,7 +214,7 @@ export class LocalDisk {
   /** AgentError 'Volume' when it is not on this machine. An empty volume instead would look like lost data. */
   mount(handle: string, target: string, options: readonly string[] = []): Promise<void> {
     return this.#using(handle, async () => {
-      const file = await this.#ready(handle);
+      const file = await this.#ready(handle, options.includes('ro'));
       const { size } = await stat(file);
       await this.trash.makeRoom(roomToBegin(size));
       await this.room.mount(file, size, target, options).catch((error) => {
@@ -316,11 +320,12 @@ export class LocalDisk {
     return this.#options.mirrors?.using(handle, work) ?? work();
   }
 
-  async #ready(handle: string): Promise<string> {
+  /** A read-only mount needs no growth, and so can rescue files from a damaged clone. */
+  async #ready(handle: string, isReadOnly = false): Promise<string> {
     const file = this.#file(handle);
     await this.copies.adopt(handle);
     if ((await sizeOf(file)) === undefined) throw missing(handle);
-    if (await this.#isUnfinished(handle)) await this.#growToFile(file);
+    if (!isReadOnly && (await this.#isUnfinished(handle))) await this.#growToFile(file);
     return file;
   }
 
@@ -386,6 +391,10 @@ export class LocalDisk {
     const { exitCode, stdout, stderr } = await this.#options.executor.run('flock', args, { timeoutMs });
     if (exitCode === 3)
       throw new AgentError('Volume', `the volume will grow when no pod uses it: ${stderr.trim().split('\n').at(-1)}`);
+    if (exitCode === 4) {
+      this.#logger.error({ file, output: `${stdout}${stderr}`.trim() }, 'the file system of a volume needs a repair by hand');
+      throw needsRepair(file);
+    }
     if (exitCode !== 0) throw new AgentError('CommandFailed', `${file} could not be enlarged: ${stdout}${stderr}`, { stderr });
     await rm(unfinishedGrowth(file), { force: true });
   }

@@ -14,7 +14,7 @@ import { formatBytes, quantityValue } from '../../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { conflict, ifFound, notFound } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import { copiesOf } from '../../../machinery/volumes/copies.ts';
+import { copiesOf, isOnHold } from '../../../machinery/volumes/copies.ts';
 import { fillsUpAnnotation, fillsUpValue, fullText } from '../../../machinery/volumes/filling-up.ts';
 import {
   isAwaitingBackup,
@@ -100,7 +100,7 @@ export class LocalVolumes {
     const annotate = (volume: PersistentVolume, annotations: object) => this.#tell(volume, { metadata: { annotations } });
     const warn = (volume: PersistentVolume, reason: string, message: string) => this.#warn(volume, reason, message);
     const shared = { ...options, volumes: this.volumes, annotate };
-    this.moves = new VolumeMoves({ ...shared, copies: options.disk.copies, warn });
+    this.moves = new VolumeMoves({ ...shared, copies: options.disk.copies, has: (handle) => options.disk.has(handle), warn });
     this.backups = new VolumeBackups(shared);
     this.#scheduled = options.scheduled && new ScheduledBackups({ ...shared, ...options.scheduled, warn });
     this.#claims = new VolumeClaims(options.dataDir);
@@ -148,10 +148,10 @@ export class LocalVolumes {
     await Promise.all([followed, shared, trash]);
   }
 
-  /** Volumes on this disk that no PersistentVolume speaks of: the cluster never uses or removes them. */
+  /** Volumes on this disk that no PersistentVolume expects here: the cluster never uses or removes them. */
   async left(signal: AbortSignal): Promise<StoredVolume[]> {
     await this.volumes.synced(signal);
-    const known = new Set(this.volumes.list().map((volume) => localVolumeOf(volume)?.handle));
+    const known = new Set(this.volumes.list().map((volume) => this.#handleHere(volume)));
     return storedVolumes(this.#options.dataDir).filter(({ handle, isTrashed }) => !isTrashed && !known.has(handle));
   }
 
@@ -163,10 +163,16 @@ export class LocalVolumes {
     if (await disk.trash.erase(handle, reason)) return;
     // The informer may be behind.
     const { items } = await client.list(persistentVolumes, { signal });
-    const user = items.find((volume) => localVolumeOf(volume)?.handle === handle);
+    const user = items.find((volume) => this.#handleHere(volume) === handle);
     if (user) throw conflict(persistentVolumes, user.metadata.name, 'it uses this file');
     if (!(await disk.remove(handle, reason))) throw conflict(persistentVolumes, handle, 'its file is mounted');
     this.#claims.forget(handle);
+  }
+
+  /** Undefined for a volume of another node, as when a restored snapshot of the cluster has forgotten a move. Mirrors sorts out replicas. */
+  #handleHere(volume: PersistentVolume): string | undefined {
+    const isHere = this.#isOurs(volume) || moveOf(volume)?.to === this.#options.nodeName || copiesOf(volume) !== undefined;
+    return isHere ? localVolumeOf(volume)?.handle : undefined;
   }
 
   /** The volume does not say on which machines it has files. */
@@ -254,11 +260,14 @@ export class LocalVolumes {
     if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return;
     const { name, annotations = {} } = volume.metadata;
     const trashed = annotations[fromTrash];
-    if (trashed && copies.current.length >= copies.wanted && !isMissing(volume))
-      await disk.trash.erase(trashed, { type: 'superseded', by: `PersistentVolume ${name}` });
-    // The process that writes replicas knows no trash.
+    const superseded = { type: 'superseded', by: `PersistentVolume ${name}` } as const;
+    if (trashed && copies.current.length >= copies.wanted && !isMissing(volume)) await disk.trash.erase(trashed, superseded);
     if (!nodesOf(volume).includes(nodeName)) return;
     const { handle } = localVolumeOf(volume)!;
+    // Another node has undeleted the volume, and this node's entry must never take the place of newer data.
+    const isRebuilt = copies.current.includes(nodeName) && !isOnHold(copies) && (await disk.trash.has(handle));
+    if (isRebuilt && (await disk.has(handle))) await disk.trash.erase(handle, superseded);
+    // The process that writes replicas knows no trash.
     const size = quantityValue(annotations[wantedSize] ?? annotations[localSize] ?? '0');
     const used = Math.min(size, quantityValue(annotations[usedSize] ?? '0') + roomToBegin(size));
     await disk.makeRoomForReplica(handle, isRaw(handle) || !isSparse(size) ? size : used);
@@ -279,7 +288,9 @@ export class LocalVolumes {
   async #undelete(volume: PersistentVolume, signal: AbortSignal): Promise<boolean> {
     const { disk, client } = this.#options;
     const { handle } = localVolumeOf(volume)!;
-    if (copiesOf(volume) || !(await disk.trash.has(handle))) return false;
+    const copies = copiesOf(volume);
+    // Another node may still have its replica.
+    if ((copies && isOnHold(copies)) || !(await disk.trash.has(handle))) return false;
     const now = await ifFound(client.get(persistentVolumes, volume.metadata.name, { signal }));
     if (!now || now.metadata.deletionTimestamp || localVolumeOf(now)?.handle !== handle) return false;
     await disk.restore(handle, handle, 0);

@@ -8,10 +8,11 @@ import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { BackupSettings } from '../../../lib/places/index.ts';
 import { withoutKeys } from '../../../lib/places/s3-credentials.ts';
+import { destroy } from '../../../lib/removal.ts';
 import { periodLeftMs } from '../../../lib/stored-time.ts';
 import type { Informer } from '../../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { backedUp, backedUpMs, claimFolder, wantsBackup } from '../../../machinery/volumes/backups.ts';
+import { backedUp, backedUpMs, backupSeries, claimFolder, wantsBackup } from '../../../machinery/volumes/backups.ts';
 import { isMade, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
 import type { ReadRecipient } from '../../api-questions.ts';
@@ -124,7 +125,8 @@ export class ScheduledBackups {
   }
 
   async #write(volume: PersistentVolume, { place, keep }: BackupSettings, savedMs: number, signal: AbortSignal) {
-    const { disk, save, nodeName, dataDir } = this.#options;
+    const { disk, save, nodeName, dataDir, logger } = this.#options;
+    const { name, annotations } = volume.metadata;
     const recipient = await this.#options.recipient(signal);
     const { namespace = '', name: claim = '' } = volume.spec?.claimRef ?? {};
     const copy = await disk.snapshots.take(localVolumeOf(volume)!.handle, signal, 'temporary');
@@ -134,13 +136,18 @@ export class ScheduledBackups {
         ...(recipient && { owner: { recipient, secretFile: join(dataDir, 'backup-names') } }),
         ...(recipient === undefined && { isUndecided: true }),
         folder: claimFolder(namespace, claim),
-        id: createHash('sha256').update(volume.metadata.name).digest('hex').slice(0, 8),
+        id: createHash('sha256')
+          .update(name)
+          .update(annotations?.[backupSeries] ?? '')
+          .digest('hex')
+          .slice(0, 8),
         keep,
         file: copy,
         savedMs,
         about: { namespace, claim, node: nodeName, volumeMode: volume.spec?.volumeMode ?? 'Filesystem' },
       };
-      return await save(task, signal);
+      const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
+      return await destroy(`backups ${task.folder}/*-${task.id} beyond the latest ${keep}`, removal, () => save(task, signal));
     } finally {
       await rm(copy, { force: true });
     }

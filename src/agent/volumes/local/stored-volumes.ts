@@ -24,8 +24,8 @@ export const volumesFolder = 'volumes';
 export const copiesFolder = 'volume-copies';
 export const volumeClaims = 'volume-claims.json';
 
-/** A volume that moves to another machine rests here until that one has it whole. */
-const volumeFile = /^([^.].*?)(\.ext4|\.raw)(\.resting)?$/;
+/** The complete copies of a volume that moves count, too: see disk-copies.ts. */
+const volumeFile = /^([^.].*?)(\.ext4|\.raw)(\.resting|\.copied)?$/;
 
 export function storedVolumes(agentDir: string): StoredVolume[] {
   const claims = readClaims(agentDir);

@@ -2,6 +2,7 @@
  * Saves volumes of this machine's disk and fills new ones with what was saved. A backup is the volume's ext4 file system as of one moment,
  * compressed by zstd with a checksum, and encrypted in the format of age if its reader knows that, so that other programs can read it, too.
  */
+import { randomUUID } from 'node:crypto';
 import { open, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -14,6 +15,7 @@ import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { quantityValue } from '../../../machinery/quantity.ts';
 import { persistentVolumes } from '../../../machinery/resources.ts';
 import { badRequest, conflict, failure, notFound } from '../../../machinery/status.ts';
+import { backupSeries } from '../../../machinery/volumes/backups.ts';
 import { isMade, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../../machinery/volumes/lost.ts';
 import type { ReadRecipient } from '../../api-questions.ts';
@@ -29,8 +31,6 @@ export interface VolumeBackupsOptions {
   volumes: Informer<PersistentVolume>;
   annotate: (volume: PersistentVolume, annotations: Record<string, string | null>) => Promise<void>;
 }
-
-const restoring = { type: 'command', command: 'kontiki volume restore' } as const;
 
 export class VolumeBackups {
   readonly #options: VolumeBackupsOptions;
@@ -86,8 +86,10 @@ export class VolumeBackups {
   async #fill(name: string, backup: NodeJS.ReadableStream, signal: AbortSignal): Promise<void> {
     const { disk, annotate } = this.#options;
     const { handle, volume } = this.#find(name);
-    if (isMade(volume) && !isMissing(volume)) throw conflict(persistentVolumes, name, 'the volume already has content');
-    await disk.copies.forget(handle, restoring);
+    // A copy that a move has left here is about to become the volume again.
+    if ((isMade(volume) && !isMissing(volume)) || (await disk.copies.hasCopy(handle)))
+      throw conflict(persistentVolumes, name, 'the volume already has content');
+    await disk.copies.dropUnfinished(handle);
     const file = await disk.copies.openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0')).catch(roomless);
     let at = 0;
     try {
@@ -103,8 +105,10 @@ export class VolumeBackups {
         },
         { signal },
       );
+      // A restored PersistentVolume may state the size from before a growth.
+      if ((await file.stat()).size < at) await file.truncate(at);
     } catch (error) {
-      await disk.copies.forget(handle, restoring);
+      await disk.copies.dropUnfinished(handle);
       if (isAgentError(fullDisk(error), 'Volume')) roomless(fullDisk(error));
       throw badRequest(`the backup is damaged or incomplete: ${errorMessage(error)}`);
     } finally {
@@ -112,7 +116,8 @@ export class VolumeBackups {
     }
     await disk.copies.complete(handle);
     await disk.copies.adopt(handle);
-    await annotate(volume, { [localSize]: String(at), [missingFile]: null });
+    const series = isMade(volume) && { [backupSeries]: randomUUID() };
+    await annotate(volume, { [localSize]: String(at), [missingFile]: null, ...series });
   }
 
   #find(name: string) {

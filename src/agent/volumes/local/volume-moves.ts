@@ -7,9 +7,9 @@ import type { Client } from '../../../machinery/client/client.ts';
 import type { Informer } from '../../../machinery/client/informer.ts';
 import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { persistentVolumes } from '../../../machinery/resources.ts';
-import { notFound } from '../../../machinery/status.ts';
-import { localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
+import { ifFound, notFound } from '../../../machinery/status.ts';
+import { isMade, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
 import { isDeleted } from '../../../machinery/volumes/trash.ts';
@@ -21,6 +21,8 @@ import { fullDisk } from './volume-files.ts';
 
 export interface VolumeMovesOptions {
   copies: DiskCopies;
+  /** Whether this node's disk has the volume. */
+  has: (handle: string) => Promise<boolean>;
   nodeName: string;
   client: Client;
   volumes: Informer<PersistentVolume>;
@@ -45,7 +47,7 @@ export class VolumeMoves {
   readonly #queue: WorkQueue;
 
   constructor(options: VolumeMovesOptions) {
-    const { clock, logger, volumes, copies } = options;
+    const { clock, logger, volumes } = options;
     this.#options = options;
     this.#queue = new WorkQueue({ clock, logger });
     volumes.onChange(({ type, object }) => {
@@ -53,9 +55,7 @@ export class VolumeMoves {
       if (!local) return;
       if (type !== 'deleted') this.#queue.add(object.metadata.name);
       else if (local.node !== options.nodeName && isDeleted(object)) {
-        copies
-          .forget(local.handle, { type: 'object-deleted', kind: 'PersistentVolume', name: object.metadata.name })
-          .catch((error) => logger.warn({ error }, 'the copy of a deleted volume could not be removed'));
+        this.#dropDeleted(object).catch((error) => logger.warn({ error }, 'the copy of a deleted volume could not be removed'));
       }
     });
   }
@@ -74,41 +74,72 @@ export class VolumeMoves {
     return copies.openVolume(local.handle);
   }
 
+  /** Answers a node that is about to delete its copy: whether the volume belongs to this node and is on its disk. */
+  async isStored(name: string): Promise<boolean> {
+    const { volumes, nodeName, has } = this.#options;
+    const volume = volumes.get(undefined, name);
+    const local = volume && localVolumeOf(volume);
+    return local?.node === nodeName && has(local.handle);
+  }
+
   async #reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const { volumes, nodeName, copies, client, annotate } = this.#options;
+    const { volumes, nodeName, copies, client, annotate, warn, has } = this.#options;
     const volume = volumes.get(undefined, name);
     const local = volume && localVolumeOf(volume);
     if (!local) return;
     const move = moveOf(volume);
     if (move?.to === nodeName) return this.#copy(volume, move, signal);
-    // What this machine has seen may be outdated: before the volume itself is touched, the API is asked.
-    const present = async () =>
-      (await copies.isResting(local.handle)) ? client.get(persistentVolumes, name, { signal }) : volume;
-    if (local.node !== nodeName) {
-      const now = await present();
-      const { node } = localVolumeOf(now) ?? local;
-      // What is here may be all that is left of a volume that its node has lost.
-      if (node !== nodeName && !isMissing(now)) await copies.forget(local.handle, { type: 'superseded', by: `node ${node}` });
-      return;
-    }
+    if (local.node !== nodeName) return this.#dropCopies(name, local.handle, signal);
     // It is adopted even when it is to leave at once: the next machine copies the volume itself.
     await copies.adopt(local.handle);
     if (move) {
+      // A restored snapshot of the cluster may have a move that has ended long ago. No pod could start while it waits.
+      if (move.step !== 'verified' && isMade(volume) && !(await has(local.handle))) {
+        warn(volume, 'VolumeMoveFailed', `the volume cannot be moved: the disk of ${nodeName} does not have it`);
+        return annotate(volume, noMove);
+      }
       if (move.step !== 'copied') return;
       if (await copies.rest(local.handle)) await annotate(volume, { [moveStep]: 'resting' });
       else this.#queue.addAfter(name, restRetryMs);
       return;
     }
     if (!(await copies.isResting(local.handle))) return;
-    const now = await present();
+    // The informer may be behind.
+    const now = await client.get(persistentVolumes, name, { signal });
     if (localVolumeOf(now)?.node === nodeName && !moveOf(now)) await copies.wake(local.handle);
   }
 
+  /** A restored PersistentVolume may name a node that no longer has the volume. So a complete copy goes only once that node confirms it. */
+  async #dropCopies(name: string, handle: string, signal: AbortSignal): Promise<void> {
+    const { nodeName, copies, client, read } = this.#options;
+    if (!(await copies.hasCopy(handle))) return copies.dropUnfinished(handle);
+    // The informer may be behind.
+    const now = await client.get(persistentVolumes, name, { signal });
+    const node = localVolumeOf(now)?.node;
+    if (node === undefined || node === nodeName || moveOf(now)?.to === nodeName || isMissing(now)) return;
+    const answer = await joined(await read(node, `/volumes/${name}/stored`, signal));
+    // The queue tries again, with backoff.
+    if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}, so the copy here is kept`);
+    await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
+  }
+
+  /** If the volume's node had lost it or was removed, nothing has reached the trash. Then a complete copy stays as left behind. */
+  async #dropDeleted(volume: PersistentVolume): Promise<void> {
+    const { copies, client } = this.#options;
+    const { handle, node } = localVolumeOf(volume)!;
+    await copies.dropUnfinished(handle);
+    if (!(await copies.hasCopy(handle)) || isMissing(volume) || !(await ifFound(client.get(nodes, node)))) return;
+    await copies.forget(handle, { type: 'object-deleted', kind: 'PersistentVolume', name: volume.metadata.name });
+  }
+
   async #copy(volume: PersistentVolume, move: Move, signal: AbortSignal): Promise<void> {
-    const { copies, annotate, warn } = this.#options;
+    const { copies, annotate, warn, read } = this.#options;
     const { handle } = localVolumeOf(volume)!;
     if (move.step === 'copied' || move.step === 'verified') return;
     const isResting = move.step === 'resting';
+    // Copying again makes a complete copy an unfinished one, so the source must still have the volume.
+    if (await copies.hasCopy(handle))
+      await joined(await read(move.from, `/volumes/${volume.metadata.name}/blocks?from=0&count=1`, signal));
     try {
       const size = Number(volume.metadata.annotations?.[localSize]);
       const file = await copies.openCopy(handle, size);

@@ -32,12 +32,13 @@ test('retained and shared files stay; snapshots and volumes that were never boun
   assert.is(of(volume({}, { claimRef: { name: 'restored' } }, 'Pending')), 'trash');
 });
 
-test('only in-sync replicas are kept', () => {
-  const copies = { ...firstCopy('one', 3), current: ['one', 'two'], behind: { three: { since: '2026-01-01T00:00:00Z' } } };
+test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones are erased', () => {
+  const since = '2026-01-01T00:00:00Z';
+  const copies = { ...firstCopy('one', 4), current: ['one', 'two'], behind: { three: { since }, four: { since, mixed: true } } };
   const mirrored = volume({ [copiesAnnotation]: copiesText(copies) });
   assert.equal(
-    ['one', 'two', 'three'].map((node) => of(mirrored, node)),
-    ['trash', 'trash', 'erase'],
+    ['one', 'two', 'three', 'four'].map((node) => of(mirrored, node)),
+    ['trash', 'trash', 'keep', 'erase'],
   );
 });
 

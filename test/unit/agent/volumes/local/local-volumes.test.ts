@@ -48,7 +48,7 @@ async function withVolumes(
     restore: async (handle: string) => removed.push(`${handle} from the trash`),
     has: async (handle: string) => handle !== 'trashed' || removed.includes('trashed from the trash'),
     used: async () => new Map(),
-    copies: { adopt: async () => {}, isResting: async () => false, forget: async () => {} },
+    copies: { adopt: async () => {}, isResting: async () => false, hasCopy: async () => false, dropUnfinished: async () => {} },
     snapshots: { tidy: async () => {} },
     devices: { release: async () => {} },
     // The disk and the volume db fill up within 12 hours.

@@ -10,7 +10,7 @@ import { seededRandom } from '../../../../../src/lib/random.ts';
 import { Informer } from '../../../../../src/machinery/client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../../src/machinery/kind-types.ts';
 import { persistentVolumes } from '../../../../../src/machinery/resources.ts';
-import { backedUp, backupChange, backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
+import { backedUp, backupChange, backupSeries, backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
 import { localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { moveTarget } from '../../../../../src/machinery/volumes/moving.ts';
 import { ManualClock, settle } from '../../../../support/manual-clock.ts';
@@ -37,6 +37,8 @@ async function machine(
     client: MemoryClient;
     clock: ManualClock;
     saved: string[];
+    /** The id of each backup, and the reason that was logged for its retention. */
+    series: { id: string; reason: unknown }[];
     told: string[];
     fail: { with?: string; removing?: string };
     /** The last one counts. */
@@ -48,6 +50,8 @@ async function machine(
   const volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger: silentLogger });
   const [saved, told, fail] = [[] as string[], [] as string[], {} as { with?: string; removing?: string }];
   const recipients: (string | null)[] = [];
+  const series: { id: string; reason: unknown }[] = [];
+  let reason: unknown;
   const backups = new ScheduledBackups({
     settings: async () =>
       settings && { ...settings, keep: 3, place: { to: '/nas', onRootDisk: false, s3: { addressing: 'auto' } } },
@@ -60,18 +64,19 @@ async function machine(
       await client.patch(persistentVolumes, metadata.name, 'merge', { metadata: { annotations } });
     },
     warn: (volume, reason, message) => told.push(`${volume.metadata.name} ${reason}: ${message}`),
-    save: async ({ folder, owner, isUndecided }: VolumeBackupTask, signal) => {
+    save: async ({ folder, id, owner, isUndecided }: VolumeBackupTask, signal) => {
+      series.push({ id, reason });
       await delay(clock, 60_000, signal);
       if (fail.with) throw new Error(fail.with);
       saved.push(isUndecided ? folder : `${folder} for ${owner?.recipient ?? 'everybody'}`);
       return { name: 'x', bytes: 1, storedBytes: 1, ...(fail.removing && { unremoved: fail.removing }) };
     },
     clock,
-    logger: silentLogger,
+    logger: { ...silentLogger, info: (fields: { reason?: unknown }) => (reason = fields.reason) } as never,
   });
   const followed = volumes.start(stop.signal);
   const ended = backups.run(stop.signal);
-  await work({ client, clock, saved, told, fail, recipients });
+  await work({ client, clock, saved, series, told, fail, recipients });
   stop.abort(new Error('end of test'));
   await Promise.all([followed, ended]);
 }
@@ -93,6 +98,18 @@ test('the volumes of this machine whose claims ask for it are saved in each peri
     fail.with = 'full';
     await clock.until(() => told.length > 1, 'it is tried again', hour);
     assert.equal(new Set(told), new Set(['a BackupFailed: The backup of the volume failed: full']));
+  });
+});
+
+test('retention is logged with its reason, and a volume that was imported leaves the earlier backups alone', async () => {
+  await machine({ everyMs: hour }, async ({ client, clock, series }) => {
+    await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
+    await clock.advance(hour / 2);
+    await client.patch(persistentVolumes, 'a', 'merge', { metadata: { annotations: { [backupSeries]: 'drill' } } });
+    await clock.advance(hour);
+    // The id that earlier releases gave this volume.
+    assert.equal(series[0], { id: 'ca978112', reason: { type: 'retention', setting: 'backup.keep' } });
+    assert.is(new Set(series.map(({ id }) => id)).size, 2);
   });
 });
 

@@ -1,0 +1,189 @@
+/** Two agents meet PersistentVolumes that are older than their disks, as after `kontiki snapshot restore`. Each disk is a small tmpfs. */
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { zstdCompressSync } from 'node:zlib';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { createExecutor } from '../../../src/agent/host/executor.ts';
+import { LastingProcess } from '../../../src/agent/host/lasting-process.ts';
+import { removeTree } from '../../../src/agent/host/mounts.ts';
+import type { Executor } from '../../../src/agent/host/types.ts';
+import { MirrorProcess } from '../../../src/agent/mirror/mirror-process.ts';
+import { Mirrors } from '../../../src/agent/mirror/mirrors.ts';
+import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
+import { LocalVolumes } from '../../../src/agent/volumes/local/local-volumes.ts';
+import { volumeAnswer } from '../../../src/agent/volumes/local/volume-moves.ts';
+import { systemClock as clock } from '../../../src/lib/clock.ts';
+import { silentLogger as logger } from '../../../src/lib/logger.ts';
+import { systemRandom as random } from '../../../src/lib/random.ts';
+import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
+import { nodes, persistentVolumes } from '../../../src/machinery/resources.ts';
+import { backupSeries } from '../../../src/machinery/volumes/backups.ts';
+import { changedCopies, copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../../src/machinery/volumes/copies.ts';
+import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
+import { isMissing } from '../../../src/machinery/volumes/lost.ts';
+import { moveOf, moveStep, moveTarget } from '../../../src/machinery/volumes/moving.ts';
+import { testRegistry } from '../../unit/api/widgets.ts';
+import { until } from '../agent/support/lab.ts';
+
+const test = suite('restored PersistentVolumes');
+const mebibyte = 1 << 20;
+const stop = new AbortController();
+const { signal } = stop;
+const { client } = await testRegistry();
+const agents = new Map<string, { dataDir: string; disk: LocalDisk; volumes: LocalVolumes; mirrors: Mirrors }>();
+const ended: Promise<void>[] = [];
+/** The paths that agents have asked of each other, and got an answer or an error for. */
+const asked: string[] = [];
+let root: string;
+let executor: Executor;
+
+const agent = (node: string) => agents.get(node)!;
+const fileOn = (node: string, name: string) => join(agent(node).dataDir, 'volumes', name);
+const get = (name: string) => client.get<PersistentVolume>(persistentVolumes, name);
+const leftOn = async (node: string) => (await agent(node).volumes.left(signal)).map(({ handle }) => handle);
+
+async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> {
+  const { pathname, searchParams } = new URL(path, 'http://agent');
+  const [, , name = '', what] = pathname.split('/');
+  asked.push(pathname);
+  if (!agents.has(node)) throw new Error(`${node} does not answer`);
+  const { moves } = agent(node).volumes;
+  if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
+  const file = await moves.open(name);
+  return Readable.from(volumeAnswer(file, what, searchParams, signal)!).on('close', () => file.close());
+}
+
+function startAgent(nodeName: string): void {
+  const dataDir = join(root, nodeName);
+  const folder = join(dataDir, 'volumes');
+  mkdirSync(dataDir);
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=200m', 'tmpfs', dataDir]);
+  mkdirSync(folder);
+  const parts = { nodeName, dataDir, client, clock, random, logger, executor, keepFree: () => 0, events: { record() {} } };
+  const places = { volumes: folder, copies: join(dataDir, 'volume-copies') };
+  const process = new MirrorProcess({ ...parts, ...places, machine: nodeName, address: '127.0.0.1', port: 0 });
+  const mirrors = new Mirrors({
+    ...parts,
+    process,
+    signal,
+    askState: (node, name) => agent(node).mirrors.stateOf(name),
+    askWay: (node, name, term) => agent(node).mirrors.way(name, term),
+    takeFile: (handle) => disk.giveFile(handle, process.folder),
+  });
+  const disk: LocalDisk = new LocalDisk({ ...parts, folder, mirrors, blanks: join(dataDir, 'blanks') });
+  const volumes = new LocalVolumes({ ...parts, disk, read, recipient: async () => null });
+  agents.set(nodeName, { dataDir, disk, volumes, mirrors });
+  ended.push(volumes.start(signal), mirrors.start(volumes.volumes, signal));
+}
+
+test.before(async () => {
+  root = mkdtempSync(join(tmpdir(), 'kontiki-restored-'));
+  executor = await createExecutor({ logger });
+  for (const name of ['one', 'two']) {
+    await client.create(nodes, { metadata: { name }, status: { conditions: [{ type: 'Ready', status: 'True' }] } });
+    startAgent(name);
+  }
+});
+test.after(async () => {
+  stop.abort(new Error('end of test'));
+  await Promise.all(ended);
+  for (const { dataDir } of agents.values())
+    await new LastingProcess({ executor, file: join(dataDir, 'mirror.json') }).end('SIGKILL');
+  await removeTree(root, executor);
+  await executor.close();
+});
+
+function restored(name: string, node: string, more: Record<string, string> = {}, bytes = mebibyte) {
+  return client.create<PersistentVolume>(persistentVolumes, {
+    metadata: { name, annotations: { [localSize]: String(bytes), ...more }, finalizers: [localFinalizer] },
+    spec: {
+      ...{ capacity: { storage: String(bytes) }, accessModes: ['ReadWriteOnce'], persistentVolumeReclaimPolicy: 'Delete' },
+      ...{ csi: localSource(name, node), nodeAffinity: onNode(node) },
+    },
+  });
+}
+
+async function putInTrash(node: string, handle: string, content: Buffer): Promise<void> {
+  writeFileSync(fileOn(node, `${handle}.ext4`), content);
+  assert.ok(await agent(node).disk.moveToTrash(handle, { volume: handle, retentionMs: 3_600_000 }));
+}
+
+for (const kind of ['resting', 'copied']) {
+  test(`a ${kind} file stays until the volume's node confirms that it has the volume`, async () => {
+    const file = fileOn('two', `${kind}.ext4.${kind}`);
+    writeFileSync(file, 'the only one');
+    // This node has not joined yet, so nobody says that the volume is missing.
+    await restored(kind, 'three');
+    await until('it has asked twice', () => !existsSync(file) || asked.filter((path) => path.includes(kind)).length > 1);
+    assert.ok((await leftOn('two')).includes(kind));
+    writeFileSync(fileOn('one', `${kind}.ext4`), 'another one');
+    await client.patch(persistentVolumes, kind, 'merge', { spec: { nodeAffinity: onNode('one') } });
+    await until('it is superseded', () => !existsSync(file));
+  });
+}
+
+test('a move that has ended since is called off, and its file is listed and can be purged', async () => {
+  writeFileSync(fileOn('two', 'moved.ext4'), 'the only one');
+  await restored('moved', 'one', { [moveTarget]: 'two', [moveStep]: 'copied' });
+  await until('it is lost', async () => isMissing(await get('moved')) && !moveOf(await get('moved')));
+  await until('it is listed', async () => (await leftOn('two')).includes('moved'));
+  await agent('two').volumes.purge('moved', signal);
+  assert.not(existsSync(fileOn('two', 'moved.ext4')));
+});
+
+test('a complete copy survives the repetition of a move whose source has lost the volume', async () => {
+  const file = fileOn('two', 'arrived.ext4.copied');
+  writeFileSync(file, 'the only one');
+  await restored('arrived', 'three', { [moveTarget]: 'two', [moveStep]: 'resting' });
+  await until('it has asked', () => asked.some((path) => path.includes('arrived')));
+  assert.is(readFileSync(file, 'utf8'), 'the only one');
+});
+
+test('a volume that has grown since is cloned and imported whole, and an import starts a new series of backups', async () => {
+  const { disk, volumes } = agent('one');
+  const content = Buffer.alloc(66 * mebibyte);
+  content.write('start');
+  writeFileSync(fileOn('one', 'grown.ext4'), content.subarray(0, 5));
+  execFileSync('truncate', ['--size', String(content.length), fileOn('one', 'grown.ext4')]);
+  assert.is(await disk.clone('grown', 'clone', 65 * mebibyte, signal), content.length);
+  assert.is(statSync(fileOn('one', 'clone.ext4')).size, content.length);
+
+  await restored('imported', 'one');
+  await until('it is lost', () => isMissing(volumes.volumes.get(undefined, 'imported')!));
+  await volumes.backups.fill('imported', Readable.from([zstdCompressSync(content)]), signal);
+  assert.is(statSync(fileOn('one', 'imported.ext4')).size, content.length);
+  assert.ok((await get('imported')).metadata.annotations?.[backupSeries]);
+});
+
+test('a mirrored volume that was deleted since leaves the trash, and gets its second replica', async () => {
+  const content = Buffer.alloc(mebibyte, 'rows');
+  for (const node of ['one', 'two']) await putInTrash(node, 'mirrored', content);
+  const copies = changedCopies({ ...firstCopy('one', 2), term: 3, current: ['one', 'two'] }, { type: 'restore' })!;
+  await restored('mirrored', 'one', { [copiesAnnotation]: copiesText(copies) });
+  await until('both are in sync', async () => {
+    const volume = await get('mirrored');
+    return copiesOf(volume)!.term > 3 && copiesOf(volume)!.current.length === 2 && !isMissing(volume);
+  });
+  for (const { dataDir, disk } of agents.values()) {
+    assert.ok(readFileSync(join(dataDir, 'volume-copies', 'mirrored.ext4')).equals(content));
+    await until('no spare entry is left', () => disk.trash.list().length === 0);
+  }
+});
+
+test('the trash yields to a replica that is built on its node', async () => {
+  await putInTrash('two', 'old', Buffer.alloc(100 * mebibyte, 1));
+  assert.not(await agent('two').disk.trash.makeRoom());
+  const content = Buffer.alloc(110 * mebibyte, 'rows');
+  writeFileSync(fileOn('one', 'large.ext4'), content);
+  const copies = changedCopies(firstCopy('one', 2), { type: 'place', machine: 'two', at: '2026-01-01T00:00:00Z' })!;
+  await restored('large', 'one', { [copiesAnnotation]: copiesText(copies), [usedSize]: '100Mi' }, content.length);
+  await until('both are in sync', async () => copiesOf(await get('large'))!.current.length === 2);
+  assert.equal(agent('two').disk.trash.list(), []);
+  assert.ok(readFileSync(join(agent('two').dataDir, 'volume-copies', 'large.ext4')).equals(content));
+});
+
+test.run();
