@@ -242,10 +242,12 @@ export class LocalVolumes {
     const volume = this.volumes.get(undefined, key);
     if (!volume || !localVolumeOf(volume)) return;
     await this.#adjustTrash(volume);
-    if (!this.#isOurs(volume)) return;
-    if (volume.metadata.deletionTimestamp) return this.#end(volume);
+    const { deletionTimestamp } = volume.metadata;
     const { namespace, name: claim } = volume.spec?.claimRef ?? {};
-    if (claim) this.#claims.note(localVolumeOf(volume)!.handle, `${namespace}/${claim}`);
+    if (claim && !deletionTimestamp && nodesOf(volume).includes(this.#options.nodeName))
+      this.#claims.note(localVolumeOf(volume)!.handle, `${namespace}/${claim}`);
+    if (!this.#isOurs(volume)) return;
+    if (deletionTimestamp) return this.#end(volume);
     if (isAwaitingBackup(volume) && !volume.metadata.annotations?.[fromTrash]) return this.#awaitBackup(volume);
     if (!isMade(volume)) return this.#make(volume, signal);
     if (!moveOf(volume)) await this.#lookForFile(volume, signal);

@@ -40,7 +40,7 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
     // An empty file is the place of a mirrored volume that was used here.
     if (!bytes) return [];
     const handle = ending === rawSuffix ? start + ending : start;
-    const claim = claims[handle];
+    const claim = claims[handle] ?? claims[handle.replace(/-orphan-\w+/, '')];
     return { handle, ...(claim !== undefined && { claim }), bytes, file };
   });
   const trashed = readTrash(join(agentDir, volumesFolder)).map(({ handle, record, bytes, file }): StoredVolume => {
@@ -71,6 +71,9 @@ export class VolumeClaims {
 
   forget(handle: string): void {
     if (this.#claims[handle] === undefined) return;
+    // Its orphans keep the name of the claim.
+    for (const stored of storedVolumes(this.#agentDir))
+      if (stored.claim && !stored.isTrashed) this.#claims[stored.handle] = stored.claim;
     delete this.#claims[handle];
     this.#write();
   }
