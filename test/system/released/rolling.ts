@@ -115,13 +115,13 @@ async function readThrough(lab: Lab, asked: LabPeer, holder: LabPeer): Promise<v
   assert.ok(response.ok && byteLength > 500_000);
 }
 
-function keepLogs(lab: Lab): string {
+export function keepLogs(lab: Lab): string {
   const folder = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
   for (const { name, logFile } of lab.state.peers) copyFileSync(logFile, join(folder, `${name}.log`));
   return folder;
 }
 
-async function run(command: string, ...words: string[]): Promise<string> {
+export async function run(command: string, ...words: string[]): Promise<string> {
   const { code, stdout, stderr } = await execute(command, words, { timeoutMs: patienceMs });
   if (code !== 0) throw new Error(`${command} ${words.join(' ')}: ${stderr}${stdout}`);
   return stdout;
