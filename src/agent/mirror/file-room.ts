@@ -20,7 +20,11 @@ const program = `
   while (<STDIN>) {
     my ($descriptor, $mode, $at, $length, $piece) = map { $_ + 0 } split;
     my $done = open(my $file, '+<', "/proc/$owner/fd/$descriptor");
-    for (my $end = $at + $length; $done && $at < $end; $at += $piece) {
+    # The last piece comes first, so that a range which the file cannot have fails before it fills the disk.
+    my $last = $length < $piece ? $length : $piece;
+    my $end = $at + $length - $last;
+    $done &&= syscall($call + 0, fileno($file), $mode, $end, $last) == 0;
+    for (; $done && $at < $end; $at += $piece) {
       $done = syscall($call + 0, fileno($file), $mode, $at, $end - $at < $piece ? $end - $at : $piece) == 0;
     }
     print $done ? 0 : $! + 0, "\\n";
