@@ -39,7 +39,9 @@ export class Replicas {
   /** Undefined when this node has no replica, or only a file of which nothing is known. */
   async stateOf(file: string): Promise<CopyState | undefined> {
     const { process } = this.#options;
-    return process.hasCopies ? ((await process.call('look', file)) ?? undefined) : undefined;
+    const state = process.hasCopies ? ((await process.call('look', file)) ?? undefined) : undefined;
+    // A process of release 0.2.0 returns the file as it is, with a history that it does not advance.
+    return state && 'historyTerm' in state ? { term: state.term, line: state.line, common: state.common } : state;
   }
 
   async hasData(file: string): Promise<boolean> {

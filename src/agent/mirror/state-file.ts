@@ -8,16 +8,20 @@ interface Stored extends CopyState {
   size?: number;
   /** The same as `term`, unless release 0.2.0 has written since, which keeps `history` without advancing it. */
   historyTerm?: number;
+  /** Likewise for `common`, which that release raises when it follows a writer within the same term. */
+  historyCommon?: number;
 }
 
 /** Undefined when the file is missing or damaged. `size` is 0 where it is not known. */
 export async function readState(path: string): Promise<{ state: CopyState; size: number } | undefined> {
   const stored = tryParse((await readOptional(path)) ?? '');
   if (!isObject(stored) || ![stored.term, stored.line, stored.common].every(Number.isSafeInteger)) return undefined;
-  const { term, line, common, history, partial, historyTerm, size = 0 } = stored as unknown as Stored;
-  return { state: { term, line, common, ...(historyTerm === term && { history, partial }) }, size };
+  const { term, line, common, history, partial, historyTerm, historyCommon, size = 0 } = stored as unknown as Stored;
+  const isOwn = historyTerm === term && historyCommon === common;
+  return { state: { term, line, common, ...(isOwn && { history, partial }) }, size };
 }
 
 export function writeState(path: string, state: CopyState, size: number): Promise<void> {
-  return writeAtomic(path, JSON.stringify({ ...state, size, historyTerm: state.term } satisfies Stored));
+  const stored: Stored = { ...state, size, historyTerm: state.term, historyCommon: state.common };
+  return writeAtomic(path, JSON.stringify(stored));
 }

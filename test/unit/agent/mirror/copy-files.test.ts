@@ -94,4 +94,9 @@ test('a history that release 0.2.0 has carried along is dropped', async ({ dir, 
   assert.equal((await regionsIn(dir)).state, { term: 2, line: 1, common: 5 });
 });
 
+test('so is one that it has carried along within a term', async ({ dir, path }) => {
+  writeFileSync(`${path}.json`, JSON.stringify({ ...JSON.parse(readFileSync(`${path}.json`, 'utf8')), common: 6 }));
+  assert.is((await regionsIn(dir)).state.history, undefined);
+});
+
 test.run();
