@@ -48,13 +48,24 @@ export async function rollOverReplicas(onStep: (step: string) => void): Promise<
     await anchor.stop();
     await cluster.failOverTo(two);
 
-    // The old release finds a history on its disk, and leaves it there without advancing it.
+    // The old release finds a history on its disk, and leaves it there without advancing it: first within one term, then across terms.
+    await cluster.replace(one, 'old');
+    await cluster.upgradeAndTakeOver(one);
+    await cluster.moveTo(two);
     await cluster.replace(one, 'old');
     await cluster.moveTo(one);
-    await cluster.moveTo(two);
+    await anchor.start();
     await cluster.replace(one, 'new');
+    await cluster.moveTo(two);
     await cluster.moveTo(one);
 
+    // The old mirror process, which cannot scrub, is replaced when its last pod has left.
+    const oldPid = cluster.mirrorPid(one);
+    await cluster.moveTo(two);
+    await anchor.stop();
+    await cluster.lab.eventually('a new mirror process', async () => (cluster.mirrorPid(one) === oldPid ? undefined : true));
+    await cluster.database.assertEqualReplicas();
+    await cluster.database.start();
     await cluster.kontiki('volume', 'verify', cluster.database.claim);
     await cluster.database.assertEqualReplicas();
     return cluster.database.acknowledged.length;
@@ -113,6 +124,21 @@ class MixedCluster extends Cluster {
     this.#writer = node;
     await this.#start(from);
     await this.#check();
+  }
+
+  /** Upgrades the follower while no pod runs, and starts the pod there while the last writer is down. */
+  async upgradeAndTakeOver(node: Node): Promise<void> {
+    const from = this.#writer;
+    this.#onStep(`upgrade ${node} while the volume is idle, and take over from ${this.#describe(from)}`);
+    await this.database.stop();
+    await this.#restart(node, 'new');
+    await this.powerOff(from);
+    await this.#cordon(from, true);
+    await this.database.start();
+    this.#writer = node;
+    await this.#start(from);
+    await this.#check();
+    await this.#cordon(from, false);
   }
 
   /** Deletes a PVC. No replica remains, except in the trash of the `upgraded` node. */
