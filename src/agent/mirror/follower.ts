@@ -27,6 +27,8 @@ export class Follower {
   #channel: WriterChannel | undefined;
   /** The last checkpoint of this connection. */
   #checkpoint = 0;
+  /** The disk has lost writes of this connection. Later messages may have arrived already, and would call the replica complete. */
+  #hasLostWrites = false;
 
   constructor(copy: VolumeCopy, clock: Clock) {
     this.#copy = copy;
@@ -64,6 +66,7 @@ export class Follower {
 
   async #serve(channel: WriterChannel, hello: Hello, messages: AsyncIterator<ToCopy>): Promise<void> {
     this.#checkpoint = 0;
+    this.#hasLostWrites = false;
     const work = new Set<Promise<void>>();
     let timer: Timer | undefined;
     const tell = () => {
@@ -79,7 +82,7 @@ export class Follower {
     };
     try {
       if (!(await this.#greet(channel, hello))) return;
-      for (let next = await messages.next(); !next.done; next = await messages.next()) {
+      for (let next = await messages.next(); !next.done && !this.#hasLostWrites; next = await messages.next()) {
         const message = next.value;
         if (message.type !== 'flush') {
           await follow(this.#apply(channel, message));
@@ -102,7 +105,11 @@ export class Follower {
   }
 
   async #flush(history: History | undefined): Promise<void> {
-    await this.#copy.sync();
+    await this.#copy.sync().catch((error) => {
+      this.#hasLostWrites = true;
+      throw error;
+    });
+    if (this.#hasLostWrites) throw new Error('an earlier flush has failed');
     // A checkpoint that the writer had to repeat may finish after later ones.
     if (!history || checkpointOf(history) < this.#checkpoint) return;
     this.#checkpoint = checkpointOf(history);

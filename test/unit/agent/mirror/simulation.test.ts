@@ -17,4 +17,8 @@ test('a checkpoint that is repeated on a full disk does not set a replica back',
   await simulate(926);
 });
 
+test('a replica whose disk has lost writes stores no later checkpoint', async () => {
+  await simulate(11_544);
+});
+
 test.run();
