@@ -6,11 +6,12 @@ const test = suite('mirrored volumes in a simulation');
 
 test('no acknowledged write is lost silently, whatever fails or is put back', async () => {
   const sum: Record<string, number> = {};
-  for (let seed = 1; seed <= 60; seed++) {
+  const untried = () => Object.keys(sum).filter((what) => sum[what] === 0 && what !== 'unrecoverable');
+  // Any change of the protocol changes what each seed does, so it goes on until each fault and each reaction was seen.
+  for (let seed = 1; seed <= 60 || (untried().length > 0 && seed <= 1_500); seed++) {
     for (const [what, count] of Object.entries(await simulate(seed))) sum[what] = (sum[what] ?? 0) + count;
   }
-  const untried = Object.keys(sum).filter((what) => sum[what] === 0 && what !== 'unrecoverable');
-  assert.equal(untried, []);
+  assert.equal(untried(), []);
 });
 
 test('a checkpoint that is repeated on a full disk does not set a replica back', async () => {
