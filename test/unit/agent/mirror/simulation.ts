@@ -117,6 +117,8 @@ class Simulation {
       await this.#clock.next();
     }
     if (this.#failure) throw this.#failure;
+    // Node.js keeps a combined signal that has listeners until it is aborted, and the whole run with it.
+    for (const name of names) this.#crash(name);
   }
 
   /** Ends the run when all replicas are in sync and a scrub finds them the same, or when no usable one is left. */
