@@ -71,7 +71,8 @@ interface Candidate {
 function candidatesOf(copies: Copies, self: string, survey: Survey): Candidate[] {
   const ownCommon = survey.get(self)?.common ?? 0;
   const found = [...survey].flatMap(([node, state]) => {
-    if (!state || !isUsable(state) || isGivenUp(node, state, copies)) return [];
+    // A restored record may hold a decision that was undone since, by another restore.
+    if (!state || !isUsable(state) || (!copies.unverified && isGivenUp(node, state, copies))) return [];
     // Without a history, only the record knows that a replica is incomplete, unless the record does not know how far it has come.
     const isBeyondRecord = state.term > copies.term || state.common > ownCommon + 1;
     return !state.history && copies.behind[node]?.mixed && !isBeyondRecord ? [] : [{ node, state }];

@@ -71,6 +71,11 @@ test('a replica wins although a restored record calls it incomplete', () => {
   assert.equal(start({ ...restored, current: ['a'], behind }, { a: old, b: newer }).copies.current, ['b']);
 });
 
+test('so does one that a restored record calls given up', () => {
+  const decided = { ...restored, current: ['a'], behind: { b: { since: at } }, line: 2 };
+  assert.equal(start(decided, { a: old, b: newer }).copies.current, ['b']);
+});
+
 test('the term and the line go on above those on the disks', () => {
   const { copies } = start(restored, { a: { ...newer, term: 7, line: 3 }, b: { ...newer, term: 8, line: 3 } });
   assert.equal([copies.writer, copies.term, copies.line], ['a', 9, 3]);
