@@ -110,9 +110,12 @@ test('what only the witness has besides a lost machine is not lost', async () =>
 
 test(`it takes less than ${memoryMbMax} MB of memory`, async () => {
   const pid = pidOf(peerOf(lab.state, String(witness)));
-  const kilobytes = (await daemonTree(pid as number)).map((one) => {
-    return Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${one}/smaps_rollup`, 'utf8'))?.[1]);
-  });
+  // A short-lived helper may end between the list and the reading.
+  const kilobytes = await lab.eventually('the memory of all its processes', async () =>
+    (await daemonTree(pid as number)).map((one) =>
+      Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${one}/smaps_rollup`, 'utf8'))?.[1]),
+    ),
+  );
   const used = kilobytes.reduce((sum, one) => sum + one, 0) / 1_000;
   assert.ok(used > 10 && used < memoryMbMax, `it takes ${used} MB`);
 });
@@ -142,7 +145,11 @@ test('with a wiped disk it joins anew, and a removed one leaves', async () => {
 
   const { controlSocket } = pathsOf(peerOf(lab.state, '1').dataDir);
   await callDaemon(controlSocket, 'POST', '/members/remove', { name: 'peer-3', force: true }, 100_000);
-  assert.equal((await lab.members(1)).map(({ name }) => name).sort(), ['peer-1', 'peer-2']);
+  // The leader removes the witness' former identity in its own time.
+  await lab.eventually('only the two nodes are members', async () => {
+    assert.equal((await lab.members(1)).map(({ name }) => name).sort(), ['peer-1', 'peer-2']);
+    return true;
+  });
   await lab.eventually('the removed witness ends', async () => pidOf(peer) === undefined || undefined);
 });
 
