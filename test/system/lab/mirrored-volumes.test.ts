@@ -268,7 +268,6 @@ test('a pod leaves its volume while the other copy is away, and a purged volume 
   const machine = await machineOfPod(1);
   const [, copy = ''] = await currentCopies(1);
   const contact = numberOf(machine);
-  const claim = await lab.ask((client) => client.get(persistentVolumeClaims, 'data-db-0', { namespace }), contact);
   await lab.dev('cut', String(numberOf(copy)));
   await lab.ok(['delete', 'statefulset', 'db'], { peer: contact });
   await lab.eventually('the pod is gone', async () => {
@@ -288,8 +287,11 @@ test('a pod leaves its volume while the other copy is away, and a purged volume 
     });
   await lab.eventually('no file of the volume is left', async () => {
     await kontiki('volume', 'purge', '--all', '--yes');
-    // The replica that was out of sync is left behind, not trashed.
-    if (files().length > 0) await kontiki('volume', 'purge', claim.spec?.volumeName ?? '', '--yes');
+    // The node that was cut off leaves behind a replica that is out of sync, or whose deletion it has not seen.
+    const { stdout } = await execute('./kontiki', ['volume', 'list', '-o', 'json'], { env: lab.asAdministrator });
+    for (const { volume, phase } of JSON.parse(stdout) as { volume: string; phase: string }[]) {
+      if (phase === 'LeftBehind') await kontiki('volume', 'purge', volume, '--yes');
+    }
     if (files().length > 0) throw new Error(files().join());
     return true;
   });

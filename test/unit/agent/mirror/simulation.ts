@@ -131,7 +131,8 @@ class Simulation {
       if (this.#lives.size < names.length || usable.some((name) => !holdersOf(record).includes(name))) continue;
       if (!isOnHold(record) && !usable.some((name) => current.includes(name) || !behind[name]!.mixed)) {
         this.outcome.unrecoverable++;
-        return this.#finish(usable);
+        // The volume is reported as lost. What an incomplete replica has of it must still be there.
+        return this.#finish(names);
       }
       const running = this.#lives.get(writer)?.writer;
       if (running?.copies.term !== term || Object.keys(behind).length > 0 || current.length < 2) continue;
