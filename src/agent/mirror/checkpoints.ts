@@ -1,5 +1,6 @@
 /** Issues the checkpoints of one term. history.ts says what they prove. */
 import { type Clock, delay } from '../../lib/clock.ts';
+import { errorCode } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import { type History, nextCheckpoint } from './history.ts';
 
@@ -50,10 +51,16 @@ export class Checkpoints {
     return this.#turns.run('next', () => this.#seal());
   }
 
-  /** Seals, unless that was done since the in-sync set changed. */
+  /** Seals, unless that was done since the in-sync set changed. A full disk delays it, since an error would abort the volume's journal. */
   ensureSealed(): Promise<void> {
+    const { clock, signal } = this.#options;
     return this.#turns.run('next', async () => {
-      while (!this.isSealed) await this.#seal();
+      while (!this.isSealed) {
+        await this.#seal().catch(async (error) => {
+          if (errorCode(error) !== 'ENOSPC') throw error;
+          await delay(clock, intervalMs, signal);
+        });
+      }
     });
   }
 

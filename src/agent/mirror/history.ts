@@ -63,6 +63,7 @@ export function covers(ours: CopyState, theirs: CopyState): boolean {
   const fork = others.findLast(({ id }) => checkpoints.has(id));
   if (fork) return checkpointOf(theirs.history) <= Math.min(fork.checkpoint, checkpoints.get(fork.id)!) + 1;
   // Terms and marks only rise, too, but marks are half a minute apart. A history that shares nothing with ours must have ended before it.
-  const base = (theirs.history && own[0]) ?? ours;
-  return (others.at(-1) ?? theirs).term <= base.term && theirs.common <= base.common + 1;
+  const [first, last] = [own[0], others.at(-1)];
+  if (first && last) return last.term < first.term && theirs.common <= first.common + 1;
+  return (last ?? theirs).term <= ours.term && theirs.common <= ours.common + 1;
 }

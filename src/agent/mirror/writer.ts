@@ -6,7 +6,7 @@
 import { setMaxListeners } from 'node:events';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
-import { errorCode, ignoring } from '../../lib/errors.ts';
+import { errorCode } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
@@ -187,8 +187,7 @@ export class Writer {
     this.#stopping.signal.throwIfAborted();
     // A database that recovers flushes each of its thousand files, changed or not.
     if (this.#safe < this.#made) await this.#flushAll();
-    // A full disk must not fail a write that it has room for. The checkpoints follow in the background then.
-    if (!this.#checkpoints.isSealed) await this.#checkpoints.ensureSealed().catch(ignoring('ENOSPC'));
+    if (!this.#checkpoints.isSealed) await this.#checkpoints.ensureSealed();
     this.#checkpoints.noteWrites();
   }
 

@@ -48,6 +48,7 @@ test('a disk from before the first checkpoint does not cover what was written si
   const putBack = { ...blank, term: 5 };
   assert.not.ok(covers(putBack, old));
   assert.not.ok(covers(used(putBack, 'other', 50), old));
+  assert.not.ok(covers(old, { ...used(blank, 'same term', 2), common: blank.common }));
 });
 
 test('a replica of release 0.2.0 that has taken over covers its former writer, also after its upgrade', () => {

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Follower } from '../../../../src/agent/mirror/follower.ts';
+import { covers } from '../../../../src/agent/mirror/history.ts';
 import type { FromCopy, ToCopy } from '../../../../src/agent/mirror/messages.ts';
 import { Writer } from '../../../../src/agent/mirror/writer.ts';
 import { delay } from '../../../../src/lib/clock.ts';
@@ -156,6 +157,20 @@ test('a replica gets what was written without it, although the new writer had no
   await pair.wait(20_000);
   assert.equal(pair.record.current, ['b', 'a']);
   assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
+test('a write without the other replica is acknowledged only once the disk proves it, also if the disk was full', async () => {
+  const pair = new Pair();
+  await pair.run((await pair.begin('a')).close());
+  pair.isConnected = false;
+  const writer = await pair.begin('a');
+  const { regions } = pair.disks.a;
+  const setState = regions.setState.bind(regions);
+  let failures = 3;
+  regions.setState = (change) =>
+    failures-- > 0 ? Promise.reject(Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })) : setState(change);
+  await pair.save(writer, 0);
+  assert.not.ok(covers(pair.disks.b.state, pair.disks.a.state));
 });
 
 test.run();
