@@ -38,7 +38,7 @@ export const routinely = (logger: Pick<Logger, 'debug'>): Removal['logger'] => (
 
 /** Runs `action`, which deletes or overwrites the user data that `target` names: an API object, a backup, a file under a lock. */
 export function destroy<T>(target: string, { reason, logger }: Removal, action: () => T): T {
-  logger.info({ target, reason }, 'removing data');
+  logger.info({ code: 'DataRemoved', target, reason }, 'removing data');
   return action();
 }
 

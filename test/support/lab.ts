@@ -16,6 +16,7 @@ import { isReason } from '../../src/machinery/status.ts';
 import { type NodeConfig, pathsOf } from '../../src/node/config/config.ts';
 import type { MemberView } from '../../src/node/members/voting/administration.ts';
 import { withoutPrograms } from './kubectl.ts';
+import { type LogLine, parseLog, readLog } from './log-lines.ts';
 
 export interface Outcome {
   code: number;
@@ -69,7 +70,7 @@ export const kubectlVersions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', 
 
 export class Lab {
   readonly dir = mkdtempSync(join(tmpdir(), 'ktk-'));
-  readonly #kubectls = kubectlFolder();
+  #kubectlFolder: string | undefined;
   /** `kontiki` changes the cluster on a worker, too, with this environment. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };
 
@@ -97,12 +98,21 @@ export class Lab {
 
   /** Takes it down; fails when the machine still shows something of it afterwards. What was killed may take a moment to end. */
   async vanish(): Promise<void> {
-    await this.down();
+    const { stderr } = await this.#succeed(['dev', 'down']);
+    const removals = parseLog(stderr).filter(({ code, target }) => code === 'DataRemoved' && target === this.dir);
+    if (removals.length !== 1) throw new Error(`dev down must log the removal once: ${stderr}`);
+    rmSync(this.dir, { recursive: true, force: true });
     await this.eventually('nothing left of the cluster', async () => {
       const left = remains({ id: labId(this.dir), dir: this.dir });
       if (left.length > 0) throw new Error(left.join('; '));
       return true;
     });
+  }
+
+  /** Looked up on first use: tests that only call the API need no kubectl. */
+  get #kubectls(): string {
+    this.#kubectlFolder ??= kubectlFolder();
+    return this.#kubectlFolder;
   }
 
   get state(): LabState {
@@ -127,12 +137,16 @@ export class Lab {
 
   /** `./kontiki … --dir`. Throws on a non-zero exit. */
   async kontiki(...args: string[]): Promise<string> {
+    return (await this.#succeed(args)).stdout;
+  }
+
+  async #succeed(args: string[]): Promise<Outcome> {
     const at = args.indexOf('--');
     const words = at < 0 ? [...args, '--dir', this.dir] : [...args.slice(0, at), '--dir', this.dir, ...args.slice(at)];
     // It gives up by itself, and says why.
     const outcome = await execute('./kontiki', words, { timeoutMs: 600_000 });
     if (outcome.code !== 0) throw new Error(`kontiki ${args.join(' ')}: ${outcome.stderr}${outcome.stdout}\n${this.logs()}`);
-    return outcome.stdout;
+    return outcome;
   }
 
   /**
@@ -274,6 +288,11 @@ export class Lab {
       await delay(systemClock, Math.min(1_000, Math.max(100, 2 * (nowMs - startedMs), (nowMs - beganMs) / 10)));
     }
     throw new Error(`${what}: not within ${withinMs} ms; last: ${last}\n${this.logs()}`);
+  }
+
+  /** The lines with this code in the log of a node. */
+  logged(peer: number, code: string): LogLine[] {
+    return readLog(this.state.peers[peer - 1]!.logFile).filter((line) => line.code === code);
   }
 
   /** The end of every peer's log, for failures. */

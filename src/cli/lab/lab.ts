@@ -3,8 +3,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
-import { silentLogger } from '../../lib/logger.ts';
-import { removeDataSync } from '../../lib/removal.ts';
+import { createLogger, silentLogger } from '../../lib/logger.ts';
+import { destroy, removeScratchSync } from '../../lib/removal.ts';
 import { namespaces } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import { loadConfig, pathsOf } from '../../node/config/config.ts';
@@ -172,7 +172,13 @@ function newPeer(state: LabState, number: number, ownDisk: boolean): LabPeer {
 }
 
 /** Ends everything and removes what it has created. Goes on after failures, and reports all of them at the end. */
-export async function destroyLab(state: LabState): Promise<void> {
+export function destroyLab(state: LabState): Promise<void> {
+  const removal = { reason: { type: 'command', command: 'kontiki dev down' }, logger: createLogger('dev', 'info') } as const;
+  return destroy(state.dir, removal, () => removeLab(state));
+}
+
+/** The caller has logged the removal of the whole cluster, so the nodes log none of their own. */
+async function removeLab(state: LabState): Promise<void> {
   const failures: string[] = [];
   const attempt = async (step: () => Promise<void> | void) => {
     try {
@@ -186,15 +192,15 @@ export async function destroyLab(state: LabState): Promise<void> {
   endApiBalancer(state);
   await Promise.all(state.peers.map((peer) => attempt(() => stopPeer(peer, 'SIGTERM'))));
   for (const peer of state.peers) {
-    if (readIfExists(peer.configFile) !== undefined) await attempt(() => resetMachine(loadConfig(peer.configFile), 'delete'));
+    if (readIfExists(peer.configFile) !== undefined)
+      await attempt(() => resetMachine(loadConfig(peer.configFile), 'delete', silentLogger));
   }
   for (const { disk } of state.peers) if (disk !== undefined) await attempt(() => unmountDisk(disk));
   await attempt(() => new LabNetwork(state.id).down());
   await attempt(allowStrays);
   await attempt(() => removeEmptyCgroups(`kontiki-${state.id}`));
   if (failures.length > 0) throw new CliError('CommandFailed', `not everything could be removed: ${failures.join('; ')}`);
-  const removal = { reason: { type: 'command', command: 'kontiki dev down' }, logger: silentLogger } as const;
-  for (const peer of state.peers) removeDataSync(`${state.dir}/peer-${peer.number}`, removal);
+  for (const peer of state.peers) removeScratchSync(`${state.dir}/peer-${peer.number}`);
   for (const file of ownFiles) rmSync(`${state.dir}/${file}`, { force: true });
 }
 

@@ -15,7 +15,7 @@ import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';
 import { mountsAt } from '../../../lib/mount-table.ts';
-import { type Removal, removeDataSync } from '../../../lib/removal.ts';
+import { destroy, type Removal, removeScratchSync } from '../../../lib/removal.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { realFolder } from '../../config/real-folder.ts';
 import { foreignAgentNames } from '../../disk/agent-entries.ts';
@@ -37,19 +37,19 @@ const volumePrefix = 'volume';
 export async function resetMachine(
   config: NodeConfig,
   volumes: 'keep' | 'delete' = 'keep',
-  clock: Clock = systemClock,
+  logger: Removal['logger'] = createLogger('node', 'info'),
 ): Promise<void> {
-  await clearMachine(config, clock);
+  await clearMachine(config);
   noteReset(config);
   const { agent } = pathsOf(config.dataDir);
   if (volumes === 'delete') rmSync(config.placeFile, { force: true });
   const command = volumes === 'delete' ? 'kontiki reset --delete-volumes' : 'kontiki reset';
-  // The command has listed what it deletes, and the node's log goes with the data.
-  const removal: Removal = { reason: { type: 'command', command }, logger: createLogger('node', 'error') };
   const [ofAgent, ofNode] = directoriesOf(config);
   const kept = volumes === 'delete' ? [] : volumeEntriesIn(ofAgent);
-  removeFolder(ofAgent.path, [...ofAgent.foreign, ...kept], removal);
-  removeFolder(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign, removal);
+  destroy(config.dataDir, { reason: { type: 'command', command }, logger }, () => {
+    removeFolder(ofAgent.path, [...ofAgent.foreign, ...kept]);
+    removeFolder(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign);
+  });
 }
 
 interface Directory {
@@ -91,9 +91,9 @@ export const replicasOf = (config: NodeConfig) =>
   volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesFolder);
 
 /** The directory itself stays if anything in it is kept. */
-function removeFolder(folder: string, kept: readonly string[], removal: Removal): void {
+function removeFolder(folder: string, kept: readonly string[]): void {
   if (!existsSync(folder)) return;
-  for (const name of readdirSync(folder)) if (!kept.includes(name)) removeDataSync(join(folder, name), removal);
+  for (const name of readdirSync(folder)) if (!kept.includes(name)) removeScratchSync(join(folder, name));
   if (kept.length > 0) return;
   try {
     rmdirSync(folder);

@@ -21,6 +21,7 @@ import { agentOptions } from '../../../../../src/node/agent/agent-options.ts';
 import { parseConfig, pathsOf } from '../../../../../src/node/config/config.ts';
 import { resetMachine, volumesOf } from '../../../../../src/node/members/leaving/machine-reset.ts';
 import { asRoot } from '../../../../support/as-root.ts';
+import { parseLog } from '../../../../support/log-lines.ts';
 
 for (const command of ['up', 'restore', 'recover']) {
   test(`a machine on which kontiki ${command} works is not reset, and is once that has ended`, async () => {
@@ -219,6 +220,23 @@ asRoot(test)('a data folder that is a disk of its own is emptied and stays', asy
     execFileSync('umount', [dataDir]);
     rmSync(dataDir, { recursive: true });
   }
+});
+
+test('a reset logs what it removes and why, on standard error, since the log of the node is removed too', () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const source = (path: string) => JSON.stringify(import.meta.resolve(`../../../../../src/node/${path}`));
+  const config = `{dataDir: ${dataDir}, agent: {cgroupRoot: kontiki-reset-test-${process.pid}}}`;
+  const program = `
+    const { parseConfig } = await import(${source('config/config.ts')});
+    const { resetMachine } = await import(${source('members/leaving/machine-reset.ts')});
+    await resetMachine(parseConfig(${JSON.stringify(config)}, 'test'));`;
+  const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  assert.equal(
+    parseLog(stderr).map(({ code, target, reason }) => ({ code, target, reason })),
+    [{ code: 'DataRemoved', target: dataDir, reason: { type: 'command', command: 'kontiki reset' } }],
+    stderr,
+  );
+  assert.not.ok(existsSync(dataDir));
 });
 
 test.run();
