@@ -117,7 +117,7 @@ export class LeaseWatch {
     const { clock, logger, events, node, onLeaseLost } = this.#options;
     this.#lostMs = clock.monotonicMs();
     const message = 'This machine has lost contact with the quorum of the cluster, and its lease has expired';
-    logger.warn({}, message);
+    logger.warn({ code: 'NodeLeaseLost' }, message);
     events.record(about(node()), 'Warning', 'NodeLeaseLost', message);
     onLeaseLost?.();
   }

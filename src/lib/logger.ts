@@ -1,6 +1,7 @@
 /**
  * Structured logs: one line for each event on standard error, JSON but on terminals. error: a person must act. warn: something failed and is
  * retried. info: a rare event that changes what this machine does. debug: everything else. Secrets are never logged.
+ * Messages are for people and may change. A line that a program or a test looks for has a stable field `code`.
  */
 import { isatty } from 'node:tty';
 import { type DestinationStream, pino } from 'pino';

@@ -22,8 +22,7 @@ import { NodeError } from './errors.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from './identity.ts';
 import { firstAddress } from './late-network.ts';
 import { releaseLock, takeLock } from './machine-lock.ts';
-import { clientsOfOthersLeft } from './members/api-service.ts';
-import { leaveOpenly } from './members/away.ts';
+import { announceDemotion } from './members/api-service.ts';
 import { demandDisk, foundOrReturn } from './members/entering/founding-check.ts';
 import { isOfCluster, type MembershipNote, readNote, returnBy } from './members/membership-note.ts';
 import { ClusterRelay } from './members/workers/cluster-relay.ts';
@@ -227,9 +226,7 @@ class Machine implements Daemon {
     const cluster = new ClusterRelay(this.#paths.streamsSocket);
     const announce = () => cluster.announceAway(nodeName, incarnation, AbortSignal.timeout(farewellMs));
     try {
-      const left = await leaveOpenly(this.#paths.awayFile, systemClock, announce);
-      // Its own agent hears of no change any more.
-      if (left !== undefined) await clientsOfOthersLeft(this.#paths, left);
+      await announceDemotion(this.#paths, systemClock, announce);
     } catch (error) {
       this.#logger.warn({ error }, 'the others could not be told of the restart');
     }

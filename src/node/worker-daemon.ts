@@ -158,7 +158,7 @@ export async function startWorker({
     const taken = log === 'held' || (log === 'called' && (await cluster.setLogPlace(id, 'called', 'held', signal)));
     if (!taken || called) return;
     called = true;
-    logger.info({}, 'this machine becomes a control-plane member');
+    logger.info({ code: 'Promoted' }, 'this machine becomes a control-plane member');
     onCalled();
   };
   const second = secondNodeIp(config.nodeIp);

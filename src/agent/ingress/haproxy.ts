@@ -152,7 +152,10 @@ export class Haproxy {
       const answer = await this.#ask(text);
       if (done.test(answer.trim())) continue;
       const command = text.split('\n')[0];
-      this.#options.logger.warn({ command, answer: answer.trim() }, 'haproxy refused a change and reloads its configuration');
+      this.#options.logger.warn(
+        { code: 'HaproxyRejectedUpdate', command, answer: answer.trim() },
+        'haproxy refused a change and reloads its configuration',
+      );
       this.#state = undefined;
       return false;
     }

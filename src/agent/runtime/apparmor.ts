@@ -99,7 +99,11 @@ export class AppArmor {
       return true;
     } catch (error) {
       if (isExecutorAway(error)) throw error;
-      if (!this.#warned) logger.warn({}, `containers run without the default AppArmor profile: ${errorMessage(error)}`);
+      if (!this.#warned)
+        logger.warn(
+          { code: 'AppArmorProfileMissing', error },
+          `containers run without the default AppArmor profile: ${errorMessage(error)}`,
+        );
       this.#warned = true;
       return false;
     }

@@ -126,7 +126,7 @@ export class AgentProcess {
       const outcome = await this.#runOnce(agent);
       if (signal.aborted) return;
       waitMs = clock.monotonicMs() - startedMs > pauseMs.resetAfter ? pauseMs.first : Math.min(waitMs * 2, pauseMs.most);
-      logger.warn({ outcome, waitMs }, 'the agent exited and will be restarted');
+      logger.warn({ code: 'AgentExited', outcome, waitMs }, 'the agent exited and will be restarted');
       // This rejects only when the agent is stopped, which ends the loop.
       await delay(clock, waitMs, signal).catch(() => undefined);
     }

@@ -105,7 +105,7 @@ export class Leadership {
     });
     const tasks = [keeper, rotation, oldEvents({ store, clock: aligned, logger }), ...this.#options.parts()];
     const repeat = (what: string, run: () => Promise<void>) => repeatUntilDone(what, { run, signal, clock, logger });
-    logger.info({ term }, 'this peer leads');
+    logger.info({ code: 'LeaderElected', term }, 'this peer leads');
     for (const task of tasks) task.start();
     try {
       const { promise: prepared, resolve: begin } = Promise.withResolvers<void>();

@@ -5,6 +5,7 @@
 
 import { askLed } from '../../agent/lease-watch.ts';
 import { canonical } from '../../lib/addresses.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { endpointSlices } from '../../machinery/resources.ts';
@@ -12,6 +13,7 @@ import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
 import type { NodePaths } from '../config/paths.ts';
 import { askAgent } from '../peer/clients-led.ts';
+import { leaveOpenly } from './away.ts';
 
 /** A machine that does not answer in time has trouble of its own. */
 const ledMsMax = 2_000;
@@ -61,7 +63,7 @@ async function changeService(
 }
 
 /** Resolves when all other machines lead new connections by what the service says at the revision. */
-export function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number): Promise<void> {
+function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number): Promise<void> {
   return askLed(leaseSocket, revision, AbortSignal.timeout(ledMsMax));
 }
 
@@ -71,4 +73,17 @@ export async function clientsLeft(paths: NodePaths, revision: number): Promise<v
     askAgent(paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)).catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET')),
     clientsOfOthersLeft(paths, revision),
   ]);
+}
+
+/**
+ * Announces the restart of a demoted control-plane node, and waits until the other nodes have stopped routing to its API server. Its own
+ * agent gets no more updates, so waiting for it would always time out.
+ */
+export async function announceDemotion(
+  paths: NodePaths,
+  clock: Clock,
+  announce: () => Promise<number | undefined>,
+): Promise<void> {
+  const revision = await leaveOpenly(paths.awayFile, clock, announce);
+  if (revision !== undefined) await clientsOfOthersLeft(paths, revision);
 }

@@ -160,7 +160,7 @@ const stateMachine = new RemoteStateMachine(ask, options.durable, stopped);
 
 function stopped(error: unknown): void {
   sole.end();
-  logger.error({ error }, 'consensus stopped: this peer takes no further part');
+  logger.error({ code: 'ConsensusStopped', error }, 'consensus stopped: this peer takes no further part');
   tell('fatal', { message: errorMessage(error), code: errorCode(error) });
 }
 

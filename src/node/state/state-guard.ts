@@ -63,12 +63,15 @@ export class StateGuard {
     const { logger } = this.#options;
     if (judgement.kind === 'split') {
       logger.error(
-        { ...judgement },
+        { code: 'StateSplit', ...judgement },
         'peers have different states, and no state has a majority: compare them before any further write',
       );
     } else if (judgement.kind === 'odd') {
       const { index, own, majority, agreeing } = judgement;
-      logger.error({ index, own, majority, agreeing }, 'the state of this peer differs from that of the majority');
+      logger.error(
+        { code: 'StateDiverged', index, own, majority, agreeing },
+        'the state of this peer differs from that of the majority',
+      );
       this.repair.distrust(`the state of this peer differs from that of the majority at log index ${index}`);
     }
   }

@@ -69,7 +69,10 @@ export class StateRepair {
   distrust(reason: string): void {
     if (this.#reason !== undefined) return;
     this.#reason = reason;
-    this.#options.logger.error({ reason }, 'the state of this peer is wrong: it stops serving until it has a new copy');
+    this.#options.logger.error(
+      { code: 'StateCorrupt', reason },
+      'the state of this peer is wrong: it stops serving until it has a new copy',
+    );
     this.#options.onChange(reason);
     if (!this.#looping) this.#loop = this.#repair();
   }
@@ -119,7 +122,10 @@ export class StateRepair {
     if (this.#reason === undefined) return;
     const reason = this.#reason;
     this.#reason = undefined;
-    this.#options.logger.info({ reason, from, index: this.#options.store.applied.index }, 'the state was replaced by a snapshot');
+    this.#options.logger.info(
+      { code: 'StateRepaired', reason, from, index: this.#options.store.applied.index },
+      'the state was replaced by a snapshot',
+    );
     this.#options.onChange(undefined);
   }
 

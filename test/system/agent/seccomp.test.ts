@@ -96,13 +96,15 @@ test('a pod that asks for what the machine lacks is refused with the reason; wha
 });
 
 test('without the program that loads its default profile, AppArmor confines nothing, and the log says once what to install', async () => {
-  const said: string[] = [];
-  const logger = { warn: (_fields: object, message: string) => said.push(message) } as unknown as Logger;
+  const warnings: { code: string; error: Error }[] = [];
+  const logger = { warn: (fields: never) => warnings.push(fields) } as unknown as Logger;
   const appArmor = new AppArmor({ executor: {} as Executor, logger, enabled: true, parser: '/nowhere/apparmor_parser' });
   assert.equal([await appArmor.defaultProfile(), await appArmor.defaultProfile()], [undefined, undefined]);
-  assert.equal(said, [
-    'containers run without the default AppArmor profile: /nowhere/apparmor_parser is missing: apt install apparmor',
-  ]);
+  assert.equal(
+    warnings.map(({ code }) => code),
+    ['AppArmorProfileMissing'],
+  );
+  assert.match(warnings[0]!.error.message, 'apt install apparmor');
 });
 
 test('a pod that wants to be confined by AppArmor waits where that is off', () => {

@@ -3,7 +3,6 @@
  * people: how often the leader changed, which machines counted as dead, which pods ended, and what the alerts say. What was written is checked
  * every few minutes, as the check takes longer the more there is.
  */
-import { readFileSync } from 'node:fs';
 import { statusOf } from '../../../src/cli/lab/peers.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -12,6 +11,7 @@ import { isReason } from '../../../src/machinery/status.ts';
 import type { AlertBook } from '../../../src/node/alerts/alert.ts';
 import { create } from '../../support/by-request.ts';
 import { Lab } from '../../support/lab.ts';
+import { readLog } from '../../support/log-lines.ts';
 import { realTimeOrder, registersAreLinearizable } from './checks.ts';
 import { Caller, namespaceOf, runClient } from './clients.ts';
 import { statesDiffer } from './cluster-checks.ts';
@@ -217,32 +217,22 @@ async function lifeOf(lab: Lab): Promise<Map<string, number>> {
   );
 }
 
-interface LogLine {
-  time?: string | number;
-  msg?: string;
-  to?: string;
-  peer?: string;
-  term?: number;
-}
-
 /** What the daemons say of leaders, dead machines and leases, from one time to another. */
 function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; dead: string[]; fenced: string[] } {
   const [leaders, fenced]: [string[], string[]] = [[], []];
   /** The deaths, by who said it. */
   const deaths = new Map<string, number>();
   for (const { name, logFile } of lab.state.peers) {
-    for (const text of readFileSync(logFile, 'utf8').split('\n')) {
-      if (!text.startsWith('{') || !text.endsWith('}')) continue;
-      const { time = 0, msg, to, peer = '', term } = JSON.parse(text) as LogLine;
+    for (const { time = 0, code, to, peer, term } of readLog(logFile)) {
       const atMs = new Date(time).getTime();
       if (atMs < fromMs || atMs > toMs) continue;
       const at = `${Math.round((atMs - fromMs) / 1000)} s`;
-      if (msg === 'this peer leads') leaders.push(`${name} of term ${term} after ${at}`);
-      if (msg === 'the verdict on a machine changed' && to === 'dead') {
-        const what = `…${peer.slice(-4)} by ${name}`;
+      if (code === 'LeaderElected') leaders.push(`${name} of term ${term} after ${at}`);
+      if (code === 'LivenessChanged' && to === 'dead') {
+        const what = `…${String(peer).slice(-4)} by ${name}`;
         deaths.set(what, (deaths.get(what) ?? 0) + 1);
       }
-      if (msg?.endsWith('its lease has expired')) fenced.push(`${name} after ${at}`);
+      if (code === 'NodeLeaseLost') fenced.push(`${name} after ${at}`);
     }
   }
   const dead = [...deaths].map(([what, count]) => `${what} ${count} times`);

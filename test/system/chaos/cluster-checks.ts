@@ -1,45 +1,24 @@
 /** What the peers themselves must agree on: one leader a term, one state, nobody dead that nobody killed. */
-import { readFileSync } from 'node:fs';
 import { statusOf } from '../../../src/cli/lab/peers.ts';
 import { isAlive } from '../../../src/cli/lab-state/state.ts';
 import type { Lab } from '../../support/lab.ts';
+import { readLog } from '../../support/log-lines.ts';
 
-interface LogLine {
-  level?: string;
-  node?: string;
-  term?: number;
-  msg?: string;
-}
-
-const leads = 'this peer leads';
-/** Words of the daemon for what must never happen. */
-const forbidden = [
-  'peers have different states',
-  'differs from that of the majority',
-  'consensus stopped: this peer takes no further part',
-];
-
-/** Lines of a peer's log that are JSON. */
-function linesOf(file: string): LogLine[] {
-  return readFileSync(file, 'utf8')
-    .split('\n')
-    .filter((line) => line.startsWith('{') && line.endsWith('}'))
-    .map((line) => JSON.parse(line) as LogLine);
-}
+/** Codes of the log lines for what must never happen. */
+const forbidden = ['StateSplit', 'StateDiverged', 'ConsensusStopped'];
 
 /** Tells who said in each term that it leads, and what nobody may say. `full`: peers whose disk was filled, who may stop for that. */
 export function checkLogs(lab: Lab, full: ReadonlySet<number>): { problems: string[]; terms: number } {
   const problems: string[] = [];
   const leaders = new Map<number, string>();
   for (const { number, name, logFile } of lab.state.peers) {
-    for (const { term, msg = '', level } of linesOf(logFile)) {
-      if (msg === leads && term !== undefined) {
+    for (const { term, code = '', msg } of readLog(logFile)) {
+      if (code === 'LeaderElected' && typeof term === 'number') {
         const other = leaders.get(term);
         if (other !== undefined && other !== name) problems.push(`${other} and ${name} both led term ${term}`);
         leaders.set(term, name);
       }
-      const dire = forbidden.some((words) => msg.includes(words)) && !full.has(number);
-      if (level === 'error' && dire) problems.push(`${name} says: ${msg}`);
+      if (forbidden.includes(code) && !full.has(number)) problems.push(`${name} logged: ${msg}`);
     }
   }
   return { problems, terms: leaders.size };

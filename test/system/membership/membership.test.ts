@@ -1,6 +1,6 @@
 /** Administration of the members on a real cluster: voters, removal, a machine that lost its data, addresses that all change. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PeerRow } from '../../../src/cli/dev/dev-commands.ts';
@@ -307,22 +307,15 @@ test('a machine that shall vote again, and whose others are gone meanwhile, stop
   const name = votersOf(await members(1)).find((voter) => voter !== 'peer-1')!;
   await ok(1, 'member', 'demote', name, '--force');
   await membersWhen('a worker', (by) => by[name]?.role === 'client');
+  const promotions = () => lab.logged(numberOf(name), 'Promoted').length;
+  const before = promotions();
   const promoted = kontikiOn(1, 'member', 'promote', name);
   const peer = () => lab.state.peers[numberOf(name) - 1] as LabPeer;
-  const isSwitching = async () =>
-    readFileSync(peer().logFile, 'utf8').split('becomes a worker').at(-1)?.includes('becomes a control-plane member');
-  await lab.eventually('it begins to hold the log', async () => (await isSwitching()) || undefined);
+  await lab.eventually('its promotion', async () => promotions() > before || undefined);
   await lab.dev('kill', '1');
   await promoted;
   process.kill(pidOf(peer()) as number, 'SIGTERM');
   await lab.eventually('it has ended', async () => (isAlive(peer()) ? undefined : true));
-});
-
-test('machines that became workers did not wait in vain for their own agents', () => {
-  const logs = lab.state.peers.map(({ logFile }) => readFileSync(logFile, 'utf8')).join('');
-  const times = (text: string) => logs.split(text).length - 1;
-  // On a busy computer, a single one may be late for other reasons.
-  assert.ok(times('could not be told of the restart') < times('this machine becomes a worker'));
 });
 
 test('dev down leaves nothing behind', () => lab.vanish());

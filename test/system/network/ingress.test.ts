@@ -36,8 +36,8 @@ const warnings: string[] = [];
 /** The password is secret, as for all users here. */
 const sha2OfSecret = '$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
 const portWarnings: string[] = [];
-const complaints: string[] = [];
-const logger: Logger = { ...silentLogger, warn: (fields, message) => complaints.push(`${message}: ${JSON.stringify(fields)}`) };
+const complaints: Record<string, unknown>[] = [];
+const logger: Logger = { ...silentLogger, warn: (fields) => complaints.push(fields) };
 let agent: { server: IngressServer; ports: MachinePorts; hostPorts: HostPorts; stop: () => Promise<void> };
 /** A balancer's, which says for whom it connects. */
 const balancerIp = '10.99.0.99';
@@ -333,7 +333,7 @@ test('each host shows its own certificate, a changed one at once, others the def
   );
   await askUntil('404 No Ingress or route has this host and path. by third', { host: 'a.safe.test', tls: true });
   assert.equal(
-    complaints.filter((one) => one.includes('refused a change')),
+    complaints.filter(({ code }) => code === 'HaproxyRejectedUpdate'),
     [],
   );
 });

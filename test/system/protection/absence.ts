@@ -1,10 +1,10 @@
 /** A machine that is killed or paused: how fast it is found dead, and alive again. */
-import { readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { nodes } from '../../../src/machinery/resources.ts';
 import type { Lab } from '../../support/lab.ts';
+import type { LogLine } from '../../support/log-lines.ts';
 
-interface Verdict {
+interface Verdict extends LogLine {
   to: string;
   silenceMs: number;
   monotonicMs: number;
@@ -19,7 +19,7 @@ export class Absence {
   readonly #lab: Lab;
   readonly #how: 'kill' | 'pause';
   readonly #others: number[];
-  /** The ends of the others' logs before it. */
+  /** How many verdicts each of the others had logged before. */
   readonly #offsets: Map<number, number>;
   readonly #startedMs = Date.now();
   #doneMs = 0;
@@ -31,7 +31,7 @@ export class Absence {
     this.#how = how;
     this.peer = peer;
     this.#others = [1, 2, 3].filter((other) => other !== peer);
-    this.#offsets = new Map(this.#others.map((other) => [other, this.#logOf(other).length]));
+    this.#offsets = new Map(this.#others.map((other) => [other, lab.logged(other, 'LivenessChanged').length]));
   }
 
   static async begin(lab: Lab, how: 'kill' | 'pause', peer: number): Promise<Absence> {
@@ -68,13 +68,8 @@ export class Absence {
     await this.#lab.ok(['wait', '--for=condition=Ready', `node/peer-${this.peer}`, '--timeout=180s']);
   }
 
-  #logOf(peer: number): string {
-    return readFileSync(this.#lab.state.peers[peer - 1]!.logFile, 'utf8');
-  }
-
   /** What the leader has said of machines since then. */
   #verdicts(): Verdict[] {
-    const lines = this.#logOf(this.#leader).slice(this.#offsets.get(this.#leader)).split('\n');
-    return lines.filter((line) => line.includes('the verdict on a machine changed')).map((line) => JSON.parse(line) as Verdict);
+    return this.#lab.logged(this.#leader, 'LivenessChanged').slice(this.#offsets.get(this.#leader)) as Verdict[];
   }
 }

@@ -2,7 +2,6 @@
  * Peers are killed, cut off and started again while clients write. Two promises are checked after each blow: no acknowledged
  * write is lost, and what should run runs again.
  */
-import { readFileSync } from 'node:fs';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
@@ -134,10 +133,11 @@ export function addBlows(test: Test, lab: Lab): void {
 
   test('it comes back with a difference that only the others can see: found by comparison, repaired, and no write is lost', async () => {
     const { peer } = killed;
-    const logOf = (each: number) => readFileSync(lab.state.peers[each - 1]!.logFile, 'utf8');
-    const toldBefore = new Map([1, 2, 3].map((each) => [each, logOf(each).length]));
-    const toldSince = (each: number) => logOf(each).slice(toldBefore.get(each));
-    const isFound = () => toldSince(peer).includes('differs from that of the majority');
+    const divergences = () => lab.logged(peer, 'StateDiverged').length;
+    const repairsOfOthers = () =>
+      [1, 2, 3].filter((each) => each !== peer).map((each) => lab.logged(each, 'StateCorrupt').length);
+    const before = { divergences: divergences(), repairsOfOthers: repairsOfOthers() };
+    const isFound = () => divergences() > before.divergences;
     await damageSettings(lab, peer, true);
     await lab.startPeer(String(peer));
     const colour = await colourAt(lab, peer).catch(String);
@@ -147,9 +147,7 @@ export function addBlows(test: Test, lab: Lab): void {
     await lab.eventually('the comparison', async () => isFound() || undefined);
     await lab.eventually('its colour', async () => (await colourAt(lab, peer)) === goodColour || undefined);
     await written.stop();
-    for (const other of [1, 2, 3].filter((each) => each !== peer)) {
-      assert.not.match(toldSince(other), 'the state of this peer is wrong');
-    }
+    assert.equal(repairsOfOthers(), before.repairsOfOthers);
     // Equal to the others from then on: what is written now arrives there too.
     await lab.ok(['patch', 'configmap', 'settings', '-p', '{"data":{"colour":"ultramarine"}}']);
     await lab.eventually('the new colour', async () => (await colourAt(lab, peer)) === 'ultramarine' || undefined);

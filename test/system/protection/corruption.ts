@@ -10,7 +10,7 @@ import type { Lab } from '../../support/lab.ts';
 
 export function addCorruptionTests(test: Test, lab: Lab): void {
   const dataDirOf = (peer: number) => lab.state.peers[peer - 1]!.dataDir;
-  const logOf = (peer: number) => readFileSync(lab.state.peers[peer - 1]!.logFile, 'utf8');
+  const replacedIdentities = (peer: number) => lab.logged(peer, 'IdentityReplaced').map(({ former }) => former);
   const identityOf = (peer: number) =>
     JSON.parse(readFileSync(pathsOf(dataDirOf(peer)).identity, 'utf8')) as { id: string; founder: boolean };
   const idOf = (peer: number) => identityOf(peer).id;
@@ -43,7 +43,7 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
     await lab.startPeer(String(peer));
     const member = await newVoter(peer, former, founder);
     assert.is(member.id, idOf(peer));
-    assert.match(logOf(peer), 'the log of this peer is damaged: it joins again under a new identity');
+    assert.ok(replacedIdentities(peer).includes(former));
     const aside = readdirSync(dataDirOf(peer)).filter((name) => name.startsWith('damaged-'));
     assert.is(aside.length, 1);
     const kept = join(dataDirOf(peer), aside[0]!, 'raft', file.slice(raft.length + 1));
@@ -61,7 +61,7 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
     for (const folder of [raft, store]) rmSync(folder, { recursive: true });
     await lab.startPeer(String(peer));
     await newVoter(peer, former, (peer % 3) + 1);
-    assert.match(logOf(peer), 'the log of this peer is lost');
+    assert.ok(replacedIdentities(peer).includes(former));
     assert.ok(existsSync(raft));
     await lab.ok(['get', 'configmap', 'after-the-damage'], { peer });
     await lab.ok(['wait', '--for=condition=Ready', 'node', '--all', '--timeout=180s']);

@@ -1,5 +1,4 @@
 /** What becomes of a follower that is killed or paused, and of its pod; and of one whose state has changed on its disk meanwhile. */
-import { readFileSync } from 'node:fs';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Lab } from '../../support/lab.ts';
@@ -32,9 +31,7 @@ export function addGossipTests(test: Test, lab: Lab): void {
     await damageSettings(lab, peer, false);
     await lab.startPeer(String(peer));
     assert.is(await colourAt(lab, peer), goodColour);
-    const log = readFileSync(lab.state.peers[peer - 1]!.logFile, 'utf8');
-    assert.match(log, 'the state of this peer is wrong');
-    assert.match(log, 'the state was replaced by a snapshot');
+    for (const code of ['StateCorrupt', 'StateRepaired']) assert.ok(lab.logged(peer, code).length > 0, code);
     await killed.isOver();
   });
 

@@ -1,5 +1,4 @@
 /** A leader that is hurt but not dead: paused for a while, or with a disk that has become slow. */
-import { readFileSync } from 'node:fs';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
@@ -51,8 +50,7 @@ export function addHurtLeaderTests(test: Test, lab: Lab): void {
   });
 
   test('paused: its agent noticed that the lease was over, and that it came back', async () => {
-    const logs = lab.state.peers.map(({ logFile }) => readFileSync(logFile, 'utf8'));
-    assert.ok(logs.some((log) => log.includes('its lease has expired')));
+    assert.ok([1, 2, 3].some((peer) => lab.logged(peer, 'NodeLeaseLost').length > 0));
     await lab.eventually('the event', async () => {
       const { items } = await lab.ask((client) => client.list(events, { fieldSelector: 'reason=NodeLeaseRegained' }));
       return items.length > 0 || undefined;
@@ -69,10 +67,7 @@ export function addHurtLeaderTests(test: Test, lab: Lab): void {
     const write = async (peer: number) => {
       await lab.createConfigMap(`slow-${++writes}`, peer);
     };
-    const handedOver = (peer: number) => {
-      const log = readFileSync(lab.state.peers[peer - 1]!.logFile, 'utf8');
-      return log.includes('the disk of this leader is slow: another voter takes over');
-    };
+    const handedOver = (peer: number) => lab.logged(peer, 'LeaderDiskSlow').length > 0;
 
     for (let round = 1; ; round++) {
       const old = await lab.leader();

@@ -2,7 +2,6 @@
  * What tutorials show of pods and their controllers, done with the stock kubectl on a cluster of three. The
  * cases run side by side, in namespaces of their own; every test then tells of one.
  */
-import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Deferred, deferred } from '../../../src/lib/deferred.ts';
@@ -43,7 +42,7 @@ test.before(async () => {
 for (const [index, one] of cases.entries()) test(one.title, () => (outcomes[index] as Deferred<void>).promise);
 
 test('no agent ended over all this, and dev down leaves nothing of it behind', async () => {
-  for (const { logFile } of lab.state.peers) assert.not.match(readFileSync(logFile, 'utf8'), 'the agent exited');
+  for (const { number } of lab.state.peers) assert.equal(lab.logged(number, 'AgentExited'), []);
   await registry.stop();
   await lab.vanish();
 });

@@ -84,7 +84,7 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
   identity.replacement = next;
   saveIdentity(paths, identity);
   logger.error(
-    { reason, former: identity.id, next: next.id },
+    { code: 'IdentityReplaced', reason, former: identity.id, next: next.id },
     'the log of this peer is damaged: it joins again under a new identity',
   );
   const endMs = clock.monotonicMs() + (options.patienceMs ?? patienceMs);

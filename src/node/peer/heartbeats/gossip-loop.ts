@@ -416,7 +416,7 @@ export class GossipLoop {
   #tell(changes: VerdictChange[]): void {
     const monotonicMs = Math.round(this.#context.clock.monotonicMs());
     for (const change of changes) {
-      this.#context.logger.info({ ...change, monotonicMs }, 'the verdict on a machine changed');
+      this.#context.logger.info({ code: 'LivenessChanged', ...change, monotonicMs }, 'the verdict on a machine changed');
       if (change.from === 'dead') this.#context.onRevived(change.peer);
     }
     if (changes.length === 0) return;

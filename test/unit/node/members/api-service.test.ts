@@ -9,7 +9,8 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import { endpointSlices } from '../../../../src/machinery/resources.ts';
 import { conflict } from '../../../../src/machinery/status.ts';
 import { pathsOf } from '../../../../src/node/config/config.ts';
-import { clientsLeft, leaveService, returnToService } from '../../../../src/node/members/api-service.ts';
+import type { NodePaths } from '../../../../src/node/config/paths.ts';
+import { announceDemotion, clientsLeft, leaveService, returnToService } from '../../../../src/node/members/api-service.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
@@ -62,22 +63,26 @@ test('two machines that stop at once both leave', async () => {
   assert.equal(await addresses(), ['10.0.0.1']);
 });
 
-test('clients have left when this machine and all others lead them elsewhere', async () => {
+/** Stand-ins for the agent and for the daemon, which answers for the other nodes. `asked` collects their requests. */
+async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'kontiki-left-'));
-  const paths = { ...pathsOf(folder), agentSocket: join(folder, 'agent'), leaseSocket: join(folder, 'lease') };
+  const inFolder = (name: string) => join(folder, name);
+  const paths = {
+    ...pathsOf(folder),
+    agentSocket: inFolder('agent'),
+    leaseSocket: inFolder('lease'),
+    awayFile: inFolder('away'),
+  };
   const asked: string[] = [];
-  const servers = [paths.agentSocket, paths.leaseSocket].map((path) =>
+  const servers = ['agent', 'lease'].map((name) =>
     createServer((request, response) => {
-      asked.push(`${path.slice(folder.length + 1)} ${request.url}`);
+      asked.push(`${name} ${request.url}`);
       response.end();
-    }).listen(path),
+    }).listen(inFolder(name)),
   );
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  await clientsLeft(paths, 17);
-  assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
   try {
-    await clientsLeft({ ...paths, agentSocket: join(folder, 'ended') }, 18);
-    assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
+    await Promise.all(servers.map((server) => once(server, 'listening')));
+    await use(paths, asked);
   } finally {
     for (const server of servers) {
       server.closeAllConnections();
@@ -85,6 +90,20 @@ test('clients have left when this machine and all others lead them elsewhere', a
     }
     rmSync(folder, { recursive: true });
   }
-});
+}
+
+test('clients have left when this machine and all others lead them elsewhere', () =>
+  withSockets(async (paths, asked) => {
+    await clientsLeft(paths, 17);
+    assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
+    await clientsLeft({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, 18);
+    assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
+  }));
+
+test('a demoted node waits for the other nodes, but not for its own agent, which gets no more updates', () =>
+  withSockets(async (paths, asked) => {
+    await announceDemotion(paths, new ManualClock(), async () => 17);
+    assert.equal(asked, ['lease /led/17']);
+  }));
 
 test.run();
