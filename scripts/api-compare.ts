@@ -1,5 +1,5 @@
 /**
- * `npm run api:compare -- FILE…` prints what differs between our API and that of a Kubernetes release. The files are the release's
+ * `npm run test:long -- api-compare FILE…` prints what differs between our API and that of a Kubernetes release. The files are the release's
  * documents, from api/openapi-spec and api/discovery of its source: OpenAPI v2, v3, aggregated discovery. data/api-exceptions.tsv lists the
  * differences that we want. Exits with 1 if there are others.
  */
@@ -22,7 +22,7 @@ function read(file: string): ApiDescription {
 
 const files = process.argv.slice(2);
 if (files.length === 0) {
-  console.error('Name documents of a Kubernetes release: npm run api:compare -- api/openapi-spec/swagger.json');
+  console.error('usage: npm run test:long -- api-compare FILE…, such as api/openapi-spec/swagger.json of Kubernetes');
   process.exit(2);
 }
 const forms = Map.groupBy(files.map(read), ({ form }) => form);

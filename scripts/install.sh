@@ -5,7 +5,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 fail() { echo "kontiki: $*" >&2; exit 1; }
-[ "$(uname -sm)" = "Linux x86_64" ] || fail "this needs Linux on x86_64; here it is $(uname -sm)"
+case $(uname -sm) in
+  'Linux x86_64' | 'Linux aarch64') ;;
+  *) fail "unsupported platform $(uname -sm): Linux on x86_64 or arm64 is required" ;;
+esac
 command -v npm >/dev/null || fail "npm is missing; install Node.js 20 or newer with npm"
 
 . scripts/debian-packages.sh
@@ -26,5 +29,6 @@ if [ ! -e "$stamp" ] || [ package-lock.json -nt "$stamp" ]; then
     echo "== installing npm packages"
     npm ci --no-progress --loglevel=error
   fi
-  touch "$stamp"
+  # The checkout may belong to another user.
+  [ ! -w node_modules ] || touch "$stamp"
 fi

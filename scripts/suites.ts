@@ -1,100 +1,121 @@
-/** The suites of `npm test`: a suite is a check, or a folder of uvu tests that run in a process of their own. */
-import { existsSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+/** Finds the test suites. A suite is a static check, or a directory of uvu tests that run in one process. */
+import { existsSync, globSync } from 'node:fs';
+import { longTestOf } from './long-tests.ts';
+
+/** Tier 1 is `check`, `unit` and `smoke`; tier 2 is `system`. The last two need root. */
+export type Kind = 'build' | 'check' | 'unit' | 'smoke' | 'system';
 
 export interface Suite {
   name: string;
+  kind: Kind;
   command: string[];
-  /** One that says nothing for longer has failed. Each test says something at its end. */
+  /** The test files that the command runs. */
+  files: string[];
+  /** A suite that prints nothing for longer has failed. Each test prints something at its end. */
   silentMinutesMax: number;
-  /** It only computes, and takes what the others leave of the processors (scripts/processors.ts). */
+  /** It is CPU-bound, and runs at low priority (scripts/processors.ts). */
   yields?: true;
 }
 
 const node = process.execPath;
-/** Far more than one test needs on a quiet machine, because busy ones are slow. */
-const silentMinutesMax = 10;
 
-/** The suites `agent` and `compose` are in both directories, so their paths name the directory. */
-function uvu(path: string): Suite {
-  const folder = ['', 'unit/', 'system/'].map((room) => `test/${room}${path}`).find((path) => existsSync(path));
-  if (!folder) throw new Error(`${path} is listed in scripts/suites.ts but is not in test/unit or test/system`);
-  return { name: basename(path), command: uvuOn(folder, '\\.test\\.ts$'), silentMinutesMax };
-}
-
-function uvuOn(folder: string, pattern: string): string[] {
-  const options = ['--disable-warning=ExperimentalWarning', '--import=./test/support/uvu-errors.ts'];
-  return [node, ...options, 'node_modules/uvu/bin.js', folder, pattern];
-}
-
-/** The suite for a path such as test/unit/lib/turns.test.ts. Undefined for anything else. */
-export function singleFile(path: string): Suite | undefined {
-  if (!path.endsWith('.test.ts') || !existsSync(path)) return undefined;
-  const command = uvuOn(dirname(path), `^${basename(path).replaceAll('.', '\\.')}$`);
-  return { name: path, command, silentMinutesMax };
-}
-
-/** Tests read what it makes: schemas, and programs to start. */
-export const build: Suite = { name: 'build', command: [node, 'scripts/build.ts'], silentMinutesMax: 3 };
+/** Tests read its output: schemas, and programs to start. */
+export const build: Suite = { name: 'build', kind: 'build', command: [node, 'scripts/build.ts'], files: [], silentMinutesMax: 3 };
 
 /**
- * Several checkers would each work out the types that they share: a third more processor time. It ends before it is worth to collect garbage, or
- * to write down what a next run may skip, unless there is a next run: `npm run check` has made the file then.
+ * Several checkers would each compute the types that they share: a third more CPU time. It ends before garbage collection pays off, and so
+ * does writing the incremental state, unless `npm run check` has left that file for a next run.
  */
 const tsc = [
   ...['env', 'GOGC=off', 'GOMEMLIMIT=2GiB', node, 'node_modules/typescript/bin/tsc', '--checkers', '1'],
   ...(existsSync('tsconfig.tsbuildinfo') ? ['-p'] : ['--incremental', 'false', '-p']),
 ];
 
-export const checks: Suite[] = [
-  { name: 'types', command: [...tsc, '.'], silentMinutesMax: 3, yields: true },
-  { name: 'page-types', command: [...tsc, 'src/ui'], silentMinutesMax: 3, yields: true },
-  { name: 'lint', command: ['node_modules/@biomejs/cli-linux-x64/biome', 'check', '.'], silentMinutesMax: 3, yields: true },
-  { name: 'tidy', command: [node, 'scripts/tidy.ts'], silentMinutesMax: 3, yields: true },
+const checks = Object.entries({
+  types: [...tsc, '.'],
+  'ui-types': [...tsc, 'src/ui'],
+  lint: [`node_modules/@biomejs/cli-linux-${process.arch}/biome`, 'check', '.'],
+  tidy: [node, 'scripts/tidy.ts'],
+}).map(([name, command]): Suite => ({ name, kind: 'check', command, files: [], silentMinutesMax: 3, yields: true }));
+
+/** A hint: suites start in this order, and those not listed follow. System suites that mostly wait come first, then the longest. */
+const order = [
+  ...['network', 'agent', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster', 'chaos']
+    .concat('tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery')
+    .map((name) => `test/system/${name}`),
+  ...['api', 'controllers', 'node', 'simulation', 'transport', 'agent', 'consensus', 'why', 'store', 'machinery']
+    .concat('scheduler', 'cli', 'lib')
+    .map((name) => `test/unit/${name}`),
 ];
+
+/** Its *.test.ts files test the planner of the long test, and need no cluster. */
+const unitTestsElsewhere = 'test/system/years';
+
+/** These serve no kubectl: the main thread can collect garbage alone, and seldom, which saves a tenth of their CPU time. */
+const withoutKubectl = ['agent', 'volumes', 'network', 'host', 'images'].map((name) => `test/system/${name}`);
+
+/** This suite mostly waits and would end last, so two processes share its files by their first letter. */
+const splitSuite = 'test/system/agent';
+
+export const isWithin = (path: string, directory: string): boolean => `${path}/`.startsWith(`${directory}/`);
+
+/** Undefined for a path outside both tiers. */
+export function kindOf(path: string): Kind | undefined {
+  if (isWithin(path, 'test/unit') || isWithin(path, unitTestsElsewhere)) return 'unit';
+  if (isWithin(path, 'test/smoke')) return 'smoke';
+  return isWithin(path, 'test/system') && !longTestOf(path) ? 'system' : undefined;
+}
 
 /**
- * V8's helper threads cost more processor time than they spare, and so does collecting garbage each time that a megabyte was used. Tests that
- * serve other programs keep the threads: kubectl gives up when it waits for long.
+ * V8's helper threads cost more CPU time than they save, and so does collecting garbage after each megabyte. Tests that serve other programs
+ * keep the threads: kubectl gives up when it waits for long.
  */
-const youngMemory = '--min-semi-space-size=16';
-const thrifty = ['--single-threaded', youngMemory];
-
-function ofComputing(name: string): Suite {
-  return { ...withOptions(uvu(name), thrifty), yields: true };
+function v8Options(directory: string, kind: Kind): string[] {
+  const youngGeneration = '--min-semi-space-size=16';
+  if (kind === 'unit') return ['--single-threaded', youngGeneration];
+  return withoutKubectl.some((one) => isWithin(directory, one)) ? ['--single-threaded-gc', youngGeneration] : [];
 }
 
-/** Options of Node.js. */
-function withOptions(suite: Suite, options: string[]): Suite {
-  return { ...suite, command: [node, ...options, ...suite.command.slice(1)] };
+/** The suite of those `files` below `directory` whose relative path matches `pattern`, as uvu selects them. */
+export function uvuSuite(name: string, kind: Kind, directory: string, pattern: string, files: readonly string[]): Suite {
+  const options = [
+    ...v8Options(directory, kind),
+    '--disable-warning=ExperimentalWarning',
+    '--import=./test/support/uvu-errors.ts',
+  ];
+  const matches = new RegExp(pattern, 'i');
+  return {
+    name,
+    kind,
+    command: [node, ...options, 'node_modules/uvu/bin.js', directory, pattern],
+    files: files.filter((file) => isWithin(file, directory) && matches.test(file.slice(directory.length + 1))),
+    // Far more than one test needs on an idle host, because busy ones are slow.
+    silentMinutesMax: 10,
+    ...(kind === 'unit' ? { yields: true } : {}),
+  };
 }
 
-/** These need neither root nor other programs. The longest come first. */
-export const computing: Suite[] = [
-  ...['api', 'controllers', 'node', 'simulation', 'transport', 'unit/agent', 'consensus', 'why', 'store', 'machinery'],
-  ...['scheduler', 'cli', 'lib', 'gossip', 'unit/scripts', 'cel', 'protocols', 'routing', 'unit/compose', 'ui', 'years'],
-].map(ofComputing);
+export const anyTestFile = '\\.test\\.ts$';
 
-/** These run programs or whole machines. Those that mostly wait come first, then the longest. */
-const ofMachines = [
-  ...['network', 'system/agent', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster'],
-  ...['chaos', 'tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery', 'system/compose'],
-];
-
-/** These serve no kubectl: the main thread can collect garbage alone, and seldom, which spares a tenth of their processor time. */
-const partsOfMachines = new Set(['system/agent', 'volumes', 'network', 'host', 'images']);
-
-export const machines: Suite[] = ofMachines.flatMap((path) => {
-  const suites = path === 'system/agent' ? halvesOf(path) : [uvu(path)];
-  return partsOfMachines.has(path) ? suites.map((suite) => withOptions(suite, ['--single-threaded-gc', youngMemory])) : suites;
-});
-
-/** Two processes share the files of a suite by the first letter, since it mostly waits and would be the last to end. */
-function halvesOf(path: string): Suite[] {
-  return ['[^m-z]', '[m-z]'].map((first) => ({
-    ...uvu(path),
-    command: uvuOn(`test/${path}`, `^${first}.*\\.test\\.ts$`),
-  }));
+function patternsOf(directory: string): string[] {
+  if (directory === splitSuite) return [`^[^m-z].*${anyTestFile}`, `^[m-z].*${anyTestFile}`];
+  // Subdirectories of a tier's root are suites of their own.
+  return directory.split('/').length === 2 ? [`^[^/]*${anyTestFile}`] : [anyTestFile];
 }
 
-export const suites = [build, ...checks, ...computing, ...machines];
+/** One suite for each directory of test/unit, test/smoke and test/system that has test files, in the order in which they start. */
+export function suitesOf(files: readonly string[]): Suite[] {
+  const rank = (directory: string) => (order.includes(directory) ? order.indexOf(directory) : order.length);
+  const directories = [...new Set(files.map((file) => file.split('/').slice(0, -1).slice(0, 3).join('/')))];
+  directories.sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
+  return (['system', 'smoke', 'unit'] as const).flatMap((kind) =>
+    directories
+      .filter((directory) => kindOf(directory) === kind)
+      .flatMap((directory) =>
+        patternsOf(directory).map((pattern) => uvuSuite(directory.slice('test/'.length), kind, directory, pattern, files)),
+      )
+      .filter((suite) => suite.files.length > 0),
+  );
+}
+
+export const suites: Suite[] = [build, ...checks, ...suitesOf(globSync('test/**/*.test.ts'))];

@@ -1,207 +1,137 @@
-/**
- * Runs the suites, side by side as far as the processors go, and ends with the line `N passed, N failed`. Arguments select suites by name, or
- * single files of tests; without any, all run. `unit` stands for all suites that only compute.
- */
-import { spawn } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+/** Runs the selected suites, in parallel as far as the CPUs allow, and ends with the line `N passed, N failed`. See `npm test -- --help`. */
+import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { resolve as pathOf } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hasRoom, ProcessorWatch } from './processors.ts';
-import { build, checks, computing, machines, type Suite, singleFile, suites } from './suites.ts';
+import { build, type Suite, suites } from './suites.ts';
+import { missingPrivilege, prepareHost, systemTestPackages } from './test-host.ts';
+import { type Outcome, runSuite, terminateSuites } from './test-process.ts';
+import { type Selection, select, UsageError, usage } from './test-selection.ts';
 
-/** Spares processor time in the thousands of processes that the tests start. */
-const thrift = {
-  /** Most of the compilation, and that of types away: a tenth of a machine's start, a quarter of a command's. */
-  NODE_COMPILE_CACHE: pathOf('node_modules/.cache/compile'),
-  /** The tests begin with a build, so the launcher need not look for changed sources: a tenth of a command's time. */
-  KONTIKI_BUILT: '1',
-  /** A third of kubectl's time: it need not collect garbage in the tenth of a second that it runs, and has nothing to do on a second processor. */
-  GOGC: '1600',
-  GOMAXPROCS: '1',
-};
-/** The time for a suite's process to end by itself after its last test. */
-const endMs = 30_000;
-/** The processors are watched for so long before a further suite starts. */
+/** CPU usage is sampled for this long before another suite starts. */
 const watchMs = 6_000;
 
-interface Outcome {
-  passed: number;
-  failed: number;
-  /** The output of each failed test; empty when all have passed. */
-  failures: string[];
-}
-
-/** The niceness of suites that yield. They get a third of what others get that want the same processor, so they go on in any case. */
-const nice = 5;
-
-/** Process groups of their own, which do not hear of a Ctrl-C in the terminal. */
-const underWay = new Set<number>();
-
-/** Linux may divide the processors among sessions first, and then a process's own priority counts only within its session. */
-function letOthersFirst(pid: number): void {
+function readSelection(): Selection {
   try {
-    writeFileSync(`/proc/${pid}/autogroup`, String(nice));
-  } catch {
-    // This one does not.
+    return select(process.argv.slice(2), suites);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    console.error(`${error.message}\nSee: npm test -- --help`);
+    process.exit(2);
   }
 }
 
-function run({ name, command, silentMinutesMax, yields }: Suite): Promise<Outcome> {
-  const [program, ...args] = (yields ? ['nice', '-n', String(nice), ...command] : command) as [string, ...string[]];
-  return new Promise((resolve) => {
-    let output = '';
-    let leftOpen: NodeJS.Timeout | undefined;
-    const child = spawn(program, args, {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      detached: true,
-      env: { ...thrift, ...process.env, FORCE_COLOR: '0' },
-    });
-    if (yields) letOthersFirst(child.pid as number);
-    const group = -(child.pid as number);
-    underWay.add(group);
-    let late = false;
-    const timer = setTimeout(() => {
-      late = true;
-      // Kills the suite's process group, including its children.
-      process.kill(group, 'SIGKILL');
-    }, silentMinutesMax * 60_000);
-    const take = (chunk: Buffer) => {
-      output += chunk;
-      timer.refresh();
-      // uvu's last line. Whoever is still there then tells what some test has left open, and ends (test/support/uvu-errors.ts).
-      if (/^ *Duration: .*ms/m.test(String(chunk))) leftOpen ??= setTimeout(() => child.kill('SIGTERM'), endMs);
-    };
-    child.stdout.on('data', take);
-    child.stderr.on('data', take);
-    child.on('close', (code) => {
-      underWay.delete(group);
-      clearTimeout(timer);
-      clearTimeout(leftOpen);
-      const leftovers = output.match(/^left open: .*$/m);
-      if (leftovers) console.log(`${name}: a test has ${leftovers[0]}`);
-      const outcome = read(output, code === 0 && !late);
-      if (outcome.failed > 0) {
-        process.stdout.write(`${output.trimEnd()}\n`);
-        if (outcome.failures.length === 0) outcome.failures.push(output.trimEnd().slice(-tailCharacters));
-        if (late) process.stdout.write(`${name} has said nothing for ${silentMinutesMax} minutes\n`);
-      }
-      resolve(outcome);
-    });
-  });
+const selection = readSelection();
+if (selection.help) {
+  console.log(usage);
+  process.exit();
 }
 
-/** Terminal colours, which uvu also prints to pipes. */
-const colours = new RegExp(`${String.fromCharCode(27)}\\[[0-9;]*m`, 'g');
+const needsCluster = ({ kind }: Suite) => kind === 'smoke' || kind === 'system';
 
-/** A failed test and the lines after it. */
-const failure = /^ *FAIL .*(?:\n.*){0,24}/gm;
-const tailCharacters = 2_000;
-
-/** Reads uvu's totals; a check counts as one test. A failed suite counts at least one failure, whatever it has printed. */
-function read(coloured: string, succeeded: boolean): Outcome {
-  const output = coloured.replace(colours, '');
-  const failures = output.match(failure) ?? [];
-  const totals = /Total:\s+(\d+)\s+Passed:\s+(\d+)/.exec(output);
-  if (!totals) return succeeded ? { passed: 1, failed: 0, failures } : { passed: 0, failed: 1, failures };
-  // uvu does not count skipped tests among all.
-  const [total, passed] = totals.slice(1).map(Number) as [number, number];
-  const failed = total - passed;
-  return { passed, failed: succeeded ? failed : Math.max(1, failed), failures };
+function isBuildCurrent(): boolean {
+  const builtMs = statSync('dist/main.js', { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  return globSync(['{src,cluster-config,data,scripts}/**', 'package*.json']).every((path) => statSync(path).mtimeMs <= builtMs);
 }
 
-const words = process.argv.slice(2);
-const files = words.flatMap((path) => singleFile(path) ?? []);
-const named = (word: string) =>
-  word === 'unit' ? [...checks, ...computing] : [...suites, ...files].filter(({ name }) => name === word);
-const unknown = words.filter((word) => named(word).length === 0);
-if (unknown.length > 0) {
-  const names = ['unit', ...suites.map((suite) => suite.name)].join(', ');
-  console.error(`no suite or file ${unknown.join(', ')}. Name files as test/unit/lib/turns.test.ts; the suites are: ${names}`);
-  process.exit(2);
-}
-// Tests read what the build makes: schemas, and programs to start.
-const wanted = new Set(words.length === 0 ? suites : [build, ...words.flatMap(named)]);
+/** A run of some unit tests reuses a current build. Other runs always build, since the version in it comes from git. */
+let isBuilt = selection.suites.length > 0 && selection.suites.every(({ kind }) => kind === 'unit') && isBuildCurrent();
+let waiting = [...(isBuilt ? [] : [build]), ...selection.suites];
+const results: (Outcome & { suite: Suite; seconds: number })[] = [];
+const skipNotes: string[] = [];
 
-const sum: Outcome = { passed: 0, failed: 0, failures: [] };
-const secondsOf = new Map<string, number>();
-
-let isBuilt = false;
-let areInstalled = false;
-/** scripts/test.sh installs Debian's packages meanwhile, and says so here when they are there. */
-const installed = text(process.stdin).then((said) => {
-  areInstalled = said.includes('installed');
-  if (areInstalled) return;
-  console.error("Debian's packages are missing: see above. Start the tests by `npm test`, which installs them.");
+function cannotRunCluster(reason: string): void {
+  if (selection.maySkipCluster) {
+    waiting = waiting.filter((suite) => !needsCluster(suite));
+    skipNotes.push(`skipped the smoke test (a three-node cluster): ${reason}`);
+    return;
+  }
+  console.error(`cannot run the selected tests, which need a cluster: ${reason}. Run them as root on a Debian host or VM.`);
+  console.log(`${total('passed')} passed, ${total('failed') + 1} failed`);
   process.exit(1);
-});
+}
+
+function total(field: 'passed' | 'failed' | 'skipped', of = results): number {
+  return of.reduce((sum, result) => sum + result[field], 0);
+}
+
+let isHostReady = false;
+/** Checks and unit tests run while this installs packages. */
+async function setUpHost(): Promise<void> {
+  if (waiting.some(needsCluster)) {
+    const packages = waiting.some(({ kind }) => kind === 'system') ? systemTestPackages : [];
+    const reason = missingPrivilege() ?? (await prepareHost(packages));
+    if (reason) cannotRunCluster(reason);
+  }
+  isHostReady = true;
+}
 
 /** Whether everything is there that a suite reads and starts. Checks read sources only. */
 function isPrepared(suite: Suite): boolean {
-  if (suite === build || checks.includes(suite)) return true;
-  return isBuilt && (areInstalled || !machines.includes(suite));
+  if (suite.kind === 'build' || suite.kind === 'check') return true;
+  return isBuilt && (isHostReady || !needsCluster(suite));
 }
 
-/**
- * Starts suites in this order, each as soon as the processors have room for it. Those that come later fill what is left beside the longer
- * ones.
- */
-async function runSideBySide(of: readonly Suite[]): Promise<void> {
-  const waiting = of.filter((suite) => wanted.has(suite));
+async function runAndReport(suite: Suite): Promise<void> {
+  const startedMs = performance.now();
+  const outcome = await runSuite(suite, { TEST_NAME: selection.namePattern });
+  const seconds = (performance.now() - startedMs) / 1000;
+  results.push({ ...outcome, suite, seconds });
+  if (suite === build) isBuilt = true;
+  const { passed, failed, skipped } = outcome;
+  const counts = `${String(passed).padStart(4)} passed${failed > 0 ? `, ${failed} failed` : ''}${skipped > 0 ? `, ${skipped} skipped` : ''}`;
+  console.log(`${failed === 0 ? 'ok  ' : 'FAIL'} ${suite.name.padEnd(18)} ${counts} (${seconds.toFixed(1)} s)`);
+}
+
+/** Starts the waiting suites in order, each as soon as there is spare CPU. Later ones fill what the longer ones leave. */
+async function runAll(): Promise<void> {
+  const hostReady = setUpHost();
   const running = new Map<Suite, Promise<void>>();
   const processors = new ProcessorWatch();
   while (waiting.length + running.size > 0) {
     const rivals = [...running.keys()];
     const free = processors.after(watchMs);
-    const isNext = (suite: Suite) => isPrepared(suite) && hasRoom(suite, rivals, free, availableParallelism());
-    const next = waiting.findIndex(isNext);
-    const [suite] = next < 0 ? [] : waiting.splice(next, 1);
+    const suite = waiting.find((one) => isPrepared(one) && hasRoom(one, rivals, free, availableParallelism()));
     if (suite) {
+      waiting.splice(waiting.indexOf(suite), 1);
       running.set(
         suite,
-        tell(suite).finally(() => running.delete(suite)),
+        runAndReport(suite).finally(() => running.delete(suite)),
       );
-      // What was free before does not count any more. One that yields takes nothing from the others.
+      // The sample is outdated now, unless the suite has low priority and so takes nothing from the others.
       if (!suite.yields) processors.begin();
     } else {
-      const changes = [...running.values(), ...(areInstalled ? [] : [installed])];
+      const changes = [...running.values(), ...(isHostReady ? [] : [hostReady])];
       await Promise.race([...changes, ...(waiting.length > 0 ? [delay(watchMs, undefined, { ref: false })] : [])]);
     }
   }
 }
 
-async function tell(suite: Suite): Promise<void> {
-  const startedMs = performance.now();
-  const { passed, failed, failures } = await run(suite);
-  sum.passed += passed;
-  sum.failed += failed;
-  sum.failures.push(...failures.map((text) => `${suite.name}: ${text}`));
-  secondsOf.set(suite.name, (performance.now() - startedMs) / 1000);
-  if (suite === build) isBuilt = true;
-  const seconds = secondsOf.get(suite.name)?.toFixed(1);
+function printTimes(idleCpus: number): void {
+  // Includes what scripts/test.sh has installed.
+  const minutes = (Date.now() / 1000 - Number(process.env.TESTS_BEGAN ?? performance.timeOrigin / 1000)) / 60;
+  const slowest = results.toSorted((a, b) => b.seconds - a.seconds).slice(0, 5);
+  const names = slowest.map(({ suite, seconds }) => `${suite.name} ${Math.round(seconds)} s`).join(', ');
   console.log(
-    `${failed === 0 ? 'ok  ' : 'FAIL'} ${suite.name.padEnd(12)} ${String(passed).padStart(4)} passed ${failed > 0 ? `${failed} failed ` : ''}(${seconds} s)`,
+    `${minutes.toFixed(1)} minutes, CPU ${Math.round((100 * idleCpus) / availableParallelism())}% idle; slowest: ${names}`,
   );
 }
 
-process.once('exit', () => {
-  for (const group of underWay) process.kill(group, 'SIGTERM');
-});
-// Ends by `exit`, too.
+process.once('exit', terminateSuites);
+// Exiting terminates the suites.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 const wholeRun = new ProcessorWatch();
-await runSideBySide([build, ...checks, ...machines, ...computing]);
-await installed;
-await runSideBySide(files);
+await runAll();
+const idleCpus = wholeRun.after(0)?.idle ?? 0;
+
 // Failures are repeated at the end, for readers of the last lines.
-for (const text of sum.failures) console.log(`\n${text}`);
-const slowest = [...secondsOf].sort(([, a], [, b]) => b - a).slice(0, 5);
-// With what scripts/test.sh has installed before.
-const minutes = (Date.now() / 1000 - Number(process.env.TESTS_BEGAN)) / 60;
-const { idle = 0 } = wholeRun.after(0) ?? {};
-console.log(
-  `${minutes.toFixed(1)} minutes, ${Math.round((100 * idle) / availableParallelism())}% of the processors idle; slowest: ${slowest.map(([name, seconds]) => `${name} ${Math.round(seconds)} s`).join(', ')}`,
-);
-console.log(`${sum.passed} passed, ${sum.failed} failed`);
-process.exitCode = sum.failed === 0 && sum.passed > 0 ? 0 : 1;
+for (const { suite, failures } of results) for (const text of failures) console.log(`\n${suite.name}: ${text}`);
+if (total('skipped') > 0) skipNotes.push(`skipped tests that need root or a program that is not installed: ${total('skipped')}`);
+for (const note of skipNotes) console.log(note);
+const selected = results.filter(({ suite }) => suite !== build);
+const ranNothing = selection.suites.length > 0 && total('passed', selected) + total('failed', selected) === 0;
+if (ranNothing) console.error(selection.namePattern ? `no test matches -t "${selection.namePattern}"` : 'no test ran');
+printTimes(idleCpus);
+const failed = total('failed') + (ranNothing ? 1 : 0);
+console.log(`${total('passed')} passed, ${failed} failed`);
+process.exitCode = failed === 0 && total('passed') > 0 ? 0 : 1;

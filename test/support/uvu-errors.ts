@@ -7,6 +7,11 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { flushCompileCache, registerHooks } from 'node:module';
 
 const changesOfRunner = [
+  // A suite without a selected test must not run its hooks, which may start a cluster.
+  [
+    'arr = only.length ? only : tests;',
+    'arr = globalThis.selectedTests(name, only.length ? only : tests); if (!arr) return [true, 0, 0, 0];',
+  ],
   ['\t} finally {\n', "\t} catch (err) {\n\t\terrors += format('hooks', err, name);\n\t} finally {\n"],
   [
     'for (hook of after) await hook(state);',
@@ -45,6 +50,15 @@ Object.assign(globalThis, {
     }
   },
 });
+
+/** `npm test -- -t PATTERN` sets TEST_NAME, which is matched against "SUITE: TEST". Undefined if the pattern matches no test of the suite. */
+function selectedTests(suite: string, tests: { name: string }[]): { name: string }[] | undefined {
+  if (!process.env.TEST_NAME) return tests;
+  const pattern = new RegExp(process.env.TEST_NAME);
+  const selected = tests.filter(({ name }) => pattern.test(name) || pattern.test(`${suite}: ${name}`));
+  return selected.length > 0 ? selected : undefined;
+}
+Object.assign(globalThis, { selectedTests });
 
 // Right before the first test. By itself Node.js keeps what it has compiled when it ends, and suites that start meanwhile do it again.
 let isKept = false;

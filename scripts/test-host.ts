@@ -1,0 +1,41 @@
+/** Prepares this host for tests that run a cluster, or finds out why it cannot run one. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { accessSync, constants, existsSync } from 'node:fs';
+
+/** Debian packages that tier 2 needs in addition to those of `npm start`. */
+export const systemTestPackages = [
+  ...['skopeo', 'nginx-light', 'docker-registry', 'python3-kubernetes', 'lxcfs', 'strace', 'xz-utils', 'bzip2', 'wireguard-go'],
+  ...['wireguard-tools', 'patchelf', 'podman', 'age', 'git', 'openssh-client', 'containernetworking-plugins', 'containerd'],
+  ...['chromium-headless-shell', 'btrfs-progs', 'xfsprogs', 'fish', 'tcsh'],
+];
+
+/** The error of a shell command in throwaway namespaces, if it fails. */
+function probe(script: string): string | undefined {
+  const args = ['--net', '--mount', '--pid', '--fork', 'sh', '-ec', script];
+  const { status, stderr, error } = spawnSync('unshare', args, { encoding: 'utf8', timeout: 60_000 });
+  return status === 0 ? undefined : (error?.message ?? stderr.trim());
+}
+
+/** The privilege that this process lacks for running a cluster, if any. Needs no package, so nothing is installed in vain. */
+export function missingPrivilege(): string | undefined {
+  if (process.getuid?.() !== 0) return 'not running as root';
+  const denied = probe('true');
+  if (denied !== undefined) return `cannot create namespaces (${denied})`;
+  const cgroups = existsSync('/sys/fs/cgroup/cgroup.controllers') ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
+  try {
+    accessSync(cgroups, constants.W_OK);
+    return undefined;
+  } catch (error) {
+    return `cannot create cgroups (${(error as Error).message})`;
+  }
+}
+
+/** Installs the packages of `npm start` and `extraPackages`. Resolves with the reason why a cluster still cannot run, if any. */
+export async function prepareHost(extraPackages: readonly string[]): Promise<string | undefined> {
+  const installer = spawn('bash', ['scripts/install.sh', '--debian', ...extraPackages], { stdio: ['ignore', 2, 2] });
+  const [status] = await once(installer, 'exit');
+  if (status !== 0) return 'failed to install the required Debian packages (see above)';
+  const failure = probe('ip link add a type veth peer name b; ip link add c type bridge; nft add table inet probe');
+  return failure === undefined ? undefined : `cannot use veth, bridges or nftables (${failure})`;
+}

@@ -1,0 +1,97 @@
+/** Turns the arguments of `npm test` into the suites to run. */
+import { basename, dirname, relative } from 'node:path';
+import { parseArgs } from 'node:util';
+import { longTestOf } from './long-tests.ts';
+import { anyTestFile, isWithin, type Kind, type Suite, uvuSuite } from './suites.ts';
+
+export const usage = `usage: npm test [-- SELECTION… [-t PATTERN]]
+
+Without a selection, runs tier 1: static checks, unit tests and, as root, the smoke test.
+
+  unit          static checks and unit tests
+  smoke         the smoke test: a three-node cluster (needs root)
+  system        tier 2, like npm run test:system (needs root)
+  all           both tiers (needs root)
+  SUITE         a check or a directory of test/unit or test/system: lint, consensus, system/agent
+  PATH          a test file or directory: test/unit/lib/turns.test.ts
+  -t PATTERN    only tests whose name matches this regular expression`;
+
+export class UsageError extends Error {}
+
+export interface Selection {
+  /** Without the build. */
+  suites: Suite[];
+  /** The smoke test is only implied, so a host that cannot run it skips it. What was selected by name must run. */
+  maySkipCluster: boolean;
+  namePattern: string | undefined;
+  help: boolean;
+}
+
+const tier1: Kind[] = ['check', 'unit', 'smoke'];
+const groups = new Map<string, Kind[]>([
+  ['unit', ['check', 'unit']],
+  ['smoke', ['smoke']],
+  ['system', ['system']],
+  ['all', [...tier1, 'system']],
+]);
+
+const options = {
+  'test-name': { type: 'string', short: 't' },
+  system: { type: 'boolean' },
+  help: { type: 'boolean', short: 'h' },
+} as const;
+
+function parse(args: string[]) {
+  try {
+    const parsed = parseArgs({ args, options, allowPositionals: true });
+    // Throws if the pattern is invalid.
+    new RegExp(parsed.values['test-name'] ?? '');
+    return parsed;
+  } catch (error) {
+    throw new UsageError((error as Error).message);
+  }
+}
+
+/** Whole suites where the path contains them, otherwise one suite for the file or subdirectory. */
+function suitesAt(path: string, suites: readonly Suite[]): Suite[] {
+  const touched = suites.filter(({ files }) => files.some((file) => isWithin(file, path)));
+  const [first] = touched;
+  if (!first || touched.every(({ files }) => files.every((file) => isWithin(file, path)))) return touched;
+  const files = touched.flatMap((suite) => suite.files);
+  if (!files.includes(path)) return [uvuSuite(path, first.kind, path, anyTestFile, files)];
+  return [uvuSuite(path, first.kind, dirname(path), `^${basename(path).replace(/[^\w-]/g, '\\$&')}$`, files)];
+}
+
+function suitesNamed(word: string, suites: readonly Suite[]): Suite[] {
+  const kinds = groups.get(word);
+  if (kinds) return suites.filter(({ kind }) => kinds.includes(kind));
+  const named = suites.filter(({ name }) => name === word || basename(name) === word);
+  return named.length > 0 ? named : suitesAt(relative('.', word), suites);
+}
+
+function unknown(word: string, suites: readonly Suite[]): UsageError {
+  const long = longTestOf(relative('.', word)) ?? longTestOf(`test/system/${word}`);
+  if (long) return new UsageError(`${word} belongs to a long test; run: npm run test:long -- ${long}`);
+  const names = [...new Set(suites.map(({ name }) => name))].sort().join(', ');
+  return new UsageError(`no suite or test file matches "${word}". Suites: ${names}`);
+}
+
+/** Throws UsageError. With `--system`, which `npm run test:system` passes, only tier 2 is searched. */
+export function select(args: string[], all: readonly Suite[]): Selection {
+  const { values, positionals: words } = parse(args);
+  const namePattern = values['test-name'];
+  const known = values.system ? all.filter(({ kind }) => kind === 'system') : all;
+  const found = words.flatMap((word) => {
+    const suites = suitesNamed(word, known);
+    if (suites.length === 0) throw unknown(word, known);
+    return suites;
+  });
+  const wanted = words.length > 0 ? found : known.filter(({ kind }) => values.system || tier1.includes(kind));
+  const ordered = new Set([...known.filter((suite) => wanted.includes(suite)), ...wanted]);
+  return {
+    suites: [...ordered].filter(({ kind }) => kind !== 'build' && (kind !== 'check' || namePattern === undefined)),
+    maySkipCluster: words.length === 0 && !values.system,
+    namePattern,
+    help: values.help === true,
+  };
+}

@@ -1,0 +1,59 @@
+import { spawnSync } from 'node:child_process';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { suites, suitesOf } from '../../../scripts/suites.ts';
+import { select, UsageError } from '../../../scripts/test-selection.ts';
+
+const files = ['unit/agent/a', 'unit/agent/deep/b', 'unit/lib/c', 'smoke/d', 'system/agent/e', 'system/agent/z', 'system/host/f'];
+const known = [...suites.filter(({ name }) => name === 'lint'), ...suitesOf(files.map((file) => `test/${file}.test.ts`))];
+const names = (...args: string[]) => select(args, known).suites.map(({ name }) => name);
+const filesOf = (...args: string[]) => select(args, known).suites.flatMap((suite) => suite.files);
+
+test('the two tiers are disjoint, and together are all', () => {
+  assert.equal(names(), ['lint', 'smoke', 'unit/agent', 'unit/lib']);
+  assert.equal(names('--system'), ['system/agent', 'system/agent', 'system/host']);
+  assert.equal(names('all').sort(), [...names(), ...names('system')].sort());
+  assert.equal(names('unit'), ['lint', 'unit/agent', 'unit/lib']);
+});
+
+test('only the default selection may skip the cluster', () => {
+  assert.is(select([], known).maySkipCluster, true);
+  for (const word of ['all', 'smoke', 'system', '--system', 'test/smoke']) assert.is(select([word], known).maySkipCluster, false);
+});
+
+test('suites are selected by name, directory or file', () => {
+  assert.equal(names('agent'), ['system/agent', 'system/agent', 'unit/agent']);
+  assert.equal(names('--system', 'host'), ['system/host']);
+  assert.equal(names('unit/lib', 'lib'), ['unit/lib']);
+  assert.equal(names('./test/unit/'), ['unit/agent', 'unit/lib']);
+  assert.equal(filesOf('test/unit/agent/deep'), ['test/unit/agent/deep/b.test.ts']);
+  assert.equal(filesOf('test/unit/agent/a.test.ts'), ['test/unit/agent/a.test.ts']);
+  assert.equal(names('unit', '-t', 'x'), ['unit/agent', 'unit/lib']);
+});
+
+test('a bad selection is refused with its cause', () => {
+  const refuses = (args: string[], message: RegExp) =>
+    assert.throws(
+      () => select(args, known),
+      (error: Error) => error instanceof UsageError && message.test(error.message),
+    );
+  refuses(['nothing'], /"nothing".*unit\/lib/);
+  refuses(['test/system/kernel/nfs.test.ts'], /test:long -- kernel/);
+  refuses(['-t', '('], /Invalid regular expression/);
+  refuses(['--fast'], /--fast/);
+});
+
+test('a name pattern runs only the tests that match it', () => {
+  const { command } = select(['test/unit/scripts/suites.test.ts'], suites).suites[0]!;
+  const totalOf = (pattern: string) => {
+    const { stdout } = spawnSync(command[0]!, command.slice(1), {
+      encoding: 'utf8',
+      env: { ...process.env, TEST_NAME: pattern },
+    });
+    return /Total: +(\d+)/.exec(stdout)?.[1];
+  };
+  assert.is(totalOf('^a new directory'), '1');
+  assert.is(totalOf('no such test'), '0');
+});
+
+test.run();
