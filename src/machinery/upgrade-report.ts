@@ -25,24 +25,24 @@ export interface UpgradeReport {
 }
 
 const troubles: Record<UpgradeTrouble['what'], (machine: string, detail: string) => string> = {
-  refused: (machine, detail) => `${machine} could not take it: ${detail}`,
-  returned: (machine) => `${machine} went back by itself, as it did not start or the cluster did not confirm it`,
-  stuck: (machine, detail) => `${machine} cannot go back: ${detail}`,
-  late: (machine) => `${machine} did not change in time`,
-  unready: (machine) => `${machine} was not ready with it`,
-  pods: (machine, detail) => `on ${machine} these pods were not ready any more, or started again: ${detail}`,
+  refused: (machine, detail) => `${machine} rejected the release: ${detail}`,
+  returned: (machine) => `${machine} rolled back automatically: the new version did not start, or the cluster did not confirm it`,
+  stuck: (machine, detail) => `${machine} cannot roll back: ${detail}`,
+  late: (machine) => `${machine} timed out switching versions`,
+  unready: (machine) => `${machine} did not become Ready on the new version`,
+  pods: (machine, detail) => `pods on ${machine} became unready or restarted: ${detail}`,
 };
 
 /** Nothing, once all machines have the version. */
 export function upgradeLines({ version, to, isPaused, endedMs, now, running, left, trouble }: UpgradeReport): string[] {
   const why = trouble ? [`  ${troubles[trouble.what](trouble.machine, trouble.detail ?? '')}`] : [];
   const hasEnded = endedMs !== undefined;
-  const state = isPaused ? '; paused: kontiki upgrade --resume' : now === undefined ? '' : `; ${now} changes now`;
+  const state = isPaused ? '; paused: run kontiki upgrade resume' : now === undefined ? '' : `; in progress on ${now}`;
   if (to === 'old') {
-    if (hasEnded) return trouble ? [`the upgrade to ${version} was undone`, ...why] : [];
-    const rest = left.length > 0 ? `; it still runs on ${listed(left)}` : '';
-    return [`the upgrade to ${version} is being undone${rest}${state}`, ...why];
+    if (hasEnded) return trouble ? [`the upgrade to ${version} was rolled back`, ...why] : [];
+    const rest = left.length > 0 ? `; the new version still runs on ${listed(left)}` : '';
+    return [`the upgrade to ${version} is being rolled back${rest}${state}`, ...why];
   }
   if (hasEnded) return [];
-  return [`upgrade to ${version}: ${running.length} of ${running.length + left.length} machines run it${state}`];
+  return [`upgrade to ${version}: ${running.length} of ${running.length + left.length} nodes upgraded${state}`];
 }

@@ -19,11 +19,11 @@ export const watchedObjectText = ({ namespace, name, revision }: WatchedObject):
 
 /** StatusError 400 for too many, and for other texts. */
 export function parseWatchedObjects(texts: readonly string[]): WatchedObject[] {
-  if (texts.length > watchedObjectsMax) throw badRequest(`a watch can name ${watchedObjectsMax} objects at most: use several`);
+  if (texts.length > watchedObjectsMax)
+    throw badRequest(`a watch can select at most ${watchedObjectsMax} objects: use several watches`);
   return texts.map((text) => {
     const [, namespace, name, revision] = /^([^/]+)\/([^/]+)\/(\d{1,15})$/.exec(text) ?? [];
-    if (!namespace || !name)
-      throw badRequest(`the object ${JSON.stringify(text)} is not given as NAMESPACE/NAME/RESOURCEVERSION`);
+    if (!namespace || !name) throw badRequest(`object ${JSON.stringify(text)} is not in the form NAMESPACE/NAME/RESOURCEVERSION`);
     return { namespace, name, revision: Number(revision) };
   });
 }

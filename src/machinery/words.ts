@@ -47,7 +47,7 @@ export function sinceText(time: string | number | null | undefined, nowMs: numbe
 }
 
 /** The cure for what the reason before it says. */
-export const solved = 'solve this (it is retried automatically)';
+export const solved = 'resolve this error (the operation is retried automatically)';
 
 /** The text without the point that a sentence of others may end with. */
 export const plain = (text: string) => text.trim().replace(/\.$/, '');

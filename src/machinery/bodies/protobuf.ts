@@ -27,12 +27,12 @@ export function* fieldsOf(bytes: Buffer): Generator<Wire> {
   const varint = (): bigint => {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
-      if (at >= bytes.length) throw malformed('it ends inside a number');
+      if (at >= bytes.length) throw malformed('truncated varint');
       const byte = bytes[at++]!;
       value |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) return BigInt.asUintN(64, value);
     }
-    throw malformed('a number is too long');
+    throw malformed('varint overflow');
   };
   while (at < bytes.length) {
     const tag = Number(varint() & 0xffffffffn);
@@ -45,14 +45,14 @@ export function* fieldsOf(bytes: Buffer): Generator<Wire> {
     }
     if (kind !== 1 && kind !== 2 && kind !== 5) throw malformed(`wire type ${kind}`);
     const length = kind === 2 ? Number(varint()) : kind === 1 ? 8 : 4;
-    if (length > bytes.length - at) throw malformed('it ends inside a field');
+    if (length > bytes.length - at) throw malformed('truncated field');
     yield { number, bytes: bytes.subarray(at, at + length), fixed: kind !== 2 };
     at += length;
   }
 }
 
 function runOf(wire: Wire): Buffer {
-  if (!('bytes' in wire) || wire.fixed) throw malformed(`field ${wire.number} is not a run of bytes`);
+  if (!('bytes' in wire) || wire.fixed) throw malformed(`field ${wire.number} is not length-delimited`);
   return wire.bytes;
 }
 

@@ -9,7 +9,7 @@ export function decodeText(bytes: Uint8Array): { text: string; problem?: string 
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const wide = wideEncoding(buffer);
   if (wide) {
-    if (buffer.length % 2 === 1) return { text: '', problem: 'the text is cut off: UTF-16 has two bytes for each unit' };
+    if (buffer.length % 2 === 1) return { text: '', problem: 'truncated UTF-16 input: odd number of bytes' };
     return { text: evenLines(new TextDecoder(wide).decode(buffer)) };
   }
   if (!isUtf8(buffer)) return { text: '', problem: misencoded(buffer) };

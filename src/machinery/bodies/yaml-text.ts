@@ -146,7 +146,7 @@ function noBreakSpace(text: string, firstLine: number): string | undefined {
   const found = /^(?:[^\n\r\u2028\u2029#"']*:)?[ ]*\u00a0/m.exec(text);
   if (!found) return undefined;
   const line = firstLine - 1 + text.slice(0, found.index).split('\n').length;
-  return `line ${line}: a no-break space (U+00A0) stands where a space is needed`;
+  return `line ${line}: found a no-break space (U+00A0); replace it with a normal space`;
 }
 
 /** Known mistakes in the words of the reference implementation's parser, which counts lines from one where it names them. */
@@ -220,7 +220,7 @@ function compose(
   });
   const documents = composer.compose(tokensOf(new Parser(lines.addNewLine), lines), true, source.length);
   const first = documents.next();
-  if (first.done) throw new Error('the YAML library made no document');
+  if (first.done) throw new Error('the YAML parser returned no document');
   const second = documents.next();
   return { document: first.value, nextAt: second.done ? undefined : second.value.range[0], lines };
 }
@@ -289,7 +289,8 @@ function prepareScalar(node: Scalar, { unquoted, lines }: Preparation): void {
   if (typeof value === 'number' && !Number.isFinite(value)) {
     // Too large for a number, such as the short hash 12e4567, or a point alone, which the library takes for one: text.
     if (/\d/.test(source) || !/[a-z]/i.test(source)) node.value = source;
-    else throw new YamlComplaint(`yaml: line ${lines.linePos(node.range?.[0] ?? 0).line}: JSON has no number ${source}`);
+    else
+      throw new YamlComplaint(`yaml: line ${lines.linePos(node.range?.[0] ?? 0).line}: ${source} cannot be represented in JSON`);
     return;
   }
   if (unquoted && (typeof value === 'number' || typeof value === 'boolean')) node.value = new Unquoted(value, source);

@@ -104,8 +104,7 @@ export class EventRecorder {
       return;
     }
     if (this.#queued.size >= queuedMax) {
-      if (this.#dropped++ === 0)
-        logger.warn({ reason, name, namespace }, 'too many events are waiting: this one and others are dropped');
+      if (this.#dropped++ === 0) logger.warn({ reason, name, namespace }, 'event queue is full, dropping events');
       return;
     }
     this.#queued.set(key, {
@@ -138,7 +137,7 @@ export class EventRecorder {
       if (this.#queued.size > 0) await this.#giveWay(this.#options.clock.monotonicMs() - startMs);
     }
     this.#sending = undefined;
-    if (this.#dropped > 0) this.#options.logger.warn({ dropped: this.#dropped }, 'there is room for events again');
+    if (this.#dropped > 0) this.#options.logger.warn({ dropped: this.#dropped }, 'event queue is accepting events again');
     this.#dropped = 0;
   }
 
@@ -163,7 +162,7 @@ export class EventRecorder {
           // The object's namespace may be in deletion; then nobody can read the event either.
           logger.debug(
             { reason: occurrence.reason, name: occurrence.about.metadata.name, error },
-            'an event could not be written and is dropped',
+            'failed to write event, dropping it',
           );
           return;
         }

@@ -194,7 +194,7 @@ function openConnection(options: HttpClientOptions): Connection {
           servername: options.servername,
           rejectUnauthorized: options.rejectUnauthorized,
         };
-  const unreachable = (error: unknown) => serviceUnavailable(`the API server cannot be reached: ${errorMessage(error)}`);
+  const unreachable = (error: unknown) => serviceUnavailable(`the API server is unreachable: ${errorMessage(error)}`);
 
   const send = async (what: Ask): Promise<http.IncomingMessage> =>
     sendAs(what, remote?.credentials && (await remote.credentials()));
@@ -225,7 +225,7 @@ function openConnection(options: HttpClientOptions): Connection {
       const onAbort = () => outgoing.destroy(new Error('aborted'));
       signal?.addEventListener('abort', onAbort, { once: true });
       outgoing.on('close', () => signal?.removeEventListener('abort', onAbort));
-      outgoing.on('timeout', () => outgoing.destroy(new Error('no answer in time')));
+      outgoing.on('timeout', () => outgoing.destroy(new Error('request timed out')));
       outgoing.on('response', (response) => {
         options.onAnswer?.(what.method, response.statusCode ?? 0, (performance.now() - beganMs) / 1_000);
         resolve(response);
@@ -251,7 +251,7 @@ function openConnection(options: HttpClientOptions): Connection {
     try {
       for await (const chunk of response as AsyncIterable<Buffer>) {
         size += chunk.length;
-        if (size > answerBytesMax) throw new Error(`the answer is longer than ${answerBytesMax} bytes`);
+        if (size > answerBytesMax) throw new Error(`the response exceeds ${answerBytesMax} bytes`);
         chunks.push(chunk);
       }
     } catch (error) {
@@ -275,7 +275,7 @@ function openConnection(options: HttpClientOptions): Connection {
       try {
         return readJson(body);
       } catch (error) {
-        throw internalError(`the answer to ${what.method} ${what.path} is not JSON: ${errorMessage(error)}`);
+        throw internalError(`the response to ${what.method} ${what.path} is not JSON: ${errorMessage(error)}`);
       }
     },
     close: () => agent.destroy(),
@@ -304,7 +304,7 @@ async function* watchEvents<T extends KubeObject>(
   } catch (error) {
     if (signal.aborted) throw signal.reason;
     if (error instanceof StatusError) throw error;
-    throw serviceUnavailable(`the watch of ${resource.resource} broke: ${errorMessage(error)}`);
+    throw serviceUnavailable(`watch of ${resource.resource} failed: ${errorMessage(error)}`);
   } finally {
     response.destroy();
   }
@@ -327,7 +327,7 @@ async function* lines(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     if (start === chunk.length) continue;
     parts.push(chunk.subarray(start));
     size += chunk.length - start;
-    if (size > eventBytesMax) throw new Error(`one event is longer than ${eventBytesMax} bytes`);
+    if (size > eventBytesMax) throw new Error(`watch event exceeds ${eventBytesMax} bytes`);
   }
 }
 
@@ -338,5 +338,9 @@ function statusOf(code: number, body: string): StatusError {
   } catch {
     // The response is not from an API server but, for example, from a proxy; its text becomes the message.
   }
-  return failure(code, reasons[code] ?? 'InternalError', body.slice(0, 1024).trim() || `the server answered ${code}`);
+  return failure(
+    code,
+    reasons[code] ?? 'InternalError',
+    body.slice(0, 1024).trim() || `the server responded with status ${code}`,
+  );
 }

@@ -102,7 +102,7 @@ export class Informer<T extends KubeObject> {
         listener(change);
       } catch (error) {
         // An error in one listener must not affect the others.
-        this.#options.logger.error({ resource: this.#options.resource.resource, error }, 'a listener failed');
+        this.#options.logger.error({ resource: this.#options.resource.resource, error }, 'informer event handler failed');
       }
     }
   }

@@ -118,7 +118,7 @@ export class ObjectCopy<T extends KubeObject> {
   renew(): Promise<void> {
     this.#renewal ??= deferred<void>();
     this.#version = undefined;
-    this.#round.abort(new Error('the copy is renewed'));
+    this.#round.abort(new Error('the informer cache is resyncing'));
     return this.#renewal.promise;
   }
 

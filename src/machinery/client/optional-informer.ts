@@ -57,7 +57,7 @@ export class OptionalInformer<T extends KubeObject> {
       } catch (error) {
         if (signal.aborted) break;
         if (!isReason(error, 'NotFound')) {
-          logger.warn({ resource: resource.resource, error }, 'objects of a user-defined kind cannot be read; trying again');
+          logger.warn({ resource: resource.resource, error }, 'failed to list custom resources, retrying');
         } else if (!this.isKnown) {
           this.isKnown = true;
           onChange();

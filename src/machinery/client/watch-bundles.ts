@@ -109,7 +109,7 @@ export class WatchBundles<T extends KubeObject> {
         await this.#follow(request, members);
       } catch (error) {
         if (signal.aborted) return;
-        logger.debug({ resource: resource.resource, error }, 'a bundle of watches has ended');
+        logger.debug({ resource: resource.resource, error }, 'multiplexed watch closed');
         if (!(error instanceof StatusError && passingCodes.includes(error.code))) return dissolve(request, members, error);
       }
       pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : Math.min(2 * pauseMs, retryMsMax);

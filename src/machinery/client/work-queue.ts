@@ -178,8 +178,8 @@ export class WorkQueue {
         this.forget(key);
       } else if (!signal.aborted) {
         // A conflict with another writer is normal with optimistic concurrency, so it is not logged.
-        if (isReason(error, 'Conflict')) logger.debug({ key, error }, 'conflict, trying again');
-        else logger.warn({ key, error }, 'failed, trying again');
+        if (isReason(error, 'Conflict')) logger.debug({ key, error }, 'conflict, retrying');
+        else logger.warn({ key, error }, 'sync failed, retrying');
         this.retry(key);
       }
     } finally {

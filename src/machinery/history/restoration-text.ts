@@ -49,10 +49,11 @@ export function clashText({ object, reason, value, holder }: Clash): string {
   const name = holder && `${holder.kind} ${holder.namespace ? `${holder.namespace}/` : ''}${holder.name}`;
   if (reason === 'deletion') return `${object} is being deleted: wait until it is gone`;
   if (reason === 'volume')
-    return `${object} cannot get its data back now: ${value} is down, or still moving it to the trash; try again when the node is ready`;
-  if (reason === 'owner') return `${object} belongs to ${name ?? 'another object'} now, which may change it again`;
-  if (reason === 'path') return `${object} gets no requests for ${value}: ${name ?? 'another Ingress'} serves it and is older`;
-  return `${object} cannot have its node port ${value}: ${name ?? 'another Service'} has it now`;
+    return `cannot restore the data of ${object} yet: ${value} is down or is still moving it to the trash; retry when the node is Ready`;
+  if (reason === 'owner') return `${object} is now owned by ${name ?? 'another object'}, which may overwrite it`;
+  if (reason === 'path')
+    return `${object} will receive no requests for ${value}: ${name ?? 'another Ingress'} is older and takes precedence`;
+  return `${object} cannot use node port ${value}: it is now allocated to ${name ?? 'another Service'}`;
 }
 
 /** `1200 configmaps, 3 secrets`, the most first. */
@@ -67,16 +68,16 @@ export function countedKinds(steps: readonly { title: string }[]): string {
 }
 
 export function failureText(failure: RestorationFailure): string {
-  if (failure.reason === 'Changed') return 'something has changed since: look again what would be written now';
-  return failure.object ? `${failure.object} is refused: ${failure.message}` : failure.message;
+  if (failure.reason === 'Changed') return 'objects have changed since the restore was planned: review the new plan and retry';
+  return failure.object ? `${failure.object} was rejected: ${failure.message}` : failure.message;
 }
 
 /** How far it is, or how it ended. `name`: what the object is called; `it` where its name stands beside. */
 export function runText({ object, state, written, steps, failure, left = [] }: RestorationRun, name = object): string {
-  if (state === 'done') return `${name} is as it was`;
-  if (state === 'running') return `${written} of ${steps} objects are written`;
+  if (state === 'done') return `${name} was restored`;
+  if (state === 'running') return `${written} of ${steps} objects restored`;
   if (state === 'interrupted')
-    return `this was interrupted, and at least ${written} of ${steps} objects are written: bring ${name} back again to write the rest`;
-  const outcome = left.length === 0 ? 'nothing was changed' : `these stay changed: ${left.join(', ')}`;
+    return `the restore was interrupted after at least ${written} of ${steps} objects: restore ${name} again to finish`;
+  const outcome = left.length === 0 ? 'nothing was changed' : `not rolled back: ${left.join(', ')}`;
   return `${failure ? `${failureText(failure)}; ` : ''}${outcome}`;
 }

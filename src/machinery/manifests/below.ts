@@ -42,7 +42,7 @@ export function contentsBelow(files: Files, folder: string): Contents {
   };
   const walk = (directory: string): Manifest[] => {
     const names = files.list(directory);
-    if (!names) throw new ManifestMistake({ file: directory || 'the top folder' }, 'there is no such folder');
+    if (!names) throw new ManifestMistake({ file: directory || 'the root directory' }, 'no such directory');
     if (kustomizationIn(files, directory) !== undefined) return kustomized({ ...files, read }, directory);
     return names.toSorted().flatMap((name) => {
       const path = directory === '' ? name : `${directory}/${name}`;

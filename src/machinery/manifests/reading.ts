@@ -53,15 +53,14 @@ function objectsIn({ text, line }: Document, file: string): Manifest[] {
   }
   const { value, place, duplicates, more } = read;
   if (duplicates[0] !== undefined) throw new ManifestMistake({ file }, duplicates[0]);
-  if (more)
-    throw new ManifestMistake({ file, line }, 'a document ends here and another one follows: separate them by a line ---');
+  if (more) throw new ManifestMistake({ file, line }, 'missing document separator: put a --- line between the documents');
   return value === null || value === undefined ? [] : itemsOf(value, place!, file);
 }
 
 function itemsOf(value: unknown, place: YamlPlace, file: string): Manifest[] {
   const line = firstLineOf(value, place);
   const refuse = (why: string) => new ManifestMistake({ file, line }, why);
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw refuse('this is no object of Kubernetes');
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw refuse('not a Kubernetes object');
   const { apiVersion, kind, items, metadata } = value as Record<string, unknown>;
   if (typeof kind !== 'string' || kind === '') throw refuse('this object has no kind');
   if (typeof apiVersion !== 'string' || apiVersion === '') throw refuse(`this ${kind} has no apiVersion`);

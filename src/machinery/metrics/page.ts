@@ -13,11 +13,11 @@ import {
 export function metricsPage(): string {
   return `# Metrics
 
-[Monitoring](../user/monitoring.md) shows how Prometheus finds them. A scrape of 100 pods with one container each takes about 80 ms of processor time (2 shared cores, busy, cgroup v1) and 80 KB on the network. Nothing is measured between scrapes.
+[Monitoring](../user/monitoring.md) shows how to scrape these metrics with Prometheus. A scrape of 100 pods with one container each takes about 80 ms of CPU time (2 shared cores, busy, cgroup v1) and 80 KB on the network. Nothing is measured between scrapes.
 
 ## Port 6443
 
-The API of each machine tells about its daemon.
+The API server of each node serves the metrics of its daemon.
 
 ### \`/metrics\`
 
@@ -25,13 +25,13 @@ ${tableOf(apiMetrics)}
 
 ### \`/metrics/slis\`
 
-Also at port 10250.
+Also served on port 10250.
 
 ${tableOf(healthMetrics)}
 
 ## Port 10250
 
-The agent of each machine tells about the machine and its pods. \`agent.kubeletPort\` changes the port. The same paths are in the API, below \`/api/v1/nodes/NAME/proxy\`.
+The agent of each node serves node and pod metrics. \`agent.kubeletPort\` changes the port. The API server proxies the same paths under \`/api/v1/nodes/NAME/proxy\`.
 
 ### \`/metrics\`
 
@@ -39,13 +39,13 @@ ${tableOf(kubeletMetrics)}
 
 ### \`/metrics/cadvisor\`
 
-Series with \`container\` are about one container, those without \`image\` about a whole pod. \`image="kontiki/sandbox"\` marks the pod's network, and \`id="/"\` the machine.
+Series with \`container\` describe one container; those without \`image\` describe a whole pod. \`image="kontiki/sandbox"\` marks the pod's network, and \`id="/"\` the node.
 
 ${tableOf(containerMetrics)}
 
 ### \`/metrics/resource\`
 
-For metrics servers.
+The resource metrics that metrics-server scrapes.
 
 ${tableOf(resourceMetrics)}
 
@@ -55,7 +55,7 @@ ${tableOf(probeMetrics)}
 
 ### \`/metrics/dns\`
 
-Also at port 9153 of the cluster's DNS address.
+Also served on port 9153 of the cluster DNS IP address.
 
 ${tableOf(dnsMetrics)}
 
@@ -69,5 +69,5 @@ function tableOf(metrics: Readonly<Record<string, Metric>>): string {
   const rows = Object.values(metrics).map(
     ({ name, type, labelNames, help }) => `| \`${name}\` | ${type} | ${labelNames.join(', ')} | ${help} |`,
   );
-  return ['| metric | type | labels | what |', '|---|---|---|---|', ...rows].join('\n');
+  return ['| metric | type | labels | description |', '|---|---|---|---|', ...rows].join('\n');
 }

@@ -10,11 +10,11 @@ export const leadsTo = ({ ports }: EndpointSlice, { name = '' }: ServicePort) =>
 export function otherName({ port, name }: ServicePort, slices: readonly EndpointSlice[]): { why: string; cure: string } {
   const found = [...new Set(slices.flatMap(({ ports }) => (ports ?? []).map((each) => each.name ?? '')))];
   const [first = ''] = found;
-  const own = name ? `is called ${name}` : 'has no name';
+  const own = name ? `is named ${name}` : 'has no name';
   const names = found.filter(Boolean);
-  const others = names.length === 0 ? 'has none' : `is called ${names.join(' or ')}`;
+  const others = names.length === 0 ? 'has none' : `is named ${names.join(' or ')}`;
   return {
-    why: `port ${port} ${own}, but the port of its endpoints ${others}; the two names must be equal`,
-    cure: first ? `call port ${port} ${first}` : `take the name from port ${port}`,
+    why: `port ${port} ${own}, but its endpoint port ${others}; the names must match`,
+    cure: first ? `set the name of port ${port} to ${first}` : `remove the name from port ${port}`,
   };
 }

@@ -44,7 +44,7 @@ export const isListChange = (object: KubeObject): object is ListChange => 'since
 export function changedObject(before: KubeObject | undefined, { since, ...change }: ListChange): KubeObject {
   const had = before ? listOf(before) : [];
   const follows = before?.metadata.resourceVersion === since.resourceVersion && had.length === since.length;
-  assert(follows, `the change of ${change.metadata.name} follows a version that is not known`);
+  assert(follows, `the update of ${change.metadata.name} is based on an unknown version`);
   const items = listOf(change).flatMap((item) => (isKept(item) ? had.slice(...item) : item));
   return withList(change, items);
 }

@@ -125,14 +125,14 @@ export function takenAt(port: Port, machines: readonly Node[], pods: readonly Po
     if (pod) return { machine, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
     if (!isTaken(machine, port)) return [];
     const isTunnel = port.protocol === 'UDP' && tunnelPortsOf(machine).includes(port.port);
-    return { machine, by: isTunnel ? "The pod network's tunnel" : 'Another program' };
+    return { machine, by: isTunnel ? 'The pod network tunnel' : 'Another process' };
   });
   const [first] = taken;
   if (!first) return undefined;
   const where = [...Map.groupBy(taken, ({ by }) => by)].map(
-    ([by, held]) => `${by} has the port ${portText(port)} on ${listed(held.map(({ machine }) => machine.metadata.name))}`,
+    ([by, held]) => `${by} is using port ${portText(port)} on ${listed(held.map(({ machine }) => machine.metadata.name))}`,
   );
-  const message = `${where.slice(0, 3).join('. ')}${where.length > 3 ? `. So it is on ${where.length - 3} other machines` : ''}`;
+  const message = `${where.slice(0, 3).join('. ')}${where.length > 3 ? `. The port is also in use on ${where.length - 3} other nodes` : ''}`;
   return {
     reason: 'PortUnavailable',
     message,

@@ -17,39 +17,39 @@ function segment(name: string, description: string): JsonObject {
   return { name, in: 'path', required: true, description, schema: { type: 'string', uniqueItems: true } };
 }
 
-const pretty = query('pretty', 'string', 'Print the answer with indentation when "true".');
+const pretty = query('pretty', 'string', 'If "true", pretty-print the response.');
 const namespaceSegment = segment('namespace', 'The namespace of the objects.');
 const nameSegment = segment('name', 'The name of the object.');
-const dryRun = query('dryRun', 'string', 'With "All" everything is checked and nothing is stored.');
+const dryRun = query('dryRun', 'string', 'With "All", the request is validated but not persisted.');
 const writeParameters = [
   dryRun,
-  query('fieldManager', 'string', 'The name of the program or person that makes this change, at most 128 printable characters.'),
+  query('fieldManager', 'string', 'The name of the client or user that makes this change, at most 128 printable characters.'),
   query(
     'fieldValidation',
     'string',
-    'What to do with unknown and duplicate fields: "Ignore", "Warn" (the default) or "Strict" (refuse).',
+    'How to handle unknown and duplicate fields: "Ignore", "Warn" (the default) or "Strict" (reject).',
   ),
 ];
 const listParameters = [
   query('allowWatchBookmarks', 'boolean', 'Send bookmarks, which only carry a resource version, among the events of a watch.'),
-  query('continue', 'string', 'The token of the previous page of a list.'),
+  query('continue', 'string', 'The continue token from the previous page of a list.'),
   query('fieldSelector', 'string', 'Restricts the list to objects with these fields.'),
   query('labelSelector', 'string', 'Restricts the list to objects with these labels.'),
-  query('limit', 'integer', 'The greatest number of objects in one page.'),
-  query('resourceVersion', 'string', 'How recent the answer must be.'),
-  query('resourceVersionMatch', 'string', 'How resourceVersion is meant: "Exact" or "NotOlderThan".'),
-  query('sendInitialEvents', 'boolean', 'Begin a watch with the objects that exist.'),
-  query('timeoutSeconds', 'integer', 'How long the call may take.'),
-  query('watch', 'boolean', 'Send changes as they happen instead of a list.'),
+  query('limit', 'integer', 'The maximum number of objects in one page.'),
+  query('resourceVersion', 'string', 'The resource version from which the request may be served.'),
+  query('resourceVersionMatch', 'string', 'How resourceVersion is applied: "Exact" or "NotOlderThan".'),
+  query('sendInitialEvents', 'boolean', 'Begin a watch with events for the existing objects.'),
+  query('timeoutSeconds', 'integer', 'The timeout of the request, in seconds.'),
+  query('watch', 'boolean', 'Stream changes instead of returning a list.'),
 ];
 const patchParameters = [
   ...writeParameters,
-  query('force', 'boolean', 'With apply: take over the fields that others own and that this patch would change.'),
+  query('force', 'boolean', 'With server-side apply: take ownership of conflicting fields.'),
 ];
 const deleteParameters = [
   dryRun,
-  query('gracePeriodSeconds', 'integer', 'Seconds until the object is removed.'),
-  query('propagationPolicy', 'string', 'What becomes of dependents: "Orphan", "Background" or "Foreground".'),
+  query('gracePeriodSeconds', 'integer', 'The grace period before the object is deleted, in seconds.'),
+  query('propagationPolicy', 'string', 'How dependents are garbage collected: "Orphan", "Background" or "Foreground".'),
 ];
 
 /** What all operations on a kind at a version need. */

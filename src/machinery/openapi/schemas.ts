@@ -22,21 +22,21 @@ const prefixes: Record<string, string> = {
 const namedValues: Record<string, { name: string; schema: JsonObject }> = {
   time: {
     name: `${machinery}.apis.meta.v1.Time`,
-    schema: { type: 'string', format: 'date-time', description: 'A time in the form of RFC 3339, to the second.' },
+    schema: { type: 'string', format: 'date-time', description: 'An RFC 3339 timestamp with second precision.' },
   },
   microtime: {
     name: `${machinery}.apis.meta.v1.MicroTime`,
-    schema: { type: 'string', format: 'date-time', description: 'A time in the form of RFC 3339, to the microsecond.' },
+    schema: { type: 'string', format: 'date-time', description: 'An RFC 3339 timestamp with microsecond precision.' },
   },
   duration: {
     name: `${machinery}.apis.meta.v1.Duration`,
-    schema: { type: 'string', description: 'A length of time such as 1m30s.' },
+    schema: { type: 'string', description: 'A duration such as 1m30s.' },
   },
   quantity: {
     name: `${machinery}.api.resource.Quantity`,
     schema: {
       oneOf: [{ type: 'string' }, { type: 'number' }],
-      description: 'An amount with an optional suffix, such as 250m, 1.5 or 64Mi.',
+      description: 'A quantity with an optional suffix, such as 250m, 1.5 or 64Mi.',
     },
   },
   intOrString: {

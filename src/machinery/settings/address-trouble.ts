@@ -12,10 +12,10 @@ export type AddressTrouble =
 export function addressTroubleText(trouble: AddressTrouble): string {
   switch (trouble.type) {
     case 'own':
-      return `is the address of ${trouble.machine}: choose one that nobody has`;
+      return `is the IP address of node ${trouble.machine}: choose an unused IP address`;
     case 'taken':
-      return `is in use: the device with the MAC address ${trouble.by} answers for it. Choose one that nobody has`;
+      return `is in use by the device with MAC address ${trouble.by}: choose an unused IP address`;
     case 'elsewhere':
-      return `is in no network of ${trouble.machine}: choose a free address of ${trouble.networks.join(' or ') || 'its network'}`;
+      return `is not in a subnet of node ${trouble.machine}: choose an unused IP address in ${trouble.networks.join(' or ') || 'its subnet'}`;
   }
 }

@@ -16,18 +16,18 @@ export interface ReceiverConfig {
 export function receiverProblems(receivers: readonly ReceiverConfig[]): Problem[] {
   return receivers.flatMap(({ type, url, urlFile, token, tokenFile, chat }, index) => {
     const path = `alerts.receivers[${index}]`;
-    const lacks = (key: string, what = ''): Problem => ({ path: `${path}.${key}`, text: `is needed${what}` });
+    const lacks = (key: string, what = ''): Problem => ({ path: `${path}.${key}`, text: `is required${what}` });
     if (type === undefined) return [lacks('type')];
-    if (url !== undefined && urlFile !== undefined) return [{ path, text: 'has both url and urlFile: give one' }];
-    if (token !== undefined && tokenFile !== undefined) return [{ path, text: 'has both token and tokenFile: give one' }];
+    if (url !== undefined && urlFile !== undefined) return [{ path, text: 'sets both url and urlFile: set only one' }];
+    if (token !== undefined && tokenFile !== undefined) return [{ path, text: 'sets both token and tokenFile: set only one' }];
     if (type === 'telegram') {
       return [
-        ...(chat === undefined ? [lacks('chat', ': the number of the chat')] : []),
-        ...((token ?? tokenFile) === undefined ? [lacks('token', ', or tokenFile: that of the bot')] : []),
+        ...(chat === undefined ? [lacks('chat', ': the Telegram chat ID')] : []),
+        ...((token ?? tokenFile) === undefined ? [lacks('token', ', or tokenFile: the Telegram bot token')] : []),
       ];
     }
-    if (chat !== undefined) return [{ path: `${path}.chat`, text: 'is only for telegram' }];
-    if (url === undefined && urlFile === undefined) return [{ path, text: 'needs url, or urlFile with a file that holds it' }];
-    return url === undefined || URL.canParse(url) ? [] : [{ path: `${path}.url`, text: 'is no URL' }];
+    if (chat !== undefined) return [{ path: `${path}.chat`, text: 'is only valid for type telegram' }];
+    if (url === undefined && urlFile === undefined) return [{ path, text: 'requires url or urlFile' }];
+    return url === undefined || URL.canParse(url) ? [] : [{ path: `${path}.url`, text: 'is not a valid URL' }];
   });
 }

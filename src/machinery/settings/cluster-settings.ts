@@ -36,7 +36,7 @@ const { properties } = schema as unknown as { properties: Record<ClusterSection,
 const { sharedAddress } = properties.api.properties as { sharedAddress: JsonSchema };
 const sections = {
   ...properties,
-  api: { ...properties.api, description: 'How the Kubernetes API is reached.', properties: { sharedAddress } },
+  api: { ...properties.api, description: 'Access to the Kubernetes API server.', properties: { sharedAddress } },
 };
 
 export const settingsSchema: JsonSchema & { properties: Record<string, JsonSchema> } = {
@@ -69,16 +69,17 @@ export function ruleProblems({ alerts, api, backup, loadBalancer, manifests, ope
     ...accountProblems(backup.s3),
     ...repositoryProblems(manifests.repositories),
   ];
-  if (openId.issuerUrl && !openId.clientId) problems.push({ path: 'openId.clientId', text: 'is needed with openId.issuerUrl' });
+  if (openId.issuerUrl && !openId.clientId)
+    problems.push({ path: 'openId.clientId', text: 'is required when openId.issuerUrl is set' });
   for (const [index, { topologyKey }] of scheduler.defaultSpread.entries()) {
-    if (topologyKey === undefined) problems.push({ path: `scheduler.defaultSpread[${index}].topologyKey`, text: 'is needed' });
+    if (topologyKey === undefined) problems.push({ path: `scheduler.defaultSpread[${index}].topologyKey`, text: 'is required' });
   }
   for (const [index, range] of loadBalancer.addresses.entries()) {
-    const text = `is "${range}", and not a range such as 192.168.1.240-192.168.1.250`;
+    const text = `must be an IP address range such as 192.168.1.240-192.168.1.250; got "${range}"`;
     if (!isPoolRange(range)) problems.push({ path: `loadBalancer.addresses[${index}]`, text });
   }
   if (api.sharedAddress && new AddressPool(loadBalancer.addresses).has(api.sharedAddress)) {
-    const text = `is ${api.sharedAddress}, which a service could get: it is in loadBalancer.addresses`;
+    const text = `must be outside loadBalancer.addresses, or a Service could be assigned it; got ${api.sharedAddress}`;
     problems.push({ path: 'api.sharedAddress', text });
   }
   return problems;
@@ -87,5 +88,5 @@ export function ruleProblems({ alerts, api, backup, loadBalancer, manifests, ope
 function accountProblems({ accessKeyId, secretAccessKey }: RuledSettings['backup']['s3']): Problem[] {
   if ((accessKeyId === undefined) === (secretAccessKey === undefined)) return [];
   const [missing, given] = accessKeyId === undefined ? ['accessKeyId', 'secretAccessKey'] : ['secretAccessKey', 'accessKeyId'];
-  return [{ path: `backup.s3.${missing}`, text: `is needed with ${given}` }];
+  return [{ path: `backup.s3.${missing}`, text: `is required when ${given} is set` }];
 }

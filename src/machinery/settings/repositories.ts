@@ -32,11 +32,11 @@ export function repositoryProblems(repositories: readonly RepositoryConfig[]): P
   const names = repositories.map(repositoryName);
   return repositories.flatMap(({ git, path }, index): Problem[] => {
     const at = `manifests.repositories[${index}]`;
-    if (git === undefined) return [{ path: `${at}.git`, text: 'is needed: the URL of the repository' }];
+    if (git === undefined) return [{ path: `${at}.git`, text: 'is required: the URL of the repository' }];
     if (/^\w+:\/\/[^/@]*:[^/]*@/.test(git))
-      return [{ path: `${at}.git`, text: 'has a password: put it into a Secret, and name that in secret' }];
-    if (path.split('/').includes('..')) return [{ path: `${at}.path`, text: 'must be a folder in the repository' }];
+      return [{ path: `${at}.git`, text: 'contains a password: move it to a Secret and reference that in secret' }];
+    if (path.split('/').includes('..')) return [{ path: `${at}.path`, text: 'must be a directory inside the repository' }];
     if (names.indexOf(names[index]!) === index) return [];
-    return [{ path: `${at}.name`, text: `is needed: another repository is called ${names[index]}, too` }];
+    return [{ path: `${at}.name`, text: `is required: another repository is also named ${names[index]}` }];
   });
 }

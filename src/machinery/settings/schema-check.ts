@@ -43,7 +43,7 @@ export function checkSchema(given: unknown, schema: JsonSchema, path = ''): { va
     case 'object':
       return checkProperties(value ?? {}, schema, path);
     case 'array': {
-      if (!Array.isArray(value)) return { value, problems: wrong(`must be a list; it is ${told(value)}`) };
+      if (!Array.isArray(value)) return { value, problems: wrong(`must be a list; got ${told(value)}`) };
       const items = value.map((item, index) => checkSchema(item, schema.items ?? {}, `${path}[${index}]`));
       return { value: items.map((item) => item.value), problems: items.flatMap((item) => item.problems) };
     }
@@ -52,15 +52,17 @@ export function checkSchema(given: unknown, schema: JsonSchema, path = ''): { va
       const fine = Number.isInteger(value) && (value as number) >= minimum && (value as number) <= maximum;
       return {
         value,
-        problems: fine ? [] : wrong(`must be a whole number from ${minimum} to ${maximum}; it is ${told(value)}`),
+        problems: fine ? [] : wrong(`must be an integer from ${minimum} to ${maximum}; got ${told(value)}`),
       };
     }
     case 'boolean':
-      return { value, problems: typeof value === 'boolean' ? [] : wrong(`must be true or false; it is ${told(value)}`) };
+      return { value, problems: typeof value === 'boolean' ? [] : wrong(`must be true or false; got ${told(value)}`) };
     case 'string':
       return {
         value,
-        problems: (typeof value === 'string' ? checkText(value, schema) : [`must be text; it is ${told(value)}`]).flatMap(wrong),
+        problems: (typeof value === 'string' ? checkText(value, schema) : [`must be a string; got ${told(value)}`]).flatMap(
+          wrong,
+        ),
       };
     default:
       return { value, problems: [] };
@@ -71,18 +73,18 @@ const toldMax = 60;
 
 function told(value: unknown): string {
   if (Array.isArray(value)) return 'a list';
-  if (typeof value === 'object' && value !== null) return 'a group of keys';
+  if (typeof value === 'object' && value !== null) return 'a map';
   const text = JSON.stringify(value);
   const short = text.length > toldMax ? `${text.slice(0, toldMax)}…` : text;
-  return typeof value === 'string' ? `the text ${short}` : short;
+  return typeof value === 'string' ? `the string ${short}` : short;
 }
 
 function checkText(text: string, schema: JsonSchema): string[] {
-  if (schema.enum && !schema.enum.includes(text)) return [`must be one of ${schema.enum.join(', ')}; it is "${text}"`];
-  if (schema.pattern && !new RegExp(schema.pattern).test(text)) return [`is "${text}", which does not match ${schema.pattern}`];
+  if (schema.enum && !schema.enum.includes(text)) return [`must be one of ${schema.enum.join(', ')}; got "${text}"`];
+  if (schema.pattern && !new RegExp(schema.pattern).test(text)) return [`must match ${schema.pattern}; got "${text}"`];
   switch (schema.format) {
     case 'ip':
-      return isIP(text) ? [] : [`must be an IP address such as 10.0.0.1; it is "${text}"`];
+      return isIP(text) ? [] : [`must be an IP address such as 10.0.0.1; got "${text}"`];
     case 'podRanges':
       return checkRanges(text, { first: 48, last: 64, example: '10.42.0.0/16 (/8 to /24) or fd42::/56 (/48 to /64)' });
     case 'serviceRanges':
@@ -90,14 +92,14 @@ function checkText(text: string, schema: JsonSchema): string[] {
     case 'range': {
       const [address = '', bits = '32'] = text.split('/');
       const fine = isIPv4(address) && /^\d+$/.test(bits) && Number(bits) <= 32;
-      return fine ? [] : [`must be an IPv4 address or a range such as 10.0.0.0/24; it is "${text}"`];
+      return fine ? [] : [`must be an IPv4 address or a CIDR such as 10.0.0.0/24; got "${text}"`];
     }
     case 'period':
-      return periodMs(text) ? [] : [`must be a period such as 30m, 6h or 1d, of at least a minute; it is "${text}"`];
+      return periodMs(text) ? [] : [`must be a duration of at least one minute, such as 30m, 6h or 1d; got "${text}"`];
     case 'retention':
-      return text === '0' || periodMs(text) ? [] : [`must be "0" or a period such as 30m, 6h or 7d; it is "${text}"`];
+      return text === '0' || periodMs(text) ? [] : [`must be "0" or a duration such as 30m, 6h or 7d; got "${text}"`];
     case 'quantity':
-      return isQuantity(text) ? [] : [`must be a quantity such as 500m or 256Mi; it is "${text}"`];
+      return isQuantity(text) ? [] : [`must be a quantity such as 500m or 256Mi; got "${text}"`];
     default:
       return [];
   }
@@ -119,14 +121,14 @@ function checkRanges(text: string, { first, last, example }: { first: number; la
     const [least, most] = isIPv6(address) ? [first, last] : [8, 24];
     return isIP(address) && /^\d+$/.test(bits) && Number(bits) >= least && Number(bits) <= most;
   });
-  if (!fine) return [`must be a range such as ${example}; it is "${text}"`];
+  if (!fine) return [`must be a CIDR such as ${example}; got "${text}"`];
   if (ranges.length === 1 || (ranges.length === 2 && familyOf(ranges[0]!) !== familyOf(ranges[1]!))) return [];
-  return [`must be one range, or one of IPv4 and one of IPv6; it is "${text}"`];
+  return [`must be one CIDR, or one IPv4 and one IPv6 CIDR (dual-stack); got "${text}"`];
 }
 
 function checkProperties(value: unknown, schema: JsonSchema, path: string): { value: unknown; problems: Problem[] } {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    return { value, problems: [{ path, text: `must be a group of keys; it is ${told(value)}` }] };
+    return { value, problems: [{ path, text: `must be a map; got ${told(value)}` }] };
   }
   const known = schema.properties ?? {};
   const given = value as Record<string, unknown>;
@@ -143,7 +145,7 @@ function checkProperties(value: unknown, schema: JsonSchema, path: string): { va
       continue;
     }
     const near = nearest(key, Object.keys(known));
-    const cure = near ? `did you mean ${under(near)}?` : `known here: ${Object.keys(known).join(', ')}`;
+    const cure = near ? `did you mean ${under(near)}?` : `valid keys: ${Object.keys(known).join(', ')}`;
     problems.push({ path: under(key), text: `is not a known key; ${cure}` });
   }
   for (const [key, part] of Object.entries(known)) {

@@ -9,12 +9,13 @@ import { copyProgress } from './mirrored.ts';
 export function unreadableCopies({ metadata, spec }: PersistentVolume): { name: string; why: string } | undefined {
   const { [copiesAnnotation]: copies, [copyProgress]: progress } = metadata.annotations ?? {};
   if (copies !== undefined && spec?.csi?.driver !== localDriver) {
-    return { name: copiesAnnotation, why: "only volumes on machines' own disks have copies" };
+    return { name: copiesAnnotation, why: 'only node-local volumes can have replicas' };
   }
-  if (copies !== undefined && !isRecord(tryParse(copies))) return { name: copiesAnnotation, why: 'must be a record of copies' };
+  if (copies !== undefined && !isRecord(tryParse(copies)))
+    return { name: copiesAnnotation, why: 'must be a valid replica record' };
   const parts = progress === undefined ? {} : tryParse(progress);
   const isProgress = isObject(parts) && Object.values(parts).every((part) => typeof part === 'number');
-  return isProgress ? undefined : { name: copyProgress, why: 'must be an object with a number for each machine' };
+  return isProgress ? undefined : { name: copyProgress, why: 'must be an object with a number for each node' };
 }
 
 function isRecord(value: unknown): boolean {

@@ -17,16 +17,18 @@ export function lossOf(volume: PersistentVolume, hasNode: (name: string) => bool
   return isMissing(volume) ? wiped(node) : undefined;
 }
 
-export const wiped = (node: string): string => `is no longer on the disk of ${node}, as after its data folder was wiped`;
+export const wiped = (node: string): string =>
+  `is missing from the disk of ${node}, for example because its data directory was wiped`;
 
 /** The reason of the event that tells the owner of the claim. */
 export const volumeLost = 'VolumeLost';
-export const lossEvent = (loss: string, claim: string): string => `The volume ${loss}: kontiki why pvc/${claim} says what helps`;
+export const lossEvent = (loss: string, claim: string): string =>
+  `The volume ${loss}: run kontiki why pvc/${claim} for recovery options`;
 
 export const isMissing = ({ metadata }: PersistentVolume): boolean => metadata.annotations?.[missingFile] !== undefined;
 
 /** What the owner of the claim can do. */
 export const lossCures = (namespace: string, claim: string): string[] => [
-  `take its file on the old disk, or a backup, back in (kontiki volume import ${claim} FILE -n ${namespace})`,
-  'delete the claim and make it anew, which begins with an empty volume',
+  `import the volume file from the old disk, or a backup (kontiki volume import ${claim} FILE -n ${namespace})`,
+  'delete and recreate the PVC to start with an empty volume',
 ];

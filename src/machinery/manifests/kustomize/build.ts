@@ -106,12 +106,12 @@ class Build {
 
   #read(folder: string, depth: number): Context {
     const name = kustomizationIn(this.#files, folder);
-    const where = folder || 'the top folder';
-    if (name === undefined) throw new ManifestMistake({ file: where }, 'there is no kustomization.yaml');
+    const where = folder || 'the root directory';
+    if (name === undefined) throw new ManifestMistake({ file: where }, 'kustomization.yaml not found');
     const file = folder === '' ? name : `${folder}/${name}`;
-    if (depth > depthMax) throw new ManifestMistake({ file }, 'this kustomization contains itself');
+    if (depth > depthMax) throw new ManifestMistake({ file }, 'cycle detected: this kustomization includes itself');
     const content = this.#files.read(file);
-    if (!content) throw new ManifestMistake({ file }, `this ${this.#files.gap?.(file)?.why ?? 'is no file'}`);
+    if (!content) throw new ManifestMistake({ file }, `this ${this.#files.gap?.(file)?.why ?? 'is not a file'}`);
     let read: ReturnType<typeof readYaml>;
     try {
       read = readYaml(content, { places: true });
@@ -124,7 +124,7 @@ class Build {
     const said = (value ?? {}) as JsonObject;
     const unknown = Object.keys(said).filter((key) => !Object.hasOwn(fields, key) && !about.includes(key));
     if (unknown[0] !== undefined) {
-      const why = `${listed(unknown)} ${unknown.length > 1 ? 'are' : 'is'} not supported here: write down what kubectl kustomize makes of it`;
+      const why = `${listed(unknown)} ${unknown.length > 1 ? 'are' : 'is'} not supported: render the manifests with kubectl kustomize and use its output`;
       throw new ManifestMistake({ file, line: place!.at(unknown[0]).line }, why);
     }
     if (Object.entries(said).every(([key, member]) => about.includes(key) || member === null)) {
@@ -147,10 +147,15 @@ class Build {
 
   #pathOf(path: string, context: Context, field: string, index?: number): string {
     if (/^\w+:\/\/|^git@|^github\.com\/|\?ref=/.test(path)) {
-      throw this.#mistake(context, field, `${path} is somewhere else: only files of the same repository are used`, index);
+      throw this.#mistake(
+        context,
+        field,
+        `${path} is a remote reference: only files in the same repository are supported`,
+        index,
+      );
     }
     const found = pathFrom(context.folder, path);
-    if (found === undefined) throw this.#mistake(context, field, `${path} leads out of the repository`, index);
+    if (found === undefined) throw this.#mistake(context, field, `${path} is outside the repository`, index);
     return found;
   }
 
@@ -188,8 +193,7 @@ class Build {
         const { behavior = 'create' } = generator;
         const known = items.find((one) => isNamed(one, object));
         if (behavior === 'create' && !known) items.push(made);
-        else if (behavior === 'create')
-          throw this.#mistake(context, field, `there is a ${kind} ${generator.name} already`, index);
+        else if (behavior === 'create') throw this.#mistake(context, field, `${kind} ${generator.name} already exists`, index);
         else if (!known) throw this.#mistake(context, field, `there is no ${kind} ${generator.name} to ${behavior}`, index);
         else items = items.map((one) => (one === known ? joined(known, made, behavior === 'merge') : one));
       }
@@ -229,14 +233,14 @@ class Build {
 
   #patch(items: readonly Item[], { patch, path, target }: Patch, context: Context, field: string, index: number): Item[] {
     const refuse = (why: string) => this.#mistake(context, field, why, index);
-    if ((patch === undefined) === (path === undefined)) throw refuse('a patch has either patch or path');
+    if ((patch === undefined) === (path === undefined)) throw refuse('a patch must set exactly one of patch and path');
     const source = path === undefined ? Buffer.from(patch!) : this.#file(path, context, field, index);
     return patchesIn(source, refuse).reduce<Item[]>(
       (before, one) => {
         const isWhole = isObject(one) && isObject(one.metadata) && typeof one.apiVersion === 'string';
         if (!isWhole && !target) throw refuse('this patch needs a target');
         const isOne = (item: Item) => (target ? isMeant(item, target) : isNamed(item, one as never));
-        if (!target && !before.some(isOne)) throw refuse(`there is no object for this patch${path ? ` (${path})` : ''}`);
+        if (!target && !before.some(isOne)) throw refuse(`no object matches this patch${path ? ` (${path})` : ''}`);
         try {
           return before.flatMap((item) => (isOne(item) ? (patched(item, one) ?? []) : item));
         } catch (error) {
@@ -263,7 +267,7 @@ function patchesIn(source: Uint8Array, refuse: (why: string) => Error): (JsonObj
     if (value === null || value === undefined) return [];
     if (Array.isArray(value)) return [value];
     if (isObject(value)) return [value];
-    throw refuse('this is no patch');
+    throw refuse('invalid patch');
   });
 }
 

@@ -55,7 +55,7 @@ export class ApplyConflict extends Error {
   readonly fields: FieldSet;
 
   constructor(conflicts: Conflict[], fields: FieldSet) {
-    super('fields are owned by others');
+    super('fields are owned by other field managers');
     this.name = 'ApplyConflict';
     this.conflicts = conflicts;
     this.fields = fields;

@@ -125,7 +125,7 @@ test('nobody can write a record that the cluster could not read', async () => {
     copiesText({ ...used, writer: 'b' }),
     copiesText({ ...used, behind: { c: { since: 'x' } } }),
   ];
-  for (const text of wrong) assert.match((await failureOf(make(text))).message, /must be a record of copies/, text);
+  for (const text of wrong) assert.match((await failureOf(make(text))).message, /must be a valid replica record/, text);
   assert.match((await failureOf(make(copiesText(used), { hostPath: { path: '/srv' } }))).message, /only volumes on machines/);
   assert.is((await make(copiesText(used))).metadata.name, 'v');
 });

@@ -66,7 +66,7 @@ test('a policy that is wrong says where', () => {
   assert.match(problems.join('\n'), /rules\[1\]\.nonResourceURLs\[0\][\s\S]*rules\[1\] cannot name both/);
   assert.ok(parsePolicy('text').problems.length > 0);
   const rules = [{ level: 'None', omitManagedFields: 'yes' }];
-  assert.match(parsePolicy({ rules }).problems.join(), /rules\[0\]\.omitManagedFields must be true or false; it is "yes"/);
+  assert.match(parsePolicy({ rules }).problems.join(), /rules\[0\]\.omitManagedFields must be true or false; got "yes"/);
 });
 
 test('fields that a policy does not have are left out with a warning', () => {

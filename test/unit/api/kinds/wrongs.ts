@@ -12,12 +12,12 @@ export const wrongs: [kind: string, fields: Record<string, unknown>, message: st
   [
     'ClusterSettings',
     { spec: { scheduler: { rebalancing: { enabled: 'yes' } }, history: { keep: '1w' } } },
-    '[spec.history.keep: Invalid value: must be a period such as 30m, 6h or 1d, of at least a minute; it is "1w", spec.scheduler.rebalancing.enabled: Invalid value: must be true or false; it is the text "yes"]',
+    '[spec.history.keep: Invalid value: must be a duration of at least one minute, such as 30m, 6h or 1d; got "1w", spec.scheduler.rebalancing.enabled: Invalid value: must be true or false; got the text "yes"]',
   ],
   [
     'ClusterSettings',
     { spec: { loadBalancer: { addresses: ['192.168.1.240-'] }, openId: { issuerUrl: 'https://login.example.com' } } },
-    '[spec.openId.clientId: Invalid value: is needed with openId.issuerUrl, spec.loadBalancer.addresses[0]: Invalid value: is "192.168.1.240-", and not a range such as 192.168.1.240-192.168.1.250]',
+    '[spec.openId.clientId: Invalid value: is required when openId.issuerUrl is set, spec.loadBalancer.addresses[0]: Invalid value: must be an IP address range such as 192.168.1.240-192.168.1.250; got "192.168.1.240-"]',
   ],
   [
     'ClusterSettings',

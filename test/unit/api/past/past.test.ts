@@ -377,10 +377,10 @@ test('a plan says who has the node port and the path now, and goes on without th
 
   const plan = await planned(it, 'ns/shop', then);
   assert.equal(plan.clashes?.map(clashText).sort(), [
-    'configmaps/conf belongs to Secret shop/maker now, which may change it again',
-    'ingresses.networking.k8s.io/web gets no requests for shop.example.com/: Ingress other/web serves it and is older',
-    'services/moved cannot have its node port 30081: Service other/two has it now',
-    'services/web cannot have its node port 30080: Service other/one has it now',
+    'configmaps/conf is now owned by Secret shop/maker, which may overwrite it',
+    'ingresses.networking.k8s.io/web will receive no requests for shop.example.com/: Ingress other/web is older and takes precedence',
+    'services/moved cannot use node port 30081: it is now allocated to Service other/two',
+    'services/web cannot use node port 30080: it is now allocated to Service other/one',
   ]);
   const dryRun = `/kontiki/history/restoration?of=ns/shop&revision=${then}&dryRun=true`;
   assert.is((await it.request(dryRun, { method: 'POST' })).json<Foretold>().refused?.length, 2);

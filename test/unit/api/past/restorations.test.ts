@@ -121,7 +121,7 @@ test('when its machine stops halfway, the others know how far it came, and askin
     );
     assert.match(
       runText(run),
-      /^this was interrupted, and at least \d+ of 30 objects are written: bring namespaces\/shop back again/,
+      /^this was interrupted, and at least \d+ of 30 objects restored: bring namespaces\/shop back again/,
     );
     const rest = await restored(other, address('ns/shop', then));
     assert.equal([rest.state, rest.steps], ['done', 30 - items.length]);

@@ -86,13 +86,13 @@ test('ports that programs and pods of machines have stay theirs, and the service
     await programs('one', '22,111');
     await make('Service', serviceOf('ssh', { ports: [{ port: 22, nodePort: 30_001 }], selector: { app: 'git' } }));
     await look(async () => (await addresses('ssh')) === '192.0.2.2', 'the machine with an SSH server is left out');
-    await look(async () => (await told()).includes('Another program has the port 22 on one. It is not served there'), 'told');
+    await look(async () => (await told()).includes('Another program is using port 22 on one. It is not served there'), 'told');
     await programs('two', '22,30001');
     await look(async () => (await addresses('ssh')) === '', 'both machines have one');
-    const none = 'Error syncing load balancer: failed to ensure load balancer: Another program has the port 22 on one, two';
+    const none = 'Error syncing load balancer: failed to ensure load balancer: Another program is using port 22 on one, two';
     await look(async () => (await told()).includes(none), 'its owner is told why');
     await look(
-      async () => (await told()).includes('Another program has the port 30001 on two. It is not served there'),
+      async () => (await told()).includes('Another program is using port 30001 on two. It is not served there'),
       'node port',
     );
 
@@ -111,7 +111,7 @@ test('ports that programs and pods of machines have stay theirs, and the service
     await make('Service', serviceOf('web', { ports: [{ port: 8080 }], selector: { app: 'web' } }));
     await look(async () => (await addresses('web')) === '192.0.2.2', 'its own pod is no obstacle, another one is');
     await look(
-      async () => (await told()).includes('The pod default/edge has the port 8080 on one. It is not served there'),
+      async () => (await told()).includes('The pod default/edge is using port 8080 on one. It is not served there'),
       'told',
     );
     for (const name of ['one', 'two']) await programs(name, null);

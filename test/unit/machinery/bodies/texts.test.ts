@@ -102,7 +102,7 @@ test('YAML has the numbers and tags that Go reads', () => {
     '%YAML 1.2\n---\na: 0o17\nb: -0X1f\nc: 0B11\nd: 1E999\ne: !!binary aGk=\nf: !!set {g}\nh: 0400\ni: no\nj: !!omap [k: 1]\n',
   );
   assert.equal(value, { a: 15, b: -31, c: 3, d: '1E999', e: 'hi', f: { g: null }, h: 256, i: false, j: [{ k: 1 }] });
-  assert.throws(() => readYaml('a: 1\nb:\u00a02\nc: 3\n'), /yaml: line 2: a no-break space/);
+  assert.throws(() => readYaml('a: 1\nb:\u00a02\nc: 3\n'), /yaml: line 2: found a no-break space/);
   assert.throws(() => readYaml('a: 1\nb: .inf'), /^yaml: line 2: JSON has no number \.inf$|line 2: JSON has no number \.inf/);
 });
 
@@ -137,7 +137,7 @@ test('YAML is read in every encoding that it may have, with all line ends', () =
     assert.equal(readYaml(Buffer.from(form, 'utf16le').swap16()).value, wanted);
   }
   assert.throws(() => readYaml(Buffer.from('a: 1\nb: \xe9\n', 'latin1')), /yaml: line 2: invalid UTF-8/);
-  assert.throws(() => readYaml(Buffer.from('a: 1', 'utf16le').subarray(0, 5)), /cut off/);
+  assert.throws(() => readYaml(Buffer.from('a: 1', 'utf16le').subarray(0, 5)), /truncated UTF-16/);
 });
 
 test('YAML takes lines in brackets and quotes at any indentation, as Kubernetes does', () => {

@@ -67,7 +67,7 @@ test('a refusal because the namespace is being deleted is the end of the work, w
   for (const key of Object.keys(refusals)) queue.add(key);
   const ended = queue.run(1, async (key) => Promise.reject(refusals[key]), abort.signal);
   await settle();
-  assert.equal(warnings, [[{ key: 'quota', error: refusals.quota }, 'failed, trying again']]);
+  assert.equal(warnings, [[{ key: 'quota', error: refusals.quota }, 'sync failed, retrying']]);
   assert.not(queue.idle, 'the quota may change');
   abort.abort();
   await ended;

@@ -77,7 +77,7 @@ test('mistakes name the file and the line', () => {
   assert.is(complaintOf(`${start}apiVersion: v1\nmetadata: {name: b}\n`), 'shop.yaml:5: this object has no kind');
   assert.is(complaintOf(`${start}kind: Secret\n`), 'shop.yaml:5: this Secret has no apiVersion');
   assert.is(complaintOf(`${start}apiVersion: v1\nkind: Secret\n`), 'shop.yaml:5: this Secret has no metadata.name');
-  assert.match(complaintOf('just words'), 'shop.yaml:1: this is no object');
+  assert.match(complaintOf('just words'), 'shop.yaml:1: not a Kubernetes object');
   try {
     read('kind: Secret');
   } catch (error) {

@@ -43,7 +43,7 @@ test('an object without a long list is told whole', () => {
 test('a change is refused for another version, and for the same one with more items', () => {
   const change = listChange(slice('2', [1]), slice('3', [1]))!;
   for (const before of [slice('1', [7]), slice('2', [7, 1]), undefined])
-    assert.throws(() => changedObject(before, change), /not known/);
+    assert.throws(() => changedObject(before, change), /unknown version/);
 });
 
 test.run();

@@ -73,11 +73,11 @@ test('it is told who has a port on which machines', () => {
   const port = { port: 22, protocol: 'TCP' };
   const machines = [served, machine('2', { 'kontiki.io/taken-ports': '22' }), machine('3')];
   const { message, everywhere } = takenAt(port, machines)!;
-  assert.equal([message, everywhere], ['Another program has the port 22 on 1, 2', false]);
+  assert.equal([message, everywhere], ['Another process is using port 22 on 1, 2', false]);
   const both = takenAt(port, machines.slice(0, 2), [podWith({ hostPort: 22 })])!;
   assert.equal(
     [both.message, both.everywhere],
-    ['The pod web/edge has the port 22 on 1. Another program has the port 22 on 2', true],
+    ['The pod web/edge is using port 22 on 1. Another process is using port 22 on 2', true],
   );
   assert.is(takenAt(port, machines.slice(2), [podWith({ hostPort: 22 })]), undefined);
 });

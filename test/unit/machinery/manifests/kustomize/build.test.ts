@@ -31,23 +31,23 @@ test('mistakes name the line, and what is not supported is no surprise', () => {
   const mistakes: [string, string][] = [
     [
       'resources: [a.yaml]\nhelmCharts: []\nopenapi: {}\n',
-      '2: helmCharts and openapi are not supported here: write down what kubectl kustomize makes of it',
+      '2: helmCharts and openapi are not supported: render the manifests with kubectl kustomize and use its output',
     ],
     ['resources: a.yaml\n', '1: resources must be a list'],
     [
       'resources:\n- a.yaml\n- https://example.com/b.yaml\n',
-      '3: https://example.com/b.yaml is somewhere else: only files of the same repository are used',
+      '3: https://example.com/b.yaml is a remote reference: only files in the same repository are supported',
     ],
-    ['resources: [../../b.yaml]\n', '1: ../../b.yaml leads out of the repository'],
+    ['resources: [../../b.yaml]\n', '1: ../../b.yaml is outside the repository'],
     ['resources:\n- a.yaml\n- b.yaml\n', '3: b.yaml does not exist'],
-    ['resources: [../app]\n', ' this kustomization contains itself'],
+    ['resources: [../app]\n', ' cycle detected: this kustomization includes itself'],
     ['resources: [a.yaml]\npatches:\n- patch: "[{op: remove, path: /data}]"\n', '3: this patch needs a target'],
     ['resources: [a.yaml]\npatches:\n- target: {name: a}\n  patch: "[{op: remove, path: /data}]"\n', '3: '],
     [
       'resources: [a.yaml]\npatches:\n- patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: b}}"\n',
-      '3: there is no object for this patch',
+      '3: no object matches this patch',
     ],
-    ['resources: [a.yaml]\nconfigMapGenerator: [{name: a}]\n', '2: there is a ConfigMap a already'],
+    ['resources: [a.yaml]\nconfigMapGenerator: [{name: a}]\n', '2: ConfigMap a already exists'],
     ['secretGenerator: [{name: a, behavior: merge}]\n', '1: there is no Secret a to merge'],
   ];
   for (const [text, mistake] of mistakes) {
