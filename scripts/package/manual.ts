@@ -1,6 +1,8 @@
 /** The manual page and the shells' completions, made of the commands' own help. Pure. */
 import type { Command, Help } from 'commander';
 import { isGroup } from '../../src/cli/reference.ts';
+import { capitalized } from '../../src/cli/tree/command.ts';
+import { examplesOf } from '../../src/cli/tree/help.ts';
 
 interface Described {
   /** The command as it is typed: `kontiki image list`. */
@@ -33,7 +35,12 @@ export function manualPage(program: Command, version: string): string {
   const sections = commands.slice(1).flatMap((one) => {
     // A group says what it is about; its commands follow.
     const usage = isGroup(one.command) ? one.path : `${one.path} ${one.command.usage()}`;
-    return [`.SS ${plain(usage)}`, plain(one.help.commandDescription(one.command)), ...options(one)];
+    const examples = examplesOf(one.command).flatMap((example) => [
+      '.PP',
+      'Example:',
+      `.B ${plain(example).replaceAll('"', '\\(dq')}`,
+    ]);
+    return [`.SS ${plain(usage)}`, plain(`${capitalized(one.command.description())}.`), ...options(one), ...examples];
   });
   return [
     `.TH KONTIKI 1 "" "Kontiki ${version}" "User Commands"`,

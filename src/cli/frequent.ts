@@ -4,6 +4,7 @@
  */
 import type { Command } from 'commander';
 import { emptyProgram } from './kontiki-command.ts';
+import { addAliases } from './tree/aliases.ts';
 
 type AddCommands = (program: Command) => void;
 
@@ -14,6 +15,7 @@ const groups: Record<string, () => Promise<AddCommands>> = {
   up: ofMachines,
   status: ofMachines,
   kubeconfig: ofMachines,
+  member: ofMembers,
   members: ofMembers,
   token: ofMembers,
   version: ofMembers,
@@ -30,5 +32,6 @@ export async function programFor(word: string): Promise<Command | undefined> {
   const addCommands = await load();
   const program = emptyProgram();
   addCommands(program);
+  addAliases(program);
   return program;
 }

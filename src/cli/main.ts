@@ -1,7 +1,9 @@
 /** The `kontiki` command: runs the program and reports its failure. */
 import { version } from '../lib/version.ts';
+import { closedPipeExitCode, isCausedByClosedPipe, tolerateClosedPipes } from './terminal/closed-pipe.ts';
 import { failureText } from './terminal/failure-text.ts';
 
+tolerateClosedPipes();
 try {
   // Scripts ask this often, and it needs nothing of the program.
   if (process.argv.length === 3 && process.argv[2] === '--version') process.stdout.write(`${version}\n`);
@@ -11,6 +13,7 @@ try {
     await program.parseAsync();
   }
 } catch (error) {
+  if (isCausedByClosedPipe(error)) process.exit(closedPipeExitCode);
   process.stderr.write(`kontiki: ${failureText(error)}\n`);
   if (process.env.KONTIKI_TRACE) console.error(error);
   // The exit code is not enough: a daemon that could not start may have threads, which would keep the process.

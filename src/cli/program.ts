@@ -20,8 +20,8 @@ import { addTopCommand } from './monitoring/top-command.ts';
 import { addUiCommand } from './monitoring/ui-command.ts';
 import { addWhatIfCommand } from './monitoring/what-if-command.ts';
 import { addWhyCommand } from './monitoring/why-command.ts';
-import { addBackupKeyCommands } from './recovery/backup-key-commands.ts';
 import { addRecoveryCommands } from './recovery/recovery-commands.ts';
+import { addAliases } from './tree/aliases.ts';
 import { addVolumeCommands } from './volumes/volume-commands.ts';
 
 export function kontikiProgram(): Command {
@@ -35,7 +35,6 @@ export function kontikiProgram(): Command {
   addImageCommands(program);
   addVolumeCommands(program);
   addRecoveryCommands(program);
-  addBackupKeyCommands(program);
   addMemberCommands(program);
   addUpgradeCommand(program);
   addAccessCommands(program);
@@ -48,5 +47,6 @@ export function kontikiProgram(): Command {
   addManifestsCommands(program);
   addTopCommand(program);
   addDevCommands(program);
+  addAliases(program);
   return program;
 }

@@ -6,6 +6,10 @@ import { configHelp } from '../node/config/config.ts';
 import { configurationPage, exampleFile } from '../node/config/reference.ts';
 import { accessHelp } from './client/api-access.ts';
 import { kontikiProgram } from './program.ts';
+import { closedPipeExitCode } from './terminal/closed-pipe.ts';
+import { aliases } from './tree/aliases.ts';
+import { capitalized, commandAt, pathOf } from './tree/command.ts';
+import { examplesOf, operandsOf, topics } from './tree/help.ts';
 
 /** Their texts by path. */
 export function references(): Record<string, string> {
@@ -23,46 +27,62 @@ const isCommon = (option: Option) =>
   option.long === '--dir' || isFormat(option) || [configHelp, ...accessHelp].includes(option.description);
 
 function commandsPage(program: Command): string {
+  const sections = Object.entries(topics).map(([topic, names]) => {
+    const rows = names.flatMap((name) => program.commands.filter((command) => command.name() === name)).flatMap(rowsOf);
+    return `## ${topic}\n\n| Command | Description |\n|---|---|\n${rows.join('\n')}`;
+  });
   return `# Commands
 
-\`kontiki COMMAND --help\` shows the same. A command that fails prints the reason in one line and exits with 1.
+\`kontiki COMMAND -h\` shows the same help. A command that fails prints the reason in one line and exits with 1.
 
-All commands except \`kontiki dev\` have the option \`--config FILE\` for the daemon's configuration. Without it they use the file that \`KONTIKI_CONFIG\` names, else /etc/kontiki/config.yaml, or the defaults if there is no such file, as the daemon does. All \`kontiki dev\` commands have \`--dir FOLDER\` for the folder of the local cluster. \`-o json\` prints JSON for programs.
+## Common options
 
-**Which cluster.** \`backup key\`, \`compose\`, \`diff\`, \`history\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\` and \`why\` follow your kubeconfig as kubectl does: \`KUBECONFIG\`, which may name several files, else ~/.kube/config. They take kubectl's options \`--kubeconfig\`, \`--context\`, \`--cluster\`, \`--user\`, \`--server\` and \`--token\`. On a machine of the control plane they act as its administrator, unless you set \`KUBECONFIG\` or one of these options.
+All commands except \`kontiki dev\` take \`--config FILE\`, the daemon's configuration file. The default is the file that \`KONTIKI_CONFIG\` names, else /etc/kontiki/config.yaml; if that does not exist, the built-in defaults apply. \`kontiki dev\` commands take \`--dir DIRECTORY\`, the directory of the local cluster. \`-o json\` prints JSON. An object is named as \`TYPE/NAME\` or \`TYPE NAME\`.
 
-\`access\`, \`alerts\`, \`keys\`, \`member\`, \`members\`, \`snapshot save FILE\`, \`token\` and \`upgrade\` are for administrators. They ask the daemon of this machine, also when \`KUBECONFIG\` is set. They use your kubeconfig if you give one of kubectl's options, on a computer without a daemon, and where a worker may not do it. \`access\` takes only \`--kubeconfig\` and \`--context\`. \`version\` asks another cluster only if you give an option.
+If the reader of a pipe exits early, as \`head\` does, the command finishes its work without further output. If that cuts off a backup, an image or a key on standard output, or a prompt, the command exits with ${closedPipeExitCode}.
 
-| command | |
+## Selecting a cluster
+
+\`backup key\`, \`compose\`, \`diff\`, \`history\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\` and \`why\` use your kubeconfig as kubectl does: \`KUBECONFIG\`, which may list several files, else ~/.kube/config. They take kubectl's options \`--kubeconfig\`, \`--context\`, \`--cluster\`, \`--user\`, \`--server\` and \`--token\`. On a control-plane node they act as the cluster administrator, unless you set \`KUBECONFIG\` or one of these options.
+
+\`access\`, \`alert\`, \`backup create FILE\`, \`key\`, \`member\`, \`token\` and \`upgrade\` are for administrators. They call the local daemon, even when \`KUBECONFIG\` is set. They use your kubeconfig if you pass one of kubectl's options, on a host without a daemon, and on a worker node that is not allowed to make the call. \`access\` takes only \`--kubeconfig\` and \`--context\`. \`version\` queries another cluster only if you pass one of these options.
+
+${sections.join('\n\n')}
+
+## Aliases from earlier releases
+
+These spellings keep working. \`--help\` lists them; \`-h\` does not. \`upgrade pause\`, \`resume\`, \`rollback\` and \`status\` always mean the command: for a release binary with such a name, use \`upgrade start\`.
+
+| Alias | Same as |
 |---|---|
-${leavesOf(program, '').join('\n')}
+${aliases.map((pair) => aliasRow(program, pair)).join('\n')}
 `;
 }
 
-/** A group does nothing itself, unless it takes operands. */
-export const isGroup = ({ commands, registeredArguments }: Command) => commands.length > 0 && registeredArguments.length === 0;
-
-const operandsOf = (command: Command) => command.usage().replace(/^\[options\] ?(\[command\] ?)?/, '');
-
-/** A row for each command that does something. */
-function leavesOf(command: Command, before: string): string[] {
-  return command
-    .createHelp()
-    .visibleCommands(command)
-    .filter((part) => part.name() !== 'help')
-    .flatMap((part) => {
-      const name = `${before}${part.name()}`;
-      return [...(isGroup(part) ? [] : [rowOf(part, name)]), ...leavesOf(part, `${name} `)];
-    });
+function aliasRow(program: Command, [old, current]: readonly [string, string]): string {
+  const implied = commandAt(program, old.split(' '))?.impliedVerb;
+  const operands = implied ? ` ${operandsOf(implied)}` : '';
+  return `| \`kontiki ${old}${operands}\` | \`kontiki ${current}${operands}\` |`;
 }
 
-function rowOf(command: Command, name: string): string {
-  const operands = operandsOf(command);
+/** A group does nothing itself. */
+export const isGroup = ({ commands }: Command): boolean => commands.length > 0;
+
+/** A row for each visible command that does something. */
+function rowsOf(command: Command): string[] {
+  if (!isGroup(command)) return [rowOf(command)];
+  const visible = command.createHelp().visibleCommands(command);
+  return visible.filter((part) => part.name() !== 'help').flatMap(rowsOf);
+}
+
+function rowOf(command: Command): string {
   const json = command.options.some(isFormat) ? '[-o json]' : '';
-  const options = command.options.filter((option) => !isCommon(option));
-  const usage = ['kontiki', name, operands, json].filter((part) => part !== '').join(' ');
-  const texts = [sentence(command.description()), ...options.map(({ flags, description }) => `\`${flags}\`: ${description}`)];
+  const options = command.options.filter((option) => !option.hidden && !isCommon(option));
+  const usage = ['kontiki', pathOf(command), operandsOf(command), json].filter((part) => part !== '').join(' ');
+  const texts = [
+    `${capitalized(command.description())}.`,
+    ...options.map(({ flags, description }) => `\`${flags}\`: ${description}`),
+    ...examplesOf(command).map((example) => `Example: \`${example}\``),
+  ];
   return `| \`${usage}\` | ${texts.join('<br>').replaceAll('|', '\\|')} |`;
 }
-
-const sentence = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;

@@ -28,8 +28,6 @@ interface AddOptions extends NewOptions {
 }
 
 const addHelp = `
-Examples: kontiki access add ann --role edit -n shop -o ann.kubeconfig
-          kontiki access add bob --role view --cluster --for 30d > bob.kubeconfig
 Whoever has the file has the rights. Roles: kubectl get clusterroles; kubectl get roles -n shop`;
 
 export function addAccessCommands(program: Command): void {

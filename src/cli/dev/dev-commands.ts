@@ -36,16 +36,17 @@ export function addDevCommands(program: Command): void {
   program.enablePositionalOptions();
   const dev = program.command('dev').description('a local cluster of several peers on this machine');
   const command = (usage: string, description: string) =>
-    dev.command(usage).description(description).option('--dir <folder>', 'folder of the cluster', labDirDefault);
+    dev.command(usage).description(description).option('--dir <directory>', 'folder of the cluster', labDirDefault);
 
   command('up', 'start a local cluster, or repair the existing one, and wait until its nodes are ready')
-    .option('--peers <number>', 'number of peers; default: 3')
+    .option('--nodes <number>', 'number of nodes; default: 3')
     .option('--witness', 'the last peer is a witness, which only votes: for example two machines and a witness')
     .option('--disk <MiB>', 'give each peer a disk of this size, in memory; "dev fill" fills it')
     .option('--config <file>', 'configuration for all machines of a new cluster, besides what it decides itself')
     .option('--no-ports', 'do not make the ports of its machines reachable on 127.0.0.1')
     .option('--docker', 'run the peers as containers of Docker or Podman, without being root')
-    .action(async (options: UpOptions & { docker?: boolean }) => {
+    .action(async ({ nodes, ...others }: UpOptions & { nodes?: string; docker?: boolean }) => {
+      const options = { ...others, peers: nodes };
       if (!options.docker) return (await import('./dev-up.ts')).devUp(options);
       const { ContainerCluster, containerEngine } = await import('./containers.ts');
       const made = new ContainerCluster(containerEngine(), options.dir).up(peersOf(options.peers));
@@ -68,7 +69,7 @@ export function addDevCommands(program: Command): void {
   withOutput(command('ports', "show the ports of 127.0.0.1 that lead to the cluster's applications")).action(ports);
   dev
     .command('forward', { hidden: true })
-    .requiredOption('--dir <folder>')
+    .requiredOption('--dir <directory>')
     .action(async ({ dir }: DirOption) => {
       const { forwardPorts } = await import('../lab/forwarder.ts');
       const stopping = new AbortController();
@@ -76,13 +77,13 @@ export function addDevCommands(program: Command): void {
       return forwardPorts(readLab(dir), stopping.signal);
     });
   withOutput(command('status', 'show the peers')).action(status);
-  command('kill <peer>', 'kill the daemon and agent of a peer with SIGKILL').action((peer: string, { dir }: DirOption) =>
+  command('kill <node>', 'kill the daemon and agent of a peer with SIGKILL').action((peer: string, { dir }: DirOption) =>
     kill(dir, peer),
   );
-  command('stop <peer>', 'stop a peer cleanly; its containers keep running').action(async (peer: string, { dir }: DirOption) => {
+  command('stop <node>', 'stop a peer cleanly; its containers keep running').action(async (peer: string, { dir }: DirOption) => {
     await withProgress(`stopping ${peer}`, stopPeer(peerOf(readLab(dir), peer), 'SIGTERM'));
   });
-  command('start <peer>', 'start a peer that was stopped or killed')
+  command('start <node>', 'start a peer that was stopped or killed')
     .option('--join <address>', 'as for kontiki up')
     .option('--token-file <file>', 'as for kontiki up')
     .option('--token <token>', 'as for kontiki up')
@@ -94,27 +95,27 @@ export function addDevCommands(program: Command): void {
       startPeer(state, peer, { address, token: tokenFile === undefined ? token : await readGivenToken(tokenFile) });
       await withProgress(`starting ${peer.name}`, statusWhenReady(peer));
     });
-  command('move <peer> <address>', 'give a stopped peer another address in 10.77.0.0/24').action(
+  command('move <node> <address>', 'give a stopped peer another address in 10.77.0.0/24').action(
     async (name: string, address: string, { dir }: DirOption) => {
       const state = readLab(dir);
       await movePeer(state, peerOf(state, name), address);
     },
   );
-  command('pause <peer>', 'freeze the daemon and agent of a peer').action((peer: string, { dir }: DirOption) =>
+  command('pause <node>', 'freeze the daemon and agent of a peer').action((peer: string, { dir }: DirOption) =>
     signalPeer(runningPeer(dir, peer), 'SIGSTOP'),
   );
-  command('resume <peer>', 'resume a paused peer').action((peer: string, { dir }: DirOption) =>
+  command('resume <node>', 'resume a paused peer').action((peer: string, { dir }: DirOption) =>
     signalPeer(runningPeer(dir, peer), 'SIGCONT'),
   );
-  command('stall <peer> <ms>', "stall the main thread of a peer's daemon, but not its peer thread").action(stall);
-  command('fill <peer>', 'fill the disk of a peer; the cluster must have been started with --disk').action(
+  command('stall <node> <ms>', "stall the main thread of a peer's daemon, but not its peer thread").action(stall);
+  command('fill <node>', 'fill the disk of a peer; the cluster must have been started with --disk').action(
     (peer: string, { dir }: DirOption) => fillDisk(peerOf(readLab(dir), peer)),
   );
-  command('free <peer>', 'undo fill').action((peer: string, { dir }: DirOption) => freeDisk(peerOf(readLab(dir), peer)));
-  command('cut <peers>', 'disconnect peers: 1,2 from all others, or 1:2 only from each other')
+  command('free <node>', 'undo fill').action((peer: string, { dir }: DirOption) => freeDisk(peerOf(readLab(dir), peer)));
+  command('cut <nodes>', 'disconnect peers: 1,2 from all others, or 1:2 only from each other')
     .option('--one-way', 'drop only what these peers send (with 1:2, what 1 sends to 2)')
     .action(cut);
-  command('slow-disk <peer>', "delay every disk sync of a peer's daemon (needs strace)")
+  command('slow-disk <node>', "delay every disk sync of a peer's daemon (needs strace)")
     .requiredOption('--ms <number>', 'delay of each sync')
     .action(async (name: string, { dir, ms }: DirOption & { ms: string }) => {
       if (!(Number(ms) > 0 && Number(ms) <= slowDiskMsMax))
@@ -124,7 +125,7 @@ export function addDevCommands(program: Command): void {
     });
   command('heal', 'undo every cut and every slow disk').action(heal);
   // What follows the peer are the words and options of another command.
-  command('shell <peer> [command...]', 'run a shell, or one command, on the machine of a peer')
+  command('shell <node> [command...]', 'run a shell, or one command, on the machine of a peer')
     .passThroughOptions()
     .action((peer: string, words: string[], { dir }: DirOption) => shell(peer, innerCommand(words, dir)));
   command('load <image>', 'give every peer an image that Docker or Podman has, or an archive').action(
@@ -139,7 +140,7 @@ export function addDevCommands(program: Command): void {
     .command('import <file>')
     .description('import an OCI or Docker archive into every peer; - is standard input')
     .option('--name <name>', nameHelp)
-    .option('--dir <folder>', 'folder of the cluster', labDirDefault)
+    .option('--dir <directory>', 'folder of the cluster', labDirDefault)
     .action(async (file: string, { dir, name }: DirOption & { name?: string }) => {
       const { importImage } = await import('../images/image-commands.ts');
       const alive = readLab(dir).peers.filter((peer) => isAlive(peer) && !peer.isWitness);

@@ -12,8 +12,10 @@ import { presentOf } from '../client/kubeconfig/past.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { momentOf, queryOf, sinceOf } from '../terminal/moment.ts';
+import { objectName } from '../terminal/object-name.ts';
 import { collected, print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { otherRestores } from '../tree/restores.ts';
 import { fieldLines, historyText, timeText } from './history-text.ts';
 import { restorationText } from './restoration-text.ts';
 
@@ -22,22 +24,25 @@ interface Options extends AccessOptions {
   at: string;
 }
 
+const objectHelp = 'Name the object as TYPE/NAME or TYPE NAME';
 const atOption = ['--at <time>', 'for example 1h, "yesterday 14:00", "2026-03-01 09:30", or a revision'] as const;
 
 export function addHistoryCommands(program: Command): void {
   const command = (usage: string, description: string) =>
     withAccess(withNamespace(program.command(usage).description(description), 'object'));
-  withOutput(command('history <object>', 'show who changed an object, when and how (history deploy/web), also a deleted one'))
+  withOutput(
+    command('history <object> [name]', `show who changed an object, when and how. Works for deleted objects too. ${objectHelp}`),
+  )
     .option('--since <time>', 'only changes since then, for example 2d or "yesterday 14:00"')
     .option('--limit <count>', 'number of changes', '50')
     .option('--status', 'include changes of the status')
     .action(history);
-  withOutput(command('diff <object>', 'show how an object differs from what it was (diff deploy/web --at 1h)'))
+  withOutput(command('diff <object> [name]', `compare an object with its state at an earlier time. ${objectHelp}`))
     .requiredOption(...atOption)
     .action(diff);
   command(
-    'restore [object]',
-    'bring back an object, or a namespace with everything in it, as it was (restore deploy/web --at 1h) or before its deletion (restore pvc/data); without an object: what became of your latest restorations',
+    'restore [object] [name]',
+    `restore an object or a namespace to an earlier state. Without --at, to its state before deletion. ${objectHelp}. Without an object, lists your recent restores. ${otherRestores('restore')}`,
   )
     .option(...atOption)
     .option('--dry-run', 'only show what would change, and what would be refused')
@@ -49,20 +54,21 @@ export function addHistoryCommands(program: Command): void {
 }
 
 async function history(
-  of: string,
+  first: string,
+  name: string | undefined,
   { since, limit, status, ...options }: Options & { since?: string; limit: string; status?: boolean },
 ): Promise<void> {
   const isJson = wantsJson(options);
   const sinceMs = since === undefined ? 0 : sinceOf(since, Date.now());
-  const query = { of, since: String(sinceMs), limit, ...(status && { status: 'true' }) };
+  const query = { of: objectName(first, name), since: String(sinceMs), limit, ...(status && { status: 'true' }) };
   const found = await withHistory(options, (api) => ask<ObjectHistory>(api, '/kontiki/history', query));
   if (isJson) print(found);
   else process.stdout.write(historyText(found));
 }
 
-async function diff(of: string, { at, ...options }: Options): Promise<void> {
+async function diff(first: string, name: string | undefined, { at, ...options }: Options): Promise<void> {
   const isJson = wantsJson(options);
-  const query = { of, ...queryOf(momentOf(at, Date.now())) };
+  const query = { of: objectName(first, name), ...queryOf(momentOf(at, Date.now())) };
   const found = await withHistory(options, (api) => ask<Difference>(api, '/kontiki/history/difference', query));
   if (isJson) return print(found);
   const { object, existed, exists, fields } = found;
@@ -85,8 +91,13 @@ interface RestoreOptions extends Omit<Options, 'at'> {
   full?: boolean;
 }
 
-async function bringBack(of: string | undefined, { at, yes, dryRun, full, ...options }: RestoreOptions): Promise<void> {
-  if (of === undefined) return withHistory(options, lately);
+async function bringBack(
+  first: string | undefined,
+  name: string | undefined,
+  { at, yes, dryRun, full, ...options }: RestoreOptions,
+): Promise<void> {
+  if (first === undefined) return withHistory(options, lately);
+  const of = objectName(first, name);
   const { except = [], newPorts } = options;
   const given = at === undefined ? undefined : queryOf(momentOf(at, Date.now()));
   await withApi(options, async (api) => {

@@ -80,15 +80,14 @@ export function addMachineCommands(program: Command): void {
       show(answer.kubeconfig);
       if (answer.only) process.stderr.write(`${oneMachineNote(answer.only)}\n`);
     });
-  const keys = program.command('keys').description('keys of the cluster');
-  withAccess(
-    keys.command('rotate').description('sign service account tokens with a new key; tokens of the last three keys stay valid'),
-  )
-    .option('--secrets', 'instead, encrypt all secrets with a new key and delete the older keys')
-    .option('--authority', 'instead, replace all keys of the cluster: also the certificate authority and cluster.key')
-    .action(async ({ secrets, authority, ...access }) => {
-      if (secrets && authority) throw new CliError('Usage', '--authority includes --secrets');
-      if (authority) return replaceAllKeys(access);
+  const key = program.command('key').description("rotate the cluster's keys and CA");
+  const rotating = 'rotate the service account signing key. Tokens signed by the last three keys stay valid';
+  withAccess(key.command('rotate').description(rotating))
+    .option('--secrets', 'instead, re-encrypt all Secrets with a new key and delete the old keys')
+    .option('--ca', 'instead, rotate all keys of the cluster, including the CA and cluster.key')
+    .action(async ({ secrets, ca, ...access }) => {
+      if (secrets && ca) throw new CliError('Usage', '--ca includes --secrets: pass only one of them');
+      if (ca) return replaceAllKeys(access);
       const rotated = callCluster(access, 'POST', secrets ? '/sealing-keys' : '/service-account-keys');
       print(await withProgress('changing the key', rotated));
     });

@@ -20,7 +20,7 @@ interface ShowOptions extends AccessOptions {
 }
 
 interface AddOptions extends ShowOptions {
-  machines: string;
+  nodes: string;
   file?: string;
   witness?: boolean;
   worker?: boolean;
@@ -33,14 +33,15 @@ interface ChangeOptions extends AccessOptions {
 
 interface TokenOptions extends ShowOptions {
   ttl: string;
-  machines?: string;
+  nodes?: string;
   worker?: boolean;
 }
 
 const workerHelp = "for machines that never vote nor hold the cluster's state and keys, unless promoted";
 
 export function addMemberCommands(program: Command): void {
-  withOutput(withAccess(program.command('members').description('show the machines of the cluster'))).action(
+  const member = program.command('member').description('list, add, remove, promote and demote nodes');
+  withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(
     async (options: ShowOptions) => {
       const members = await callCluster<MemberView[]>(options, 'GET', '/members');
       show(options, members, ['NAME', 'ROLE', 'VERDICT', 'LAG', 'STARTS', 'WANTED', 'ADDRESSES', 'ID'], (member) => [
@@ -67,17 +68,16 @@ export function addMemberCommands(program: Command): void {
     },
   );
 
-  const member = program.command('member').description('add, remove, promote and demote machines, or let the leader choose');
   const adding = 'have other machines join: those that are named, by ssh; without names, print the command for one';
-  withOutput(withAccess(member.command('add [machines...]').description(adding)))
-    .option('--machines <number>', 'how many machines may join by the printed command', '1')
+  withOutput(withAccess(member.command('add [hosts...]').description(adding)))
+    .option('--nodes <number>', 'how many machines may join by the printed command', '1')
     .option('--witness', 'for a computer that only votes, as the third beside two machines')
     .option('--worker', workerHelp)
     .option('--file <file>', 'the program as one file, for machines with another processor; default: this one')
-    .action(async (targets: string[], { machines, file, witness, worker, ...options }: AddOptions) => {
+    .action(async (targets: string[], { nodes, file, witness, worker, ...options }: AddOptions) => {
       const isJson = wantsJson(options);
       if (witness && worker) throw new CliError('Usage', 'a witness votes, and a worker never does: choose one');
-      const body = { machines: targets.length || machinesOf(machines), ...(worker && { forWorkers: true }) };
+      const body = { machines: targets.length || machinesOf(nodes), ...(worker && { forWorkers: true }) };
       const offer = await callCluster<{ address: string; token: string }>(options, 'POST', '/members/add', body);
       if (targets.length > 0) {
         const { addBySsh } = await import('./by-ssh.ts');
@@ -113,15 +113,15 @@ export function addMemberCommands(program: Command): void {
   const token = program.command('token').description('join tokens');
   withOutput(withAccess(token.command('create').description('print a token with which one or more machines can join')))
     .option('--ttl <minutes>', 'how long the token is valid', '60')
-    .option('--machines <number>', 'how many machines can join with it; default: any number')
+    .option('--nodes <number>', 'how many machines can join with it; default: any number')
     .option('--worker', workerHelp)
-    .action(async ({ ttl, machines, worker, ...options }: TokenOptions) => {
+    .action(async ({ ttl, nodes, worker, ...options }: TokenOptions) => {
       const isJson = wantsJson(options);
       const minutes = Number(ttl);
       if (!(minutes > 0 && minutes <= 525_600)) throw new CliError('Usage', '--ttl must be a number of minutes from 1 to 525600');
       const body = {
         ttlMs: minutes * 60_000,
-        ...(machines !== undefined && { machines: machinesOf(machines) }),
+        ...(nodes !== undefined && { machines: machinesOf(nodes) }),
         ...(worker && { forWorkers: true }),
       };
       const answer = await callCluster<{ token: string }>(options, 'POST', '/tokens', body);
@@ -157,7 +157,7 @@ const machinesMax = 1_024;
 export function machinesOf(text: string): number {
   const machines = Number(text);
   if (Number.isInteger(machines) && machines >= 1 && machines <= machinesMax) return machines;
-  throw new CliError('Usage', `--machines must be a number from 1 to ${machinesMax}, not "${text}"`);
+  throw new CliError('Usage', `--nodes must be a number from 1 to ${machinesMax}, not "${text}"`);
 }
 
 export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): string[] {

@@ -18,60 +18,51 @@ const setbacksMax = 3;
 /** The time for the checks on the other side. */
 const orderMs = 60_000;
 
-interface Options extends AccessOptions {
-  pause?: boolean;
-  resume?: boolean;
-  undo?: boolean;
-}
-
 type Answer = { upgrade: UpgradeReport | null };
 
 export function addUpgradeCommand(program: Command): void {
-  const upgrade = withAccess(program.command('upgrade [files...]'))
-    .description('bring a new version, as the one file, to all machines, one after the other; it is undone if one has trouble')
-    .option('--pause', 'change no further machine for now')
-    .option('--resume', 'go on')
-    .option('--undo', 'bring the version before back to all machines')
-    // Else it would take the options of its own command.
-    .enablePositionalOptions()
-    .action(async (files: string[], { pause, resume, undo, ...access }: Options) => {
-      const changes = [pause && { paused: true }, resume && { paused: false }, undo && { undo: true }].filter(Boolean);
-      if (changes.length + Math.min(files.length, 1) !== 1)
-        throw new CliError(
-          'Usage',
-          'name the one file of the new version (packages/ARCH/kontiki), or give one of --pause, --resume, --undo',
-        );
-      if (files.length === 0) {
-        const { upgrade } = await callCluster<Answer>(access, 'POST', '/upgrade/change', changes[0]);
-        for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
-        return;
-      }
-      const ordered = await withCluster(access, async (call) => {
-        const names: string[] = [];
-        for (const file of files) names.push(await withProgress(`sending ${file}`, send(file, call)));
-        return withProgress('checking it', call<OrderedUpgrade>('POST', '/upgrade', { files: names }, orderMs));
-      });
-      process.stdout.write(orderedText(ordered));
-    });
-  withOutput(
-    withAccess(upgrade.command('status').description('show the version of each machine, and what to upgrade next')),
-  ).action(async (_own, command: Command) => {
-    // Options before `status` count, too.
-    const access = command.optsWithGlobals<AccessOptions & { output?: string }>();
-    const isJson = wantsJson(access);
-    const state = upgradeState(await callCluster<MemberView[]>(access, 'GET', '/members'));
-    // Daemons of earlier releases do not know this call.
-    const report = await callCluster<Answer>(access, 'GET', '/upgrade').catch(() => undefined);
-    const latest = report?.upgrade ?? undefined;
-    if (isJson) print({ ...state, ...(latest ? { upgrade: latest } : {}) });
-    else process.stdout.write(upgradeText(state, latest));
+  const upgrade = program.command('upgrade').description('run, pause and roll back rolling upgrades');
+  const command = (usage: string, description: string) => withAccess(upgrade.command(usage).description(description));
+  command(
+    'start <files...>',
+    'start a rolling upgrade from a release binary. Pass one binary per architecture. The upgrade rolls back if a node fails its health check',
+  ).action(start);
+  withOutput(command('status', "show each node's version and the progress of the upgrade")).action(status);
+  command('pause', 'pause the upgrade before the next node').action((access: AccessOptions) => change(access, { paused: true }));
+  command('resume', 'resume a paused upgrade').action((access: AccessOptions) => change(access, { paused: false }));
+  command('rollback', 'roll all nodes back to the previous version').action((access: AccessOptions) =>
+    change(access, { undo: true }),
+  );
+}
+
+async function start(files: string[], access: AccessOptions): Promise<void> {
+  const ordered = await withCluster(access, async (call) => {
+    const names: string[] = [];
+    for (const file of files) names.push(await withProgress(`uploading ${file}`, send(file, call)));
+    return withProgress('verifying the release', call<OrderedUpgrade>('POST', '/upgrade', { files: names }, orderMs));
   });
+  process.stdout.write(orderedText(ordered));
+}
+
+async function change(access: AccessOptions, wanted: { paused: boolean } | { undo: true }): Promise<void> {
+  const { upgrade } = await callCluster<Answer>(access, 'POST', '/upgrade/change', wanted);
+  for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
+}
+
+async function status(access: AccessOptions & { output?: string }): Promise<void> {
+  const isJson = wantsJson(access);
+  const state = upgradeState(await callCluster<MemberView[]>(access, 'GET', '/members'));
+  // Daemons of earlier releases do not know this call.
+  const report = await callCluster<Answer>(access, 'GET', '/upgrade').catch(() => undefined);
+  const latest = report?.upgrade ?? undefined;
+  if (isJson) print({ ...state, ...(latest ? { upgrade: latest } : {}) });
+  else process.stdout.write(upgradeText(state, latest));
 }
 
 /** Resolves with the name of the file there: its checksum. */
 async function send(path: string, call: ClusterCall): Promise<string> {
   const file = await open(path).catch((error: unknown) => {
-    throw new CliError('Usage', `${path} cannot be read`, {}, error);
+    throw new CliError('Usage', `cannot read the release binary ${path}; usage: kontiki upgrade start FILE...`, {}, error);
   });
   try {
     const [sha256, { size }] = [await digestOf(path), await file.stat()];

@@ -6,7 +6,8 @@ import { callCluster } from '../client/cluster-call.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 
 export function addAlertsCommand(program: Command): void {
-  const command = program.command('alerts').description('list what is wrong with the cluster, how to mend it, and who was told');
+  const alert = program.command('alert').description('list active alerts');
+  const command = alert.command('list').description('list active alerts, their fixes and their notification status');
   withOutput(withAccess(command)).action(async (options: AccessOptions & { output?: string }) => {
     const isJson = wantsJson(options);
     const book = await callCluster<AlertBook>(options, 'GET', '/alerts');

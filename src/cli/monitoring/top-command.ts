@@ -5,6 +5,7 @@ import { type AccessOptions, withAccess, withNamespace } from '../client/api-acc
 import { askCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
 import { sinceOf } from '../terminal/moment.ts';
+import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { usageText } from './usage-text.ts';
@@ -16,12 +17,11 @@ interface TopOptions extends AccessOptions {
 }
 
 const help = `
-Without a name, all of them. Usage is kept each minute for a day, and each ten minutes for a month, also of what has ended.
-Examples: kontiki top pods -A; kontiki top pod web-1 --since 6h; kontiki top volumes --since 30d`;
+Without a name, all of them. Usage is kept each minute for a day, and each ten minutes for a month, also of what has ended.`;
 
 export function addTopCommand(program: Command): void {
   const command = program
-    .command('top [what] [name]')
+    .command('top [type] [name]')
     .description('show what nodes, pods or volumes have used, as curves')
     .option('-A, --all-namespaces', 'pods or volumes of all namespaces')
     .option('--since <time>', 'how far back, at most 31d: for example 30min, 6h, or "yesterday 14:00"', '1d')
@@ -33,9 +33,11 @@ export function addTopCommand(program: Command): void {
 const usualWidth = 120;
 const pointsMax = 2_000;
 
-async function top(what = 'nodes', name: string | undefined, options: TopOptions): Promise<void> {
+async function top(first = 'nodes', second: string | undefined, options: TopOptions): Promise<void> {
   const json = wantsJson(options);
-  const kind = kindOf(what);
+  const [type = '', ...rest] = objectName(first, second).split('/');
+  const name = rest.length > 0 ? rest.join('/') : undefined;
+  const kind = kindOf(type);
   const seconds = secondsOf(options.since, Date.now());
   const width = process.stdout.columns || usualWidth;
   const query = {

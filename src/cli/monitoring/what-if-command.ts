@@ -7,6 +7,7 @@ import { type AccessOptions, withAccess, withApi, withNamespace } from '../clien
 import { askCluster } from '../client/cluster-question.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';
 import { CliError } from '../terminal/errors.ts';
+import { objectName } from '../terminal/object-name.ts';
 import { collected, print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 
@@ -23,24 +24,29 @@ export function addWhatIfCommand(program: Command): void {
     )
     .option('-f, --filename <file>', 'with apply: a file, a folder, or - for standard input; can be repeated', collected)
     .option('-k, --kustomize <folder>', 'with apply: the kustomization of a folder')
-    .addHelpText(
-      'after',
-      '\nExamples: kontiki what-if machine-2 fails\n          kontiki what-if drain machine-2\n          kontiki what-if scale deploy/web 20 -n shop\n          kontiki what-if apply -f shop.yaml',
-    );
+    .addHelpText('after', '\nAn object is named as TYPE/NAME or TYPE NAME.');
   withAccess(withNamespace(command, 'object')).action(whatIf);
 }
 
 /** The question that people write in words. Undefined: it is none. */
 export function questionOf(words: readonly string[]): Record<string, string> | undefined {
-  const [first = '', second = '', third] = words;
-  if (first === 'scale' && words.length === 3) return { change: 'scale', of: second, replicas: third ?? '' };
-  if (words.length !== 2) return undefined;
-  if (first === 'drain') return { change: 'drain', of: machineOf(second) };
-  return second === 'fails' ? { change: 'fails', of: machineOf(first) } : undefined;
+  const [first, ...rest] = words;
+  const last = words.at(-1) ?? '';
+  if (first === 'scale' && (rest.length === 2 || rest.length === 3)) {
+    const [type = '', name] = rest.slice(0, -1);
+    return { change: 'scale', of: objectName(type, name), replicas: last };
+  }
+  const drained = first === 'drain' ? nodeOf(rest) : undefined;
+  if (drained !== undefined) return { change: 'drain', of: drained };
+  const failed = last === 'fails' ? nodeOf(words.slice(0, -1)) : undefined;
+  return failed === undefined ? undefined : { change: 'fails', of: failed };
 }
 
-/** `node/NAME` is how kubectl names it. */
-const machineOf = (text: string) => text.replace(/^(node|nodes|no)\//, '');
+/** Reads `NAME`, `node/NAME` and `node NAME`. */
+function nodeOf([first, name, ...more]: readonly string[]): string | undefined {
+  if (name === undefined) return first?.replace(/^(node|nodes|no)\//, '');
+  return more.length === 0 && /^(node|nodes|no)$/.test(first ?? '') ? name : undefined;
+}
 
 async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
   const isJson = wantsJson(options);

@@ -4,7 +4,8 @@ import type { Answer } from '../../why/index.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { askCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
-import { print } from '../terminal/output.ts';
+import { objectName } from '../terminal/object-name.ts';
+import { print, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 
 interface WhyOptions extends AccessOptions {
@@ -13,30 +14,48 @@ interface WhyOptions extends AccessOptions {
 
 export function addWhyCommand(program: Command): void {
   const command = program
-    .command('why <object> [from] [to]')
-    .description(
-      'explain the state of an object (why pod/web), what is broken in all and what would be if a machine failed (why cluster), or why a connection fails (why connection FROM TO:PORT)',
-    )
+    .command('why <object> [args...]')
+    .description('explain the state of an object, the cluster or a connection')
     .option('-o, --output <format>', 'json')
     .addHelpText('after', help);
   withAccess(withNamespace(command, 'object')).action(why);
 }
 
 const help = `
-Objects: pod, deployment, replicaset, replicationcontroller, statefulset, daemonset, job, cronjob, hpa, pdb, pvc, service, ingress, node, namespace and crd, also by kubectl's short names.
-Also: why failures, for each machine what its failure would do; why ways, the addresses at which clients from outside reach services.
-FROM: a pod, node/MACHINE, or outside. TO: a service, pod/NAME, node/MACHINE, or an address. A pod of another namespace: NAMESPACE/NAME.
-Example: kontiki why connection web-1 db:5432`;
+Forms:
+  why TYPE/NAME, why TYPE NAME  the state of an object
+  why cluster                   all current problems, and which node failures would cause an outage
+  why failures                  the impact of each node's failure
+  why ways                      the addresses at which external clients reach Services
+  why connection FROM TO:PORT   why a connection fails
 
-async function why(object: string, from: string | undefined, to: string | undefined, options: WhyOptions): Promise<void> {
-  const { output } = options;
-  if (output !== undefined && output !== 'json') throw new CliError('Usage', '-o takes only json');
-  const isConnection = object === 'connection';
-  if (isConnection && !to) throw new CliError('Usage', 'usage: kontiki why connection FROM TO:PORT');
-  if (!isConnection && from !== undefined) throw new CliError('Usage', 'usage: kontiki why KIND/NAME');
-  const question: Record<string, string> = isConnection ? { from: from ?? '', to: to ?? '' } : { of: object };
+TYPE: pod, deployment, replicaset, replicationcontroller, statefulset, daemonset, job, cronjob, hpa, pdb, pvc, service, ingress, node, namespace or crd; kubectl's short names work too.
+FROM: a pod, node/NAME, or outside. TO: a Service, pod/NAME, node/NAME, or an IP address. For a pod in another namespace: NAMESPACE/NAME.`;
+
+const endpointType = /^(po|pods?|no|nodes?|svc|services?)$/;
+
+/** The query for the words after `why`. Throws CliError 'Usage'. */
+export function whyQuestion(object: string, args: readonly string[]): Record<string, string> {
+  if (object !== 'connection') {
+    if (args.length > 1) throw new CliError('Usage', 'usage: kontiki why TYPE/NAME, or kontiki why TYPE NAME');
+    return { of: objectName(object, args[0]) };
+  }
+  const words = [...args];
+  // Two words are always FROM and TO, since a pod may be named like a type.
+  for (const at of [0, 1]) {
+    const [type = '', name] = words.slice(at);
+    if (words.length > 2 && endpointType.test(type)) words.splice(at, 2, objectName(type, name));
+  }
+  const [from = '', to] = words;
+  if (!to || words.length > 2) throw new CliError('Usage', 'usage: kontiki why connection FROM TO:PORT');
+  return { from, to };
+}
+
+async function why(object: string, args: string[], options: WhyOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  const question = whyQuestion(object, args);
   const asked = askCluster<Answer>('why', question, options);
-  const { text, ...answer } = await withProgress(`examining ${isConnection ? 'the connection' : object}`, asked);
-  if (output === 'json') print(answer);
+  const { text, ...answer } = await withProgress(`examining ${question.of ?? 'the connection'}`, asked);
+  if (isJson) print(answer);
   else process.stdout.write(text);
 }

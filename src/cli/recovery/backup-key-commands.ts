@@ -22,8 +22,8 @@ const fileHelp = `
 The key is written to FILE, which only you can read then, or to standard output. Keep it outside of the cluster and apart from the backups: print
 it, or put it into a password manager. Without it nobody can open the backups. It is in the format of the program age, which opens them too.`;
 
-export function addBackupKeyCommands(program: Command): void {
-  const key = program.command('backup').description('who can read backups').command('key').description('the recovery key');
+export function addBackupKeyCommands(backup: Command): void {
+  const key = backup.command('key').description('manage the recovery key that encrypts backups');
   const command = (usage: string, description: string) => withAccess(key.command(usage).description(description));
   withOutput(command('show', 'show for which key backups are encrypted')).action(show);
   const making = (usage: string, description: string) =>

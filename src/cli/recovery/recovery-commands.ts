@@ -1,4 +1,4 @@
-/** `kontiki snapshot` and `kontiki recover`: backups and disaster recovery. See docs/user/recovery.md. */
+/** `kontiki backup` and `kontiki quorum`: backups and disaster recovery. */
 
 import { existsSync } from 'node:fs';
 import { stderr, stdin, stdout } from 'node:process';
@@ -21,6 +21,8 @@ import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { otherRestores } from '../tree/restores.ts';
+import { addBackupKeyCommands } from './backup-key-commands.ts';
 import { backupTable, listedBackup } from './backup-text.ts';
 import { foldersShown, planShown } from './recovery-json.ts';
 import { type RecoveryKeyOptions, recoveryKeys, unlock, withRecoveryKey } from './recovery-key.ts';
@@ -53,37 +55,44 @@ const fromMax = 16;
 const onHolders = 'cluster.key in the data folder of a machine that holds the log';
 
 const sourceHelp = `
-FILE may also be: latest, for the latest backup in the place that the cluster or the configuration names (backup.to); a name that "kontiki snapshot list" shows; a folder
-or s3://BUCKET/PREFIX, for the latest in it; s3://BUCKET/PREFIX/NAME.`;
+FILE may also be:
+  latest                   the latest backup in the backup target (backup.to)
+  NAME                     a name from "kontiki backup list"
+  DIRECTORY                the latest backup in that directory
+  s3://BUCKET/PREFIX       the latest backup under that prefix
+  s3://BUCKET/PREFIX/NAME  that backup`;
 
 export function addRecoveryCommands(program: Command): void {
-  const clusterKey = ['--cluster-key <file>', 'cluster.key from the data folder of any machine of that cluster'] as const;
-  const discardSecrets = ['--discard-secrets', 'continue without that key: encrypted objects are lost'] as const;
-  const snapshot = program.command('snapshot').description('backups of the whole cluster in one file');
-  const command = (usage: string, description: string) => snapshot.command(usage).description(description);
+  const clusterKey = [
+    '--cluster-key <file>',
+    'cluster.key from the data directory of a control-plane node of that cluster',
+  ] as const;
+  const discardSecrets = ['--discard-secrets', 'continue without cluster.key; encrypted objects are lost'] as const;
+  const backup = program.command('backup').description('back up and restore the whole cluster state');
+  const command = (usage: string, description: string) => backup.command(usage).description(description);
   const saving =
-    'save a snapshot of the running cluster (-: to standard output; without a file: to backup.to of the settings); if the cluster has no recovery key others can read it: keep it safe';
-  withOutput(withAccess(command('save [file]', saving))).action((file: string | undefined, options: SaveOptions) =>
+    'back up the state of the running cluster. Writes to FILE (- is standard output), or else to the backup target (backup.to). Without a recovery key the backup is not encrypted: keep it safe. For the data of a PVC, see "volume backup create"';
+  withOutput(withAccess(command('create [file]', saving))).action((file: string | undefined, options: SaveOptions) =>
     file === undefined ? saveBackup(options) : save(file, options),
   );
-  const listing = 'show the backups in a folder or in s3://BUCKET/PREFIX; default: backup.to of the settings';
-  withOutput(withConfig(command('list [place]', listing))).action(list);
-  const verifying = 'verify a snapshot (-: from standard input) and show its contents; needs no cluster';
+  const listing = 'list cluster backups. TARGET is a directory or s3://BUCKET/PREFIX; the default is backup.to';
+  withOutput(withConfig(command('list [target]', listing))).action(list);
+  const verifying = 'verify a cluster backup and show its contents. Needs no cluster; - is standard input';
   withRecoveryKey(withOutput(withConfig(command('verify <file>', verifying))))
     .addHelpText('after', sourceHelp)
     .action(verify);
-  const restoring =
-    'create a new cluster from a snapshot (-: from standard input), with this machine alone; others join it afterwards';
+  const restoring = `restore the whole cluster from a backup. Bootstraps a new cluster on this node; the other nodes join it afterwards. - is standard input. ${otherRestores('backup restore')}`;
   withRecoveryKey(withOutput(withConfig(command('restore <file>', restoring))))
     .option(...clusterKey)
     .option(...discardSecrets)
     .option('--yes', 'do not ask')
     .addHelpText('after', sourceHelp)
     .action(restore);
-  const recovering =
-    'when most voters are lost for good: make this machine a cluster of its own, from the best log available; the daemon must be stopped';
-  withOutput(withConfig(program.command('recover').description(recovering)))
-    .option('--from <folders...>', 'data folders of other peers, such as copies from their disks')
+  addBackupKeyCommands(backup);
+  const quorum = program.command('quorum').description('recover a cluster that has lost quorum');
+  const recovering = `recover from permanent loss of quorum, without a backup. Makes this node a single-node cluster, from the most recent Raft log available. Stop the daemon first. ${otherRestores('quorum recover')}`;
+  withOutput(withConfig(quorum.command('recover').description(recovering)))
+    .option('--from <directories...>', 'data directories of other nodes, such as copies of their disks')
     .option(...clusterKey)
     .option(...discardSecrets)
     .option('--yes', 'do not ask')

@@ -16,6 +16,7 @@ import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { otherRestores } from '../tree/restores.ts';
 import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import { addReplicaCommands } from './replica-commands.ts';
@@ -26,8 +27,8 @@ import { listDeleted, purge } from './volume-trash.ts';
 
 export function addVolumeCommands(program: Command): void {
   const volume = program.command('volume').description('volumes on the disks of the machines');
-  const command = (usage: string, description: string) =>
-    withAccess(withNamespace(volume.command(usage).description(description), 'claim'));
+  const command = (usage: string, description: string, group = volume) =>
+    withAccess(withNamespace(group.command(usage).description(description), 'PVC'));
   withOutput(withAccess(volume.command('list').description('show the volumes, their machines and how full they are')))
     .option('--deleted', 'show the trash: the volumes of deleted PVCs that can still be restored')
     .action((options: Options & { deleted?: true }) => (options.deleted ? listDeleted(options) : list(options)));
@@ -36,27 +37,29 @@ export function addVolumeCommands(program: Command): void {
     .option('--yes', 'do not ask')
     .addHelpText('after', purgeHelp)
     .action(purge);
-  command('move <claim>', 'move the volume of a claim, and the pods that use it, to another machine')
-    .requiredOption('--to <machine>', 'name of the new node; to cancel a move, name the present one')
+  command('move <pvc>', 'move the volume of a claim, and the pods that use it, to another machine')
+    .requiredOption('--to <node>', 'name of the new node; to cancel a move, name the present one')
     .addHelpText('after', moveHelp)
     .action(move);
   addReplicaCommands(command);
   addEvacuateCommand(volume);
-  command('backup <claim> <file>', "save the content of a claim's volume while pods use it (-: to standard output)")
-    .addHelpText('after', backupHelp)
-    .action(backup);
-  withOutput(withConfig(volume.command('backups').description('show the scheduled backups of volumes'))).action(listBackups);
-  const of = ['--of <claim>', 'claim whose scheduled backup is used; default: the same name'] as const;
-  const inClass = ['--class <name>', 'storage class of the new claim, such as mirrored', localClassName] as const;
-  withRecoveryKey(command('restore <claim> <file>', 'create a claim with the content of a backup'))
+  const backups = volume.command('backup').description('back up and restore the data of one PVC');
+  const saving = 'back up the data of a PVC to a file. Pods keep running; - is standard output';
+  command('create <pvc> <file>', saving, backups).addHelpText('after', backupHelp).action(backup);
+  withOutput(withConfig(backups.command('list').description('list scheduled volume backups'))).action(listBackups);
+  const of = ['--of <pvc>', 'PVC whose scheduled backup to use; default: the same name'] as const;
+  const inClass = ['--class <name>', 'StorageClass of the new PVC, such as mirrored', localClassName] as const;
+  const restoring = `restore a volume backup into a new PVC. ${otherRestores('volume backup restore')}`;
+  withRecoveryKey(command('restore <pvc> <file>', restoring, backups))
     .option(...of)
     .addHelpText('after', scheduledHelp)
-    .option('--to <machine>', 'name of the node for the volume; default: this machine')
+    .option('--to <node>', 'name of the node for the volume; default: this machine')
     .option(...inClass)
     .option('--block', 'the backup is that of a raw device (volumeMode: Block)')
     .action(restore);
-  withRecoveryKey(command('import <claim> <file>', 'make a volume from its file, after its machine or its claim was lost'))
-    .option('--to <machine>', 'name of the node for the volume; default: its former node, else this machine')
+  const importing = `import a volume file into a PVC. Use it after the volume's node or its PVC was lost. ${otherRestores('volume import')}`;
+  withRecoveryKey(command('import <pvc> <file>', importing))
+    .option('--to <node>', 'name of the node for the volume; default: its former node, else this machine')
     .option(...inClass)
     .option('--block', 'the file is that of a raw device (volumeMode: Block)')
     .option(...of)

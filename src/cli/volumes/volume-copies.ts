@@ -21,11 +21,11 @@ import { lossOffer, lossText } from './volume-copies-text.ts';
 
 const attemptsMax = 5;
 
-type MirrorOptions = VolumeOptions & { copies: string; restart?: true };
+type MirrorOptions = VolumeOptions & { replicas: string; restart?: true };
 
-export async function mirror(claim: string, { copies: text, restart, ...options }: MirrorOptions): Promise<void> {
+export async function mirror(claim: string, { replicas: text, restart, ...options }: MirrorOptions): Promise<void> {
   const wanted = copiesFrom(text);
-  if (wanted === undefined) throw new CliError('Usage', `--copies takes a number from 1 to ${copiesMax}, not ${text}`);
+  if (wanted === undefined) throw new CliError('Usage', `--replicas takes a number from 1 to ${copiesMax}, not ${text}`);
   await withApi(options, async (api) => {
     for (let attempt = 1; ; attempt += 1) {
       const volume = await volumeOf(api, claim);

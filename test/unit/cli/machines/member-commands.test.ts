@@ -23,8 +23,7 @@ test('a token says how many machines it still admits', () => {
     ],
   );
   assert.is(machinesOf('5'), 5);
-  for (const text of ['0', '1.5', 'many', '', '5000'])
-    assert.throws(() => machinesOf(text), /--machines must be a number from 1/);
+  for (const text of ['0', '1.5', 'many', '', '5000']) assert.throws(() => machinesOf(text), /--nodes must be a number from 1/);
 });
 
 test.run();

@@ -1,0 +1,80 @@
+/** The layout of help: commands by topic, aliases last and only for `--help`, then examples. */
+import type { Command, Help, HelpConfiguration } from 'commander';
+import { capitalized, KontikiCommand, pathOf } from './command.ts';
+import { examples } from './examples.ts';
+
+/** The commands of `kontiki -h`, in order. */
+export const topics: Record<string, readonly string[]> = {
+  'This host': ['install', 'uninstall', 'up', 'reset', 'status', 'logs', 'config', 'kubeconfig', 'version'],
+  'Cluster management': ['member', 'token', 'upgrade', 'access', 'key'],
+  'Workloads and storage': ['compose', 'manifests', 'image', 'volume'],
+  'Monitoring and troubleshooting': ['ui', 'alert', 'top', 'why', 'what-if', 'doctor'],
+  'Object history': ['history', 'diff', 'restore'],
+  'Backup and disaster recovery': ['backup', 'quorum'],
+  Development: ['dev'],
+};
+
+const aliasHeading = 'Aliases from earlier releases';
+
+const targetOf = (command: Command) => (command instanceof KontikiCommand ? command.aliasOf : undefined);
+
+export const examplesOf = (command: Command): readonly string[] => examples[pathOf(targetOf(command) ?? command)] ?? [];
+
+/** The arguments of a command, such as `<pvc> <file>`. */
+export const operandsOf = (command: Command): string => command.usage().replace(/^(\[options\] ?)?(\[command\] ?)?/, '');
+
+/** A description's first sentence stands for it in lists. */
+const summaryOf = (command: Command) => capitalized(command.description().split('. ')[0] ?? '');
+
+type Item = readonly [term: string, description: string];
+/** The heading is '' for items that have none. */
+type Block = readonly [heading: string, items: readonly Item[]];
+
+function commandBlocks(command: Command, help: Help): Block[] {
+  const visible = help.visibleCommands(command);
+  const item = (one: Command): Item => [one.name(), summaryOf(one)];
+  if (command.parent) return [['', visible.map(item)]];
+  const named = (name: string) => visible.filter((one) => one.name() === name).map(item);
+  const listed = Object.values(topics).flat();
+  return [
+    ...Object.entries(topics).map(([topic, names]): Block => [topic, names.flatMap(named)]),
+    ['Other', visible.filter((one) => !listed.includes(one.name())).map(item)],
+  ];
+}
+
+function commandAliases(command: Command): Item[] {
+  if (targetOf(command)) return [];
+  const items = command.commands.filter(targetOf).map((alias): Item => [alias.name(), summaryOf(alias)]);
+  const implied = command instanceof KontikiCommand ? command.impliedVerb : undefined;
+  return implied ? [...items, [operandsOf(implied), `Same as ${pathOf(implied)}`]] : items;
+}
+
+/** Tools read these sections, so headings within one are indented and capitalized: none looks like a section or a command. */
+function section(title: string, blocks: readonly Block[], help: Help): string[] {
+  const filled = blocks.filter(([, items]) => items.length > 0);
+  const width = Math.max(0, ...filled.flatMap(([, items]) => items.map(([term]) => term.length)));
+  const texts = filled.map(([heading, items]) =>
+    [...(heading ? [`  ${heading}:`] : []), ...items.map(([term, text]) => help.formatItem(term, width, text, help))].join('\n'),
+  );
+  return texts.length > 0 ? [`${title}:\n${texts.join('\n\n')}`] : [];
+}
+
+function formatHelp(command: Command, help: Help): string {
+  const withAliases = (blocks: Block[], aliases: Item[]): Block[] =>
+    command.args.includes('--help') ? [...blocks, [aliasHeading, aliases]] : blocks;
+  const optionItems = (options: Command['options']) => options.map((one): Item => [one.flags, help.optionDescription(one)]);
+  const options = withAliases(
+    [['', optionItems(help.visibleOptions(command))]],
+    optionItems(command.options.filter(({ hidden }) => hidden)),
+  );
+  const shown = examplesOf(command).map((example) => `  ${example}`);
+  return `${[
+    `Usage: ${help.commandUsage(command)}`,
+    help.boxWrap(`${capitalized(command.description())}.`, help.helpWidth ?? 80),
+    ...section('Commands', withAliases(commandBlocks(command, help), commandAliases(command)), help),
+    ...section('Options', options, help),
+    ...(shown.length > 0 ? [`Examples:\n${shown.join('\n')}`] : []),
+  ].join('\n\n')}\n`;
+}
+
+export const helpLayout: HelpConfiguration = { formatHelp };
