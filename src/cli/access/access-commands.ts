@@ -28,22 +28,22 @@ interface AddOptions extends NewOptions {
 }
 
 const addHelp = `
-Whoever has the file has the rights. Roles: kubectl get clusterroles; kubectl get roles -n shop`;
+Anyone who has the file has its permissions. To list roles: kubectl get clusterroles; kubectl get roles -n shop`;
 
 export function addAccessCommands(program: Command): void {
-  const access = program.command('access').description('give people kubeconfigs of their own, list them, and take them back');
-  withNew(access.command('add <name>').description('give a person a role, and print a new kubeconfig for them'))
-    .option('--role <role>', 'what the person may do: view, edit, admin, cluster-admin or a role of your own')
-    .option('-n, --namespace <name>', 'the role counts in this namespace')
-    .option('--cluster', 'the role counts in the whole cluster; the default without -n')
-    .option('--group <name>', 'make the person a member of this group; can be repeated', collected, [])
+  const access = program.command('access').description('issue, list and revoke user kubeconfigs');
+  withNew(access.command('add <name>').description('grant a user an RBAC role and print a kubeconfig for them'))
+    .option('--role <role>', 'role to grant: view, edit, admin, cluster-admin or a custom role')
+    .option('-n, --namespace <name>', 'grant the role in this namespace')
+    .option('--cluster', 'grant the role cluster-wide; the default without -n')
+    .option('--group <name>', 'add the user to this group; can be repeated', collected, [])
     .addHelpText('after', addHelp)
     .action(add);
   withNew(
-    access.command('renew <name>').description('print another kubeconfig for a person; the present one stays good until it ends'),
+    access.command('renew <name>').description('issue a new kubeconfig for a user. The current one stays valid until it expires'),
   ).action((name: string, options: NewOptions) => deliver('/access/renew', { name }, options));
   withOutput(
-    withCaller(access.command('list').description('show who has a certificate, what they may do, until when, and its last use')),
+    withCaller(access.command('list').description('list client certificates with their roles, expiry and last use')),
   ).action(async ({ output, ...caller }: Caller & { output?: string }) => {
     const isJson = wantsJson({ output });
     const people = await listed(caller);
@@ -53,7 +53,7 @@ export function addAccessCommands(program: Command): void {
   withCaller(
     access
       .command('revoke <name-or-id>')
-      .description('end all certificates of a person, or one by its id, at once and on all machines'),
+      .description('revoke all certificates of a user, or one by its ID. Takes effect immediately on all nodes'),
   )
     .option('--yes', 'do not ask')
     .action(revoke);
@@ -61,15 +61,15 @@ export function addAccessCommands(program: Command): void {
 
 function withNew(command: Command): Command {
   return withCaller(command)
-    .option('--for <time>', 'how long the kubeconfig is good: 12h, 90d …, at most 365d', '365d')
+    .option('--for <time>', 'how long the kubeconfig is valid, such as 12h or 90d; at most 365d', '365d')
     .addOption(serverOption('person'))
-    .option('-o, --output <file>', 'write the kubeconfig to this new file, which only you can read');
+    .option('-o, --output <file>', 'write the kubeconfig to this new file, readable only by you');
 }
 
 async function add(name: string, { role, namespace, cluster, group, ...options }: AddOptions): Promise<void> {
-  if (cluster && namespace !== undefined) throw new CliError('Usage', '--cluster and -n contradict each other');
+  if (cluster && namespace !== undefined) throw new CliError('Usage', '--cluster and -n are mutually exclusive');
   if (role === undefined && group.length === 0) {
-    throw new CliError('Usage', `say what ${name} may do, for example: --role edit -n NAMESPACE, or --role view --cluster`);
+    throw new CliError('Usage', `specify a role for ${name}, for example: --role edit -n NAMESPACE, or --role view --cluster`);
   }
   await deliver('/access/add', { name, role, namespace, groups: group }, options);
 }
@@ -77,7 +77,7 @@ async function add(name: string, { role, namespace, cluster, group, ...options }
 /** Orders a kubeconfig and gives it to whoever runs the command. */
 async function deliver(path: string, wanted: object, { for: life, server: named, output, ...caller }: NewOptions): Promise<void> {
   const forMs = spanOf(life ?? '');
-  if (forMs === undefined) throw new CliError('Usage', `--for ${life} is no time: write 12h or 90d`);
+  if (forMs === undefined) throw new CliError('Usage', `invalid duration --for ${life}: use a value such as 12h or 90d`);
   const local = peerWith(caller.config)?.state;
   const server = named ?? (local && `https://127.0.0.1:${local.port}`);
   // The file is made first: a kubeconfig that cannot be kept would be good for whoever finds it.
@@ -98,7 +98,7 @@ function claim(file: string): void {
     writeFileSync(file, '', { flag: 'wx', mode: 0o600 });
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error;
-    throw new CliError('Usage', `${file} exists: name a new file`, {}, error);
+    throw new CliError('Usage', `${file} already exists: choose another file name`, {}, error);
   }
 }
 
@@ -106,7 +106,7 @@ async function revoke(who: string, { yes, ...caller }: Caller & { yes?: boolean 
   stdout.write(revocationText(who, await listed(caller), Date.now()));
   if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
   const { certificates, bindings } = await callCluster<Revocation>(caller, 'POST', '/access/revoke', { who });
-  stdout.write(`certificates revoked: ${certificates}; bindings of roles removed: ${bindings}\n`);
+  stdout.write(`certificates revoked: ${certificates}; role bindings removed: ${bindings}\n`);
 }
 
 const listed = (caller: Caller) => callCluster<AccessView[]>(caller, 'GET', '/access');

@@ -10,7 +10,7 @@ const fromText = ({ purpose, machine }: AccessView): string =>
     access: 'kontiki access',
     kubeconfig: 'kontiki kubeconfig',
     machine: `file on ${machine}`,
-    request: 'signing request',
+    request: 'CSR',
     seen: 'earlier release',
   })[purpose];
 
@@ -24,7 +24,7 @@ export function accessTable(people: readonly AccessView[], nowMs: number): strin
     one.id.slice(0, idLength),
     one.rights.map(rightText).join(', ') || 'none',
   ]);
-  return textTable([['NAME', 'STATE', 'UNTIL', 'LAST USED', 'FROM', 'ID', 'ROLES'], ...rows]);
+  return textTable([['NAME', 'STATE', 'EXPIRES', 'LAST USED', 'SOURCE', 'ID', 'ROLES'], ...rows]);
 }
 
 /** What the revocation does, and what should make somebody hesitate. */
@@ -33,15 +33,15 @@ export function revocationText(who: string, people: readonly AccessView[], nowMs
   const meant = meantBy(who, people).filter((one) => good.includes(one));
   if (meant.length === 0) {
     const names = [...new Set(good.map(({ name }) => name))].join(', ');
-    return `No certificate of ${who} is known. Only those end that an earlier release issued and nobody has used since.\nKnown are: ${names}\n`;
+    return `No certificate of ${who} is known. This revokes only certificates that an earlier release issued and that have not been used since.\nKnown users: ${names}\n`;
   }
-  const lines = [`These certificates end now, on all machines:\n${accessTable(meant, nowMs)}`];
+  const lines = [`These certificates will be revoked on all nodes:\n${accessTable(meant, nowMs)}`];
   if (meant.some(({ purpose }) => purpose === 'machine')) {
-    lines.push('Machines make the kubeconfigs on their disks anew within a minute.\n');
+    lines.push('Nodes regenerate their own kubeconfig files within a minute.\n');
   }
   if (endsAdministration(meant, people)) {
     lines.push(
-      "WARNING: nobody else has an administrator's certificate. Afterwards only root on a control-plane machine can make one: kontiki kubeconfig\n",
+      'WARNING: no other user has an administrator certificate. Afterwards only root on a control-plane node can issue one: kontiki kubeconfig\n',
     );
   }
   return lines.join('\n');

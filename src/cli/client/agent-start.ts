@@ -22,8 +22,7 @@ export async function agentSocketOf({ config }: { config?: string }): Promise<st
 export async function startedAgent(paths: Pick<NodePaths, 'agentSocket' | 'controlSocket' | 'lock' | 'run'>): Promise<string> {
   const patience = AbortSignal.timeout(patienceMs);
   while (!(await listens(paths.agentSocket)) && ((await listens(paths.controlSocket)) || isDaemonHere(paths))) {
-    if (patience.aborted)
-      throw new CliError('CommandFailed', 'the agent of this machine does not start; to see why: kontiki logs');
+    if (patience.aborted) throw new CliError('CommandFailed', 'the agent on this node failed to start; see kontiki logs');
     await delay(systemClock, pollMs);
   }
   return paths.agentSocket;

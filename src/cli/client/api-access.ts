@@ -36,14 +36,14 @@ export interface AccessOptions extends LoginOptions, Caller {
 
 /** Kubectl's options of these names. */
 const callerHelp = {
-  '--kubeconfig <file>': 'act as the user of this kubeconfig, like kubectl; also: KUBECONFIG',
-  '--context <name>': 'context of the kubeconfig; default: the current one',
+  '--kubeconfig <file>': 'kubeconfig file to use, as in kubectl; also: KUBECONFIG',
+  '--context <name>': 'kubeconfig context to use; default: the current context',
 };
 const loginHelp = {
-  '--cluster <name>': 'cluster of the kubeconfig; default: that of the context',
-  '--user <name>': 'user of the kubeconfig; default: that of the context',
-  '--server <url>': 'URL of the API; default: that of the cluster',
-  '--token <token>': 'act by this token alone',
+  '--cluster <name>': "kubeconfig cluster to use; default: the context's cluster",
+  '--user <name>': "kubeconfig user to use; default: the context's user",
+  '--server <url>': 'URL of the API server; default: from the kubeconfig',
+  '--token <token>': "bearer token to use instead of the kubeconfig's credentials",
 };
 
 /** What the reference tells of once, since it means the same everywhere. */
@@ -61,7 +61,7 @@ export function withAccess(command: Command): Command {
 }
 
 export const withNamespace = (command: Command, of: string): Command =>
-  command.option('-n, --namespace <namespace>', `namespace of the ${of}; default: that of the kubeconfig's context`);
+  command.option('-n, --namespace <namespace>', `namespace of the ${of}; default: the context's namespace`);
 
 type Method = 'GET' | 'POST' | 'DELETE';
 
@@ -107,7 +107,7 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
     let bytes = 0;
     for await (const piece of (await stream(method, path, body)) as AsyncIterable<Buffer>) {
       bytes += piece.length;
-      if (bytes > answerBytesMax) throw new CliError('CommandFailed', 'the answer is too large');
+      if (bytes > answerBytesMax) throw new CliError('CommandFailed', 'the response is too large');
       pieces.push(piece);
     }
     return JSON.parse(Buffer.concat(pieces).toString()) as T;
@@ -121,10 +121,11 @@ export const namespaceOf = ({ namespace, ...options }: AccessOptions): string =>
   namespace ?? meant(partsOf(sourceOf(options).kubeconfig, options).context);
 
 export function accessError(error: unknown, { url }: Pick<RemoteServer, 'url'>): CliError {
-  const cure = 'to get new ones, run kontiki kubeconfig on a machine of your cluster';
+  const cure = 'to get new ones, run kontiki kubeconfig on a node of your cluster';
   let text = errorMessage(error);
-  if (isOfUnknownAuthority(error)) text = `the API at ${url} belongs to another cluster than these credentials: ${cure}`;
-  if (isReason(error, 'Unauthorized')) text = `these credentials have ended, or were revoked: ${cure}`;
+  if (isOfUnknownAuthority(error))
+    text = `the API server at ${url} belongs to a different cluster than these credentials: ${cure}`;
+  if (isReason(error, 'Unauthorized')) text = `these credentials have expired or were revoked: ${cure}`;
   return new CliError('CommandFailed', text, {}, error);
 }
 

@@ -69,8 +69,8 @@ const refusedBy =
     if (!(error instanceof CliError)) throw accessError(error, { url });
     const { cause } = error;
     if (!isReason(cause, 'NotFound') || cause.status.details?.name) throw error;
-    const cure = 'choose another cluster with --context, or run this as root on one of its machines';
-    throw new CliError('CommandFailed', `the API at ${url} is not that of Kontiki 0.2.0 or later: ${cure}`, {}, error);
+    const cure = 'choose another cluster with --context, or run this as root on one of its nodes';
+    throw new CliError('CommandFailed', `the API server at ${url} is not Kontiki 0.2.0 or later: ${cure}`, {}, error);
   };
 
 async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, ofApi: () => Promise<T>): Promise<T> {
@@ -88,7 +88,7 @@ async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, o
 function withCure(error: CliError): CliError {
   if (error.code !== 'NeedsControlPlane') return error;
   const { machines = [] } = error.fields as { machines?: string[] };
-  const where = machines.length > 0 ? `run it on ${machines.join(' or ')}` : 'run it on a machine that votes';
+  const where = machines.length > 0 ? `run it on ${machines.join(' or ')}` : 'run it on a control-plane node';
   return new CliError('NeedsControlPlane', `${error.message}: ${where}, or as an administrator with KUBECONFIG=FILE`);
 }
 

@@ -37,10 +37,13 @@ export async function askCluster<Answer>(
   } catch (error) {
     if (errorCode(error) !== 'NoKubeconfig') throw error;
     const nearby = nearbyCluster();
-    const example = nearby
-      ? `, such as that of the local cluster here: --kubeconfig ${kubeconfigOf(nearby)}`
-      : ' with --kubeconfig';
-    const cure = `start it with: kontiki up, or name the kubeconfig of a user${example}`;
-    throw new CliError('DaemonNotRunning', `no daemon runs here, and no kubeconfig names a cluster; ${cure}`, {}, error);
+    const example = nearby ? `, such as the local cluster's: --kubeconfig ${kubeconfigOf(nearby)}` : ' with --kubeconfig';
+    const cure = `start it with: kontiki up, or pass a kubeconfig${example}`;
+    throw new CliError(
+      'DaemonNotRunning',
+      `no daemon is running on this host, and no kubeconfig defines a cluster; ${cure}`,
+      {},
+      error,
+    );
   }
 }

@@ -19,7 +19,7 @@ interface Complaint extends Partial<Omit<Status, 'code'>> {
 /** That of a Status has it as its cause, so that callers can ask for the reason. */
 function complaint(answer: Complaint, status: number | undefined): CliError {
   const { error, message, code, fields } = answer;
-  const text = error ?? message ?? `the daemon answered ${status}`;
+  const text = error ?? message ?? `the daemon responded with status ${status}`;
   const cause = answer.kind === 'Status' ? new StatusError(answer as unknown as Status) : undefined;
   return new CliError(code === 'NeedsControlPlane' ? code : 'CommandFailed', text, fields, cause);
 }
@@ -63,7 +63,7 @@ async function* unbroken(response: IncomingMessage): AsyncGenerator<Uint8Array> 
   } catch (error) {
     throw new CliError(
       'CommandFailed',
-      'the daemon closed the connection before its answer was complete; to see why: kontiki logs',
+      'the daemon closed the connection before its response was complete; see kontiki logs',
       {},
       error,
     );
@@ -71,12 +71,12 @@ async function* unbroken(response: IncomingMessage): AsyncGenerator<Uint8Array> 
 }
 
 function onFailure(call: ClientRequest, socketPath: string, timeoutMs: number, reject: (error: CliError) => void): void {
-  call.on('timeout', () => call.destroy(new CliError('CommandFailed', `the daemon did not answer within ${timeoutMs} ms`)));
+  call.on('timeout', () => call.destroy(new CliError('CommandFailed', `the daemon did not respond within ${timeoutMs} ms`)));
   call.on('error', (error) => {
     const absent = ['ENOENT', 'ECONNREFUSED'].includes(errorCode(error) ?? '');
-    if (absent) reject(new CliError('DaemonNotRunning', `no daemon listens on ${socketPath}; ${insteadOf(socketPath)}`));
+    if (absent) reject(new CliError('DaemonNotRunning', `no daemon is listening on ${socketPath}; ${insteadOf(socketPath)}`));
     else if (errorCode(error) === 'EACCES')
-      reject(new CliError('NotRoot', `only root may ask the daemon${rootCure()}`, {}, error));
+      reject(new CliError('NotRoot', `only root can connect to the daemon${rootCure()}`, {}, error));
     else reject(error instanceof CliError ? error : new CliError('CommandFailed', errorMessage(error), {}, error));
   });
 }

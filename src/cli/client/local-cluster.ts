@@ -42,7 +42,7 @@ export function insteadOf(socketPath: string): string {
   const peer = nearby?.peers.find(({ dataDir }) => pathsOf(dataDir).controlSocket === socketPath);
   if (peer) return `start it with: kontiki dev start ${peer.number}`;
   const first = nearby?.peers[0];
-  return `start it with: kontiki up${first ? `, or use the local cluster on this machine: --config ${first.configFile}` : ''}`;
+  return `start it with: kontiki up${first ? `, or use the local cluster on this host: --config ${first.configFile}` : ''}`;
 }
 
 /**
@@ -106,7 +106,7 @@ export function addressNote(shown: string, { asked, dir, ports }: Reachable): st
   const here = ports.filter(isMeant).map((one) => `127.0.0.1:${one.localPort} (${one.for})`);
   const option = resolve(labDirDefault) === dir ? '' : ` --dir ${dir}`;
   return [
-    `\nAddresses like ${found} can be reached only inside the local cluster: kontiki dev shell 1${option}`,
-    `From this machine: ${here.length > 0 ? here.join(', ') : `kontiki dev ports${option}`}\n`,
+    `\nIP addresses such as ${found} are reachable only inside the local cluster: kontiki dev shell 1${option}`,
+    `From this host: ${here.length > 0 ? here.join(', ') : `kontiki dev ports${option}`}\n`,
   ].join('\n');
 }

@@ -35,35 +35,41 @@ interface UpOptions extends FileOptions, AccessOptions {
 }
 
 export function addComposeCommands(program: Command): void {
-  const compose = program.command('compose').description('run what a Compose file describes');
+  const compose = program.command('compose').description('deploy Docker Compose projects');
   const command = (name: string, description: string) =>
     compose
       .command(`${name} [files...]`)
       .description(description)
-      .option('-p, --project-name <name>', 'default: what the file says, else the name of its folder')
+      .option('-p, --project-name <name>', 'project name; default: the name in the file, else the name of its directory')
       .option('--profile <name>', 'also start the services of this profile; can be repeated', collected)
-      .option('--env-file <file>', 'variables instead of those in .env; can be repeated', collected)
-      .option('--volume-size <size>', 'size of volumes whose file names none', '10Gi');
-  command('convert', 'print the manifests that a Compose file becomes, and on standard error what is different').action(print);
-  withAccess(withNamespace(command('up', 'apply them and wait until all services are ready'), 'project'))
-    .option('--force-conflicts', 'also overwrite what others have changed since')
+      .option('--env-file <file>', 'read variables from this file instead of .env; can be repeated', collected)
+      .option('--volume-size <size>', 'size of volumes for which the file sets none', '10Gi');
+  command(
+    'convert',
+    "convert a Compose file to Kubernetes manifests. Differences from Docker's behavior go to standard error",
+  ).action(print);
+  withAccess(withNamespace(command('up', 'deploy a Compose project and wait until its services are ready'), 'project'))
+    .option('--force-conflicts', 'overwrite fields that others have changed')
     .option('--remove-orphans', 'remove services that are no longer in the file')
-    .option('--timeout <duration>', 'how long to wait', '5m')
+    .option('--timeout <duration>', 'how long to wait for the services', '5m')
     .action(up);
-  withAccess(withNamespace(command('down', 'remove what up has made, but for the volumes'), 'project'))
-    .option('--volumes', 'also remove the volumes that the files use, with their data; with -p and no files, all of the project')
+  withAccess(withNamespace(command('down', 'remove a Compose project, except its volumes'), 'project'))
+    .option(
+      '--volumes',
+      'also remove the volumes that the files use, with their data; with -p and no files, all volumes of the project',
+    )
     .action(down);
 }
 
 function converted(files: string[], options: FileOptions, imageVolumesOf?: Wish['imageVolumesOf']): Converted {
   const { projectName: name, profile: profiles = [], envFile, volumeSize } = options;
-  if (!isQuantity(volumeSize)) throw new CliError('Usage', `"${volumeSize}" is no size, such as 10Gi`);
+  if (!isQuantity(volumeSize)) throw new CliError('Usage', `invalid size "${volumeSize}": use a quantity such as 10Gi`);
   const envFiles = envFile && composeFiles(envFile);
   return convert({ files: composeFiles(files), name, profiles, envFiles, volumeSize, imageVolumesOf }, sourcesHere);
 }
 
 const offlineNote =
-  "convert reads no images, so an image's VOLUME gets no volume: list such paths under the service's volumes, or use kontiki compose up";
+  "convert does not inspect images, so an image's VOLUME gets no volume: list such paths under the service's volumes, or use kontiki compose up";
 
 function print(files: string[], options: FileOptions): void {
   const found = converted(files, options);
@@ -83,7 +89,8 @@ async function deploy(api: Api, inContainer: Converted, files: string[], options
   const plan = await withProgress('pulling images', planVolumes(api, { offline, inContainer, limitMs }));
   const found = converted(files, options, (name) => {
     const volumes = plan.imageVolumes.get(name);
-    if (!volumes) throw new CliError('CommandFailed', 'nothing was changed: the files were edited meanwhile; run it again');
+    if (!volumes)
+      throw new CliError('CommandFailed', 'nothing was changed: the files were edited in the meantime; run the command again');
     return volumes;
   });
   const printed = new Set(inContainer.notes.map((note) => notesText({ notes: [note] })));
@@ -105,7 +112,7 @@ const keysOf = (made: readonly Made[]) => made.map(({ object }) => keyOf(object)
 
 async function up(files: string[], options: UpOptions): Promise<void> {
   const limitMs = durationMs(options.timeout);
-  if (limitMs <= 0) throw new CliError('Usage', `"${options.timeout}" is no duration, such as 5m`);
+  if (limitMs <= 0) throw new CliError('Usage', `invalid duration "${options.timeout}": use a value such as 5m`);
   // The notes about anonymous volumes follow when the images are known.
   const inContainer = converted(files, options, () => 'in-container');
   process.stderr.write(notesText(inContainer));
@@ -125,7 +132,7 @@ async function up(files: string[], options: UpOptions): Promise<void> {
       const { text } = await askCluster<Answer>('why', { of: object }, { ...options, namespace: api.namespace });
       process.stdout.write(`\n${text}`);
     }
-    throw new CliError('NotReady', `${late.map(({ name }) => name).join(', ')} not ready; the rest runs`);
+    throw new CliError('NotReady', `${late.map(({ name }) => name).join(', ')} not ready; the other services are running`);
   });
 }
 
@@ -178,7 +185,7 @@ async function down(
     if (names.length === 0) return;
     const fix = volumes
       ? ', which these files and profiles do not use; to remove one: kubectl delete pvc NAME'
-      : '; to remove them and their files: --volumes';
+      : '; to remove them and their data: --volumes';
     process.stdout.write(`kept the volumes ${names.join(', ')}${fix}\n`);
   });
 }

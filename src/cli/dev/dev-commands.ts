@@ -34,17 +34,17 @@ interface DirOption {
 export function addDevCommands(program: Command): void {
   // This is for "shell"; the groups below inherit it.
   program.enablePositionalOptions();
-  const dev = program.command('dev').description('a local cluster of several peers on this machine');
+  const dev = program.command('dev').description('run a local multi-node cluster on this host, and inject faults');
   const command = (usage: string, description: string) =>
-    dev.command(usage).description(description).option('--dir <directory>', 'folder of the cluster', labDirDefault);
+    dev.command(usage).description(description).option('--dir <directory>', 'directory of the local cluster', labDirDefault);
 
-  command('up', 'start a local cluster, or repair the existing one, and wait until its nodes are ready')
+  command('up', 'start or repair the local cluster. Waits until its nodes are Ready')
     .option('--nodes <number>', 'number of nodes; default: 3')
-    .option('--witness', 'the last peer is a witness, which only votes: for example two machines and a witness')
-    .option('--disk <MiB>', 'give each peer a disk of this size, in memory; "dev fill" fills it')
-    .option('--config <file>', 'configuration for all machines of a new cluster, besides what it decides itself')
-    .option('--no-ports', 'do not make the ports of its machines reachable on 127.0.0.1')
-    .option('--docker', 'run the peers as containers of Docker or Podman, without being root')
+    .option('--witness', 'make the last node a witness: for example, two nodes and a tiebreaker')
+    .option('--disk <MiB>', 'give each node an in-memory disk of this size, for "dev fill"')
+    .option('--config <file>', 'extra configuration for all nodes of a new cluster')
+    .option('--no-ports', "do not forward the nodes' ports to 127.0.0.1")
+    .option('--docker', 'run the nodes as Docker or Podman containers; needs no root')
     .action(async ({ nodes, ...others }: UpOptions & { nodes?: string; docker?: boolean }) => {
       const options = { ...others, peers: nodes };
       if (!options.docker) return (await import('./dev-up.ts')).devUp(options);
@@ -52,7 +52,7 @@ export function addDevCommands(program: Command): void {
       const made = new ContainerCluster(containerEngine(), options.dir).up(peersOf(options.peers));
       say(`export KUBECONFIG=${await withProgress('starting containers', made)}`);
     });
-  command('down', 'stop the local cluster and remove everything that belongs to it').action(async ({ dir }: DirOption) => {
+  command('down', 'stop the local cluster and delete all its data').action(async ({ dir }: DirOption) => {
     if (!labExists(dir)) {
       const { ContainerCluster } = await import('./containers.ts');
       const cluster = ContainerCluster.in(dir);
@@ -66,24 +66,26 @@ export function addDevCommands(program: Command): void {
     );
     say('removed');
   });
-  withOutput(command('ports', "show the ports of 127.0.0.1 that lead to the cluster's applications")).action(ports);
+  withOutput(command('ports', 'list the ports on 127.0.0.1 that are forwarded to the cluster')).action(ports);
   dev
     .command('forward', { hidden: true })
     .requiredOption('--dir <directory>')
     .action(async ({ dir }: DirOption) => {
       const { forwardPorts } = await import('../lab/forwarder.ts');
       const stopping = new AbortController();
-      process.once('SIGTERM', () => stopping.abort(new Error('the cluster ends')));
+      process.once('SIGTERM', () => stopping.abort(new Error('the cluster is stopping')));
       return forwardPorts(readLab(dir), stopping.signal);
     });
-  withOutput(command('status', 'show the peers')).action(status);
-  command('kill <node>', 'kill the daemon and agent of a peer with SIGKILL').action((peer: string, { dir }: DirOption) =>
+  withOutput(command('status', 'list the nodes of the local cluster')).action(status);
+  command('kill <node>', "kill a node's daemon and agent with SIGKILL").action((peer: string, { dir }: DirOption) =>
     kill(dir, peer),
   );
-  command('stop <node>', 'stop a peer cleanly; its containers keep running').action(async (peer: string, { dir }: DirOption) => {
-    await withProgress(`stopping ${peer}`, stopPeer(peerOf(readLab(dir), peer), 'SIGTERM'));
-  });
-  command('start <node>', 'start a peer that was stopped or killed')
+  command('stop <node>', 'stop a node gracefully. Its containers keep running').action(
+    async (peer: string, { dir }: DirOption) => {
+      await withProgress(`stopping ${peer}`, stopPeer(peerOf(readLab(dir), peer), 'SIGTERM'));
+    },
+  );
+  command('start <node>', 'start a node that was stopped or killed')
     .option('--join <address>', 'as for kontiki up')
     .option('--token-file <file>', 'as for kontiki up')
     .option('--token <token>', 'as for kontiki up')
@@ -95,52 +97,54 @@ export function addDevCommands(program: Command): void {
       startPeer(state, peer, { address, token: tokenFile === undefined ? token : await readGivenToken(tokenFile) });
       await withProgress(`starting ${peer.name}`, statusWhenReady(peer));
     });
-  command('move <node> <address>', 'give a stopped peer another address in 10.77.0.0/24').action(
+  command('move <node> <address>', 'give a stopped node another IP address in 10.77.0.0/24').action(
     async (name: string, address: string, { dir }: DirOption) => {
       const state = readLab(dir);
       await movePeer(state, peerOf(state, name), address);
     },
   );
-  command('pause <node>', 'freeze the daemon and agent of a peer').action((peer: string, { dir }: DirOption) =>
+  command('pause <node>', "freeze a node's daemon and agent").action((peer: string, { dir }: DirOption) =>
     signalPeer(runningPeer(dir, peer), 'SIGSTOP'),
   );
-  command('resume <node>', 'resume a paused peer').action((peer: string, { dir }: DirOption) =>
+  command('resume <node>', 'resume a paused node').action((peer: string, { dir }: DirOption) =>
     signalPeer(runningPeer(dir, peer), 'SIGCONT'),
   );
-  command('stall <node> <ms>', "stall the main thread of a peer's daemon, but not its peer thread").action(stall);
-  command('fill <node>', 'fill the disk of a peer; the cluster must have been started with --disk').action(
+  command('stall <node> <ms>', "block the main thread of a node's daemon, but not its peer thread").action(stall);
+  command('fill <node>', "fill a node's disk. Requires a cluster started with --disk").action(
     (peer: string, { dir }: DirOption) => fillDisk(peerOf(readLab(dir), peer)),
   );
-  command('free <node>', 'undo fill').action((peer: string, { dir }: DirOption) => freeDisk(peerOf(readLab(dir), peer)));
-  command('cut <nodes>', 'disconnect peers: 1,2 from all others, or 1:2 only from each other')
-    .option('--one-way', 'drop only what these peers send (with 1:2, what 1 sends to 2)')
+  command('free <node>', 'free the disk space taken by fill').action((peer: string, { dir }: DirOption) =>
+    freeDisk(peerOf(readLab(dir), peer)),
+  );
+  command('cut <nodes>', 'partition the network. 1,2 isolates these nodes from all others; 1:2 only from each other')
+    .option('--one-way', 'drop only packets that these nodes send (with 1:2, from 1 to 2)')
     .action(cut);
-  command('slow-disk <node>', "delay every disk sync of a peer's daemon (needs strace)")
-    .requiredOption('--ms <number>', 'delay of each sync')
+  command('slow-disk <node>', "delay every fsync of a node's daemon. Requires strace")
+    .requiredOption('--ms <number>', 'delay of each fsync, in milliseconds')
     .action(async (name: string, { dir, ms }: DirOption & { ms: string }) => {
       if (!(Number(ms) > 0 && Number(ms) <= slowDiskMsMax))
         throw new CliError('Usage', `--ms must be a number from 1 to ${slowDiskMsMax}`);
       const lab = readLab(dir);
       await slowDisk(peerOf(lab, name), Number(ms), lab.peers.length === 1);
     });
-  command('heal', 'undo every cut and every slow disk').action(heal);
+  command('heal', 'undo all network partitions and slow disks').action(heal);
   // What follows the peer are the words and options of another command.
-  command('shell <node> [command...]', 'run a shell, or one command, on the machine of a peer')
+  command('shell <node> [command...]', 'run a shell or a command on a node')
     .passThroughOptions()
     .action((peer: string, words: string[], { dir }: DirOption) => shell(peer, innerCommand(words, dir)));
-  command('load <image>', 'give every peer an image that Docker or Podman has, or an archive').action(
+  command('load <image>', 'load an image from Docker, Podman or an archive into every node').action(
     async (image: string, { dir }: DirOption) => {
       const { loadImage } = await import('./load.ts');
       const peers = await withProgress(`loading ${image}`, loadImage(image, dir));
       say(`${image} is on ${peers.join(', ')}`);
     },
   );
-  const image = dev.command('image').description('container images of every peer');
+  const image = dev.command('image').description('manage the container images on all nodes');
   image
     .command('import <file>')
-    .description('import an OCI or Docker archive into every peer; - is standard input')
+    .description('import an OCI or Docker archive into every node. - is standard input')
     .option('--name <name>', nameHelp)
-    .option('--dir <directory>', 'folder of the cluster', labDirDefault)
+    .option('--dir <directory>', 'directory of the local cluster', labDirDefault)
     .action(async (file: string, { dir, name }: DirOption & { name?: string }) => {
       const { importImage } = await import('../images/image-commands.ts');
       const alive = readLab(dir).peers.filter((peer) => isAlive(peer) && !peer.isWitness);
@@ -186,7 +190,7 @@ function ports({ dir, ...output }: DirOption & { output?: string }): void {
     return;
   }
   const rows = open.map((one) => [`127.0.0.1:${one.localPort}`, `${one.address ? `${one.address}:` : ''}${one.port}`, one.for]);
-  process.stdout.write(textTable([['HERE', 'IN THE CLUSTER', 'FOR'], ...rows]));
+  process.stdout.write(textTable([['LOCAL', 'CLUSTER', 'TARGET'], ...rows]));
 }
 
 async function status({ dir, ...output }: DirOption & { output?: string }): Promise<void> {
@@ -217,7 +221,7 @@ async function kill(dir: string, name: string): Promise<void> {
 
 function runningPeer(dir: string, name: string): LabPeer {
   const peer = peerOf(readLab(dir), name);
-  if (!isAlive(peer)) throw new CliError('Usage', `${peer.name} does not run`);
+  if (!isAlive(peer)) throw new CliError('Usage', `${peer.name} is not running`);
   return peer;
 }
 
@@ -226,7 +230,7 @@ async function stall(name: string, ms: string, { dir }: DirOption): Promise<void
   const state = readLab(dir);
   const peer = peerOf(state, name);
   const pid = pidOf(peer);
-  if (pid === undefined) throw new CliError('Usage', `${peer.name} does not run`);
+  if (pid === undefined) throw new CliError('Usage', `${peer.name} is not running`);
   if (!(Number(ms) > 0 && Number(ms) <= stallMsMax)) throw new CliError('Usage', `<ms> must be a number from 1 to ${stallMsMax}`);
   const { netnsFile } = new LabNetwork(state.id).peer(peer.number);
   const command = [process.execPath, ...process.execArgv, process.argv[1] as string, 'dev', 'stall-here', String(pid), ms];
@@ -239,7 +243,7 @@ async function cut(peers: string, { dir, oneWay }: DirOption & { oneWay?: boolea
   const pair = peers.split(':');
   if (pair.length === 2) {
     const [left, right] = pair.map((name) => peerOf(state, name).number) as [number, number];
-    if (left === right) throw new CliError('Usage', 'a pair needs two different peers');
+    if (left === right) throw new CliError('Usage', 'a pair needs two different nodes');
     return network.cutPair(left, right, oneWay);
   }
   await network.cut(

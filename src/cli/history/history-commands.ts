@@ -25,7 +25,7 @@ interface Options extends AccessOptions {
 }
 
 const objectHelp = 'Name the object as TYPE/NAME or TYPE NAME';
-const atOption = ['--at <time>', 'for example 1h, "yesterday 14:00", "2026-03-01 09:30", or a revision'] as const;
+const atOption = ['--at <time>', 'point in time, such as 1h, "yesterday 14:00" or "2026-03-01 09:30", or a revision'] as const;
 
 export function addHistoryCommands(program: Command): void {
   const command = (usage: string, description: string) =>
@@ -33,9 +33,9 @@ export function addHistoryCommands(program: Command): void {
   withOutput(
     command('history <object> [name]', `show who changed an object, when and how. Works for deleted objects too. ${objectHelp}`),
   )
-    .option('--since <time>', 'only changes since then, for example 2d or "yesterday 14:00"')
-    .option('--limit <count>', 'number of changes', '50')
-    .option('--status', 'include changes of the status')
+    .option('--since <time>', 'only changes since this time, such as 2d or "yesterday 14:00"')
+    .option('--limit <count>', 'maximum number of changes to show', '50')
+    .option('--status', 'include status changes')
     .action(history);
   withOutput(command('diff <object> [name]', `compare an object with its state at an earlier time. ${objectHelp}`))
     .requiredOption(...atOption)
@@ -45,10 +45,10 @@ export function addHistoryCommands(program: Command): void {
     `restore an object or a namespace to an earlier state. Without --at, to its state before deletion. ${objectHelp}. Without an object, lists your recent restores. ${otherRestores('restore')}`,
   )
     .option(...atOption)
-    .option('--dry-run', 'only show what would change, and what would be refused')
-    .option('--except <kind/name>', 'leave this object as it is now; can be repeated', collected)
-    .option('--new-ports', 'give services other node ports where theirs are taken now')
-    .option('--full', 'name every object, however many there are')
+    .option('--dry-run', 'only show what would change and what would be rejected')
+    .option('--except <type/name>', 'leave this object unchanged; can be repeated', collected)
+    .option('--new-ports', 'assign new node ports to Services whose ports are now in use')
+    .option('--full', 'list every object instead of a count')
     .option('--yes', 'do not ask')
     .action(bringBack);
 }
@@ -73,10 +73,10 @@ async function diff(first: string, name: string | undefined, { at, ...options }:
   if (isJson) return print(found);
   const { object, existed, exists, fields } = found;
   const when = `${timeText(found.at)} (revision ${found.revision})`;
-  if (!existed && !exists) throw new CliError('CommandFailed', `there is no ${object}, and there was none at ${when}`);
+  if (!existed && !exists) throw new CliError('CommandFailed', `${object} does not exist, and did not exist at ${when}`);
   if (!existed) process.stdout.write(`${object} did not exist at ${when}\n`);
-  else if (!exists) process.stdout.write(`${object} existed at ${when} and is gone; to bring it back: kontiki restore\n`);
-  else if (fields.length === 0) process.stdout.write(`${object} is as it was at ${when}\n`);
+  else if (!exists) process.stdout.write(`${object} existed at ${when} and has been deleted; to restore it: kontiki restore\n`);
+  else if (fields.length === 0) process.stdout.write(`${object} is unchanged since ${when}\n`);
   else process.stdout.write(`${object} since ${when}:\n${fieldLines(fields)}`);
 }
 
@@ -111,9 +111,9 @@ async function bringBack(
     if (plan.plan === undefined) throw new CliError('CommandFailed', olderRelease);
     if (dryRun) {
       const trial = ask<Foretold>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
-      return foretell(await withProgress(`trying ${object}`, trial));
+      return foretell(await withProgress(`dry run for ${object}`, trial));
     }
-    if (!(await confirmed(yes, 'Write this?', process.stdin.isTTY === true))) {
+    if (!(await confirmed(yes, 'Apply these changes?', process.stdin.isTTY === true))) {
       process.stdout.write('nothing was changed\n');
       return;
     }
@@ -128,12 +128,12 @@ async function bringBack(
     );
     const run = await withProgress(() => `restoring ${object}${progress}`, work).catch((error: unknown) => {
       if (!isLost(error)) throw error;
-      throw new CliError('CommandFailed', `${errorMessage(error)}; kontiki restore shows what became of it`, {}, error);
+      throw new CliError('CommandFailed', `${errorMessage(error)}; to see the outcome, run kontiki restore`, {}, error);
     });
     if (run.state !== 'done') throw new CliError('CommandFailed', runText(run));
-    process.stdout.write(`${runText(run)}${except.length > 0 ? ', but for what is left out' : ''}\n`);
+    process.stdout.write(`${runText(run)}${except.length > 0 ? ', except for the excluded objects' : ''}\n`);
     if (withoutData.length > 0)
-      process.stderr.write(`Warning: these PVCs do not have their former data: ${withoutData.join(', ')}\n`);
+      process.stderr.write(`Warning: the data of these PVCs was not restored: ${withoutData.join(', ')}\n`);
   });
 }
 
@@ -158,20 +158,20 @@ async function lately(api: Api): Promise<void> {
     throw isReason(error.cause, 'NotFound') ? new CliError('CommandFailed', olderRelease) : error;
   });
   const rows = items.map((run) => [timeText(run.began), run.namespace ?? '', run.object, timeText(run.at), runText(run, 'it')]);
-  process.stdout.write(textTable([['BEGAN', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
+  process.stdout.write(textTable([['STARTED', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
 }
 
 const olderRelease =
-  'the machine that answered has an older release, which cannot do this for other computers: run kontiki restore on a machine of the cluster';
+  'the node that responded runs an older release, which does not support remote restores: run kontiki restore on a node of the cluster';
 
 const volumeFix =
-  'nothing was changed, so that no PVC comes back empty. If the node is lost for good, remove it (kontiki member remove) and restore again';
+  'nothing was changed, to avoid restoring an empty PVC. If the node is permanently lost, remove it (kontiki member remove) and restore again';
 
 const clashCure =
-  'nothing was changed, because of what is in the way: leave it out with --except KIND/NAME, or give services other node ports with --new-ports';
+  'nothing was changed because of conflicts: exclude the objects with --except TYPE/NAME, or assign new node ports with --new-ports';
 
 function foretell({ refused }: Foretold): void {
-  if (!refused) process.stdout.write('Quotas and admission are asked once the namespace exists.\n');
+  if (!refused) process.stdout.write('Quota and admission checks run only once the namespace exists.\n');
   else if (refused.length > 0)
     throw new CliError('CommandFailed', `nothing would be changed:\n${refused.map(failureText).join('\n')}`);
 }

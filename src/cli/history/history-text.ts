@@ -7,23 +7,23 @@ const fieldsMax = 20;
 export function historyText({ object, changes, more, missing = [] }: ObjectHistory): string {
   const gaps = missing.map(
     ({ from, to }) =>
-      `Changes from ${timeText(from)} ${to ? `to ${timeText(to)}` : 'until now'} are missing: this part of the history is damaged, or was never written\n`,
+      `Changes from ${timeText(from)} ${to ? `to ${timeText(to)}` : 'until now'} are missing: this part of the history is corrupt or was never recorded\n`,
   );
-  if (changes.length === 0) return `${object} has not changed in this time.\n${gaps.join('')}`;
+  if (changes.length === 0) return `${object} has not changed in this period.\n${gaps.join('')}`;
   const lines = changes.map((change) => `${headOf(change)}\n${fieldLines(change.fields)}`);
-  return `${lines.join('')}${gaps.join('')}${more ? 'Older changes: --limit, or --since with an earlier time\n' : ''}`;
+  return `${lines.join('')}${gaps.join('')}${more ? 'For older changes, raise --limit or pass an earlier --since\n' : ''}`;
 }
 
 function headOf({ at, revision, user, program, type, isUnreadable }: ObjectChange): string {
   const who = [user, program && `with ${program}`].filter(Boolean).join(' ');
-  const unreadable = isUnreadable ? ' (encrypted with a key that is gone)' : '';
+  const unreadable = isUnreadable ? ' (encrypted with a deleted key)' : '';
   return `${at ? timeText(at) : 'earlier'}  revision ${revision}  ${type}${who && ` by ${who}`}${unreadable}`;
 }
 
 export function fieldLines(fields: readonly FieldChange[], indent = '  '): string {
   const lines = fields.slice(0, fieldsMax).map((field) => `${indent}${fieldText(field)}\n`);
   const left = fields.length - lines.length;
-  return `${lines.join('')}${left > 0 ? `${indent}and ${left} further fields\n` : ''}`;
+  return `${lines.join('')}${left > 0 ? `${indent}and ${left} more fields\n` : ''}`;
 }
 
 function fieldText(field: FieldChange): string {

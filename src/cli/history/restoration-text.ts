@@ -8,15 +8,17 @@ const namedMax = 20;
 
 export function restorationText({ object, at, revision, steps, notes, clashes = [] }: Restoration, isFull: boolean): string {
   const when = `${timeText(at)} (revision ${revision})`;
-  const first = [...clashes.map((clash) => `Clash: ${clashText(clash)}\n`), ...notes.map((note) => `Note: ${note}\n`)].join('');
-  if (steps.length === 0) return `${first ? 'Nothing would be written' : `${object} is as it was at ${when}`}\n${first}`;
+  const first = [...clashes.map((clash) => `Conflict: ${clashText(clash)}\n`), ...notes.map((note) => `Note: ${note}\n`)].join(
+    '',
+  );
+  if (steps.length === 0) return `${first ? 'Nothing would be changed' : `${object} is unchanged since ${when}`}\n${first}`;
   const changed = steps.filter(({ verb }) => verb === 'update');
   const changes = changed.map(({ title, changes }) => `  change ${title}\n${fieldLines(changes, '    ')}`).join('');
   const created = steps.filter(({ verb }) => verb === 'create');
-  return `${first}To bring back ${object} as of ${when}:\n${changes}${creations(created, isFull)}`;
+  return `${first}To restore ${object} as of ${when}:\n${changes}${creations(created, isFull)}`;
 }
 
 function creations(steps: readonly RestoreStep[], isFull: boolean): string {
   if (isFull || steps.length <= namedMax) return steps.map(({ title }) => `  create ${title}\n`).join('');
-  return `  create ${countedKinds(steps)} (--full names them)\n`;
+  return `  create ${countedKinds(steps)} (--full lists them)\n`;
 }

@@ -32,11 +32,11 @@ interface Removal {
 }
 
 export function addImageCommands(program: Command): void {
-  const image = program.command('image').description('container images of this machine');
+  const image = program.command('image').description('manage the container images on this node');
   const command = (usage: string, description: string) => withConfig(image.command(usage).description(description));
 
-  withOutput(command('list', 'show the images and what uses them')).action(list);
-  withOutput(command('import <file>', 'import an OCI or Docker archive; - is standard input'))
+  withOutput(command('list', 'list images and the pods that use them')).action(list);
+  withOutput(command('import <file>', 'import an OCI or Docker image archive. - is standard input'))
     .option('--name <name>', nameHelp)
     .action(async (file: string, options: Options) => {
       const isJson = wantsJson(options);
@@ -46,14 +46,12 @@ export function addImageCommands(program: Command): void {
         say(`imported ${references.join(', ') || 'without a name'} (${id}, ${readableBytes(sizeBytes)})`);
       }
     });
-  command('export <name> <file>', 'write an image as an OCI archive (-: to standard output)').action(exportImage);
-  withOutput(
-    command('remove <name...>', 'remove names of an image, and the image with its last name; refused while it is in use'),
-  )
+  command('export <name> <file>', 'export an image as an OCI archive. - is standard output').action(exportImage);
+  withOutput(command('remove <name...>', 'untag an image, and delete it with its last tag. Fails while the image is in use'))
     .option('--force', 'also remove pinned images')
     .action(remove);
-  withOutput(command('prune', 'remove unused images that have no tag'))
-    .option('--all', 'also remove unused images that have a tag')
+  withOutput(command('prune', 'remove unused, untagged images'))
+    .option('--all', 'also remove unused tagged images')
     .action(async (options: Options) => {
       const isJson = wantsJson(options);
       const path = `/images/prune?all=${options.all === true}`;
@@ -65,8 +63,8 @@ export function addImageCommands(program: Command): void {
   for (const verb of ['pin', 'unpin'] as const) {
     const description =
       verb === 'pin'
-        ? 'never remove an image automatically, even when the disk is full'
-        : 'allow the automatic removal of an image again';
+        ? 'protect an image from garbage collection, even when the disk is full'
+        : 'allow garbage collection of an image again';
     command(`${verb} <name>`, description).action(async (name: string, options: Options) => {
       await callDaemon(await agentSocketOf(options), 'POST', `/images/${verb}?name=${encodeURIComponent(name)}`);
       say(`${verb}ned ${name}`);
@@ -99,7 +97,7 @@ async function writeImage(name: string, target: string, socket: string): Promise
     return size;
   } catch (error) {
     if (error instanceof CliError) throw error;
-    throw new CliError('CommandFailed', `${target} cannot be written: ${errorMessage(error)}`, {}, error);
+    throw new CliError('CommandFailed', `cannot write ${target}: ${errorMessage(error)}`, {}, error);
   }
 }
 
@@ -144,7 +142,7 @@ export async function importImage(agentSockets: readonly string[], file: string,
     return (await Promise.all(calls))[0] ?? [];
   } catch (error) {
     if (errorCode(error) !== 'CommandFailed') throw error;
-    throw new CliError('CommandFailed', `${file} was not imported: ${errorMessage(error)}`, {}, error);
+    throw new CliError('CommandFailed', `failed to import ${file}: ${errorMessage(error)}`, {}, error);
   } finally {
     // Stops the program that writes into the pipe.
     archive.destroy();
@@ -154,12 +152,12 @@ export async function importImage(agentSockets: readonly string[], file: string,
 /** Standard input is used directly, because a socket cannot be opened by its name. */
 async function openArchive(file: string): Promise<Readable> {
   if (['-', '/dev/stdin', '/dev/fd/0'].includes(file)) {
-    if (process.stdin.isTTY) throw new CliError('Usage', 'standard input is a terminal: pipe an archive in, or name a file');
+    if (process.stdin.isTTY) throw new CliError('Usage', 'standard input is a terminal: pipe in an archive, or pass a file');
     return process.stdin;
   }
   const archive = createReadStream(file);
   await once(archive, 'open').catch((error: unknown) => {
-    if (errorCode(error) === 'ENOENT') throw new CliError('Usage', `there is no file ${file}`);
+    if (errorCode(error) === 'ENOENT') throw new CliError('Usage', `no such file: ${file}`);
     throw error;
   });
   return archive;

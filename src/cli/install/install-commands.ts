@@ -18,23 +18,24 @@ interface InstallOptions extends GivenToken {
 export function addInstallCommands(program: Command): void {
   program
     .command('install')
-    .description('start Kontiki now and whenever this machine boots; found a cluster, or join one with --join')
-    .option('--join <address>', 'address of a machine of the cluster, for example 10.0.0.1:7420')
-    .option('--witness', 'this machine only votes, as the third beside two')
+    .description('install and start Kontiki as a service. Bootstraps a new cluster, or joins one with --join')
+    .option('--join <address>', 'address of a node of the cluster, such as 10.0.0.1:7420')
+    .option('--witness', 'run as a witness, the tiebreaker for two nodes')
     .option('--token-file <file>', 'file with the join token; - for standard input; or set KONTIKI_TOKEN')
     .action(async (options: InstallOptions) => {
       const joining = joiningOf(options, process.env);
-      if (options.witness && !joining) throw new CliError('Usage', '--witness needs --join: it founds no cluster');
+      if (options.witness && !joining)
+        throw new CliError('Usage', '--witness requires --join: a witness cannot bootstrap a cluster');
       const file = joining?.tokenFile;
       const token = joining?.token ?? (file === undefined ? undefined : await readGivenToken(file));
       const { program: path, init } = await install(
         joining && { address: joining.address, witness: options.witness, ...(token ? { token } : {}) },
       );
-      stdout.write(`${path} runs now, and whenever this machine boots (${init})\n`);
+      stdout.write(`${path} is running, and starts at boot (${init})\n`);
     });
   program
     .command('uninstall')
-    .description('undo install: stop the daemon and all containers, and remove the program; the volumes of claims stay')
+    .description('stop and remove Kontiki and its containers. PVC volumes are kept')
     .option('--yes', 'do not ask')
     .option('--abandon-replicas', 'continue even if this node has the last in-sync replica of a volume')
     .action(async ({ yes, abandonReplicas }: { yes?: boolean; abandonReplicas?: boolean }) => {
@@ -42,11 +43,11 @@ export function addInstallCommands(program: Command): void {
       if (process.env[configVariable])
         throw new CliError(
           'Usage',
-          `uninstall is about the installed service, which has its own configuration: unset ${configVariable}`,
+          `uninstall applies to the installed service, which has its own configuration: unset ${configVariable}`,
         );
       demandMachine();
       await guardReplicas({ abandonReplicas });
-      const question = 'All containers of this machine end, and it leaves its place in the cluster. Continue?';
+      const question = 'This stops all containers on this node and erases its cluster membership. Continue?';
       if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
       removeService();
       await reset({ yes: true });

@@ -31,7 +31,7 @@ export async function addBySsh(
   if (!program)
     throw new CliError(
       'Usage',
-      'this kontiki is not one file that could be copied: name one with --file (npm run package makes packages/ARCH/kontiki)',
+      'this kontiki is not a release binary, so it cannot be copied: pass one with --file (npm run package builds packages/ARCH/kontiki)',
     );
   const addOne = async (target: string) => {
     const name = await installRemotely(target, { ...joining, program, architecture: file ? undefined : ownArchitecture });
@@ -56,10 +56,7 @@ async function untilReady(name: string, access: AccessOptions): Promise<void> {
       const node = await client.get(r.nodes, name).catch(() => undefined);
       if (node?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True')) return;
       if (timeout.aborted)
-        throw new CliError(
-          'NotReady',
-          `${name} has joined, and is not ready after ${readyMs / 1_000} s: kontiki why node/${name}`,
-        );
+        throw new CliError('NotReady', `${name} joined, but is not Ready after ${readyMs / 1_000} s: kontiki why node/${name}`);
       await delay(systemClock, pollMs);
     }
   });

@@ -8,8 +8,8 @@ import { callDaemon } from '../client/control-client.ts';
 import { print, socketOf, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 
 export function addConfigCommands(program: Command): void {
-  const config = program.command('config').description('the configuration of a machine');
-  withOutput(config.command('check <file>').description('check a configuration file; needs no running daemon')).action(
+  const config = program.command('config').description('validate and show the node configuration');
+  withOutput(config.command('check <file>').description('validate a configuration file. Needs no running daemon')).action(
     (file: string, output: { output?: string }) => {
       const isJson = wantsJson(output);
       const { warnings } = loadConfig(file);
@@ -18,12 +18,12 @@ export function addConfigCommands(program: Command): void {
       process.stdout.write(`${file} is valid\n`);
     },
   );
-  withOutput(withConfig(config.command('show').description('show every value, and where it comes from'))).action(
+  withOutput(withConfig(config.command('show').description('show each effective value and its source'))).action(
     async ({ config: file, ...output }: { config?: string; output?: string }) => {
       const isJson = wantsJson(output);
       const settings = withCluster(loadSettings(file), await reportOf(file));
       if (isJson) return print(settings);
-      process.stdout.write(textTable([['KEY', 'VALUE', 'FROM'], ...settings.map(rowOf)]));
+      process.stdout.write(textTable([['KEY', 'VALUE', 'SOURCE'], ...settings.map(rowOf)]));
     },
   );
 }
@@ -33,13 +33,13 @@ async function reportOf(file: string | undefined): Promise<SettingsReport | unde
   try {
     return await callDaemon<SettingsReport>(socketOf(file), 'GET', '/settings');
   } catch (error) {
-    const what = 'only the file is shown, and the settings of the cluster may say something else';
+    const what = 'showing only the file; cluster settings may override it';
     process.stderr.write(`note: ${what}: ${errorMessage(error)}\n`);
     return undefined;
   }
 }
 
 function rowOf({ key, value, from, inFile }: ShownSetting): string[] {
-  const text = value === undefined ? 'not told to workers' : typeof value === 'string' ? value : JSON.stringify(value);
-  return [key, text, inFile === undefined ? from : `${from}, not ${inFile.from}`];
+  const text = value === undefined ? 'hidden on worker nodes' : typeof value === 'string' ? value : JSON.stringify(value);
+  return [key, text, inFile === undefined ? from : `${from}, overrides ${inFile.from}`];
 }

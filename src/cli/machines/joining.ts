@@ -15,13 +15,13 @@ export function joiningOf(
 ): Joining | undefined {
   const named = token === undefined ? '--token-file' : '--token';
   if (token !== undefined && tokenFile !== undefined)
-    throw new CliError('Usage', '--token and --token-file contradict each other');
+    throw new CliError('Usage', '--token and --token-file are mutually exclusive');
   if (!join) {
     // The variable alone says nothing: a service may still have it when its machine is a member.
     if (token === undefined && tokenFile === undefined) return undefined;
-    throw new CliError('Usage', `${named} needs --join: the address of a peer of the cluster`);
+    throw new CliError('Usage', `${named} requires --join with the address of a node of the cluster`);
   }
-  if (newCluster) throw new CliError('Usage', '--new-cluster and --join contradict each other');
+  if (newCluster) throw new CliError('Usage', '--new-cluster and --join are mutually exclusive');
   if (tokenFile !== undefined) return { address: join, tokenFile };
   const given = token ?? environment[tokenVariable];
   return { address: join, ...(given ? { token: given } : {}) };

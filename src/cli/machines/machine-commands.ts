@@ -33,39 +33,42 @@ const lossesMsMax = 2_000;
 export function addMachineCommands(program: Command): void {
   program
     .command('up')
-    .description('run the daemon of this machine in the foreground; the first machine founds the cluster')
+    .description('run the daemon in the foreground. Without --join, the first start bootstraps a new cluster')
     .option('--config <file>', configHelp)
     .option(
       '--join <address>',
-      'host:port of any peer of the cluster; a member needs it only when the addresses of all others have changed',
+      'host:port of any node of the cluster; after joining, needed only if all other nodes have changed their IP addresses',
     )
     .option(
       '--token-file <file>',
-      `file with the join token for the first start, from: kontiki token create; - is standard input; default: $${tokenVariable}`,
+      `file with the join token (kontiki token create), for the first start; - is standard input; default: $${tokenVariable}`,
     )
-    .option('--token <token>', 'the join token itself, which everybody on this machine can read in the list of processes')
+    .option('--token <token>', 'the join token itself; other users of this host can see it in the process list')
     .option(
       '--witness',
-      'only vote and hold the log, as the third machine beside two others: no pods, no API, below 70 MB of memory',
+      'run as a witness, the tiebreaker for two nodes: it votes and stores the Raft log, but runs no pods and no API server',
     )
-    .option('--new-cluster', 'found a new cluster even if this machine seems to belong to an older one; no effect on a member')
+    .option(
+      '--new-cluster',
+      'bootstrap a new cluster even if this host appears to belong to an earlier one; ignored on a node that has joined',
+    )
     .action(up);
 
-  withConfig(program.command('status').description('show the state of the daemon of this machine'))
+  withConfig(program.command('status').description('show the status of this node and its cluster'))
     .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
     .action(async ({ config, output = process.stdout.isTTY ? 'text' : 'json' }) => {
-      if (output !== 'text' && output !== 'json') throw new CliError('Usage', '-o takes text or json');
+      if (output !== 'text' && output !== 'json') throw new CliError('Usage', '-o must be text or json');
       const answer = await status(pathsOf(loadConfig(config).dataDir));
       if (output === 'json') print(answer);
       else process.stdout.write(statusText(answer));
     });
-  withOutput(withConfig(program.command('kubeconfig').description("print a new administrator's kubeconfig")))
+  withOutput(withConfig(program.command('kubeconfig').description('print a new administrator kubeconfig')))
     .addOption(serverOption('user'))
-    .option('--at <time>', 'for the cluster as it was then, read-only: 1h, "yesterday 14:00", or a revision')
-    .option('--kubeconfig <file>', 'with --at: change this kubeconfig, so that its user sees the past')
+    .option('--at <time>', 'read-only access to the cluster at a point in time: 1h, "yesterday 14:00", or a revision')
+    .option('--kubeconfig <file>', 'with --at: derive it from this kubeconfig, keeping its user')
     .action(async ({ config, server: named, at, kubeconfig, ...output }) => {
       const isJson = wantsJson(output);
-      if (kubeconfig !== undefined && at === undefined) throw new CliError('Usage', '--kubeconfig needs --at');
+      if (kubeconfig !== undefined && at === undefined) throw new CliError('Usage', '--kubeconfig requires --at');
       const revision = at === undefined ? undefined : await revisionAt({ config, kubeconfig }, at);
       const show = (text: string, folder?: string) => {
         const shown = revision === undefined ? text : pastText(text, revision, folder);
@@ -89,13 +92,13 @@ export function addMachineCommands(program: Command): void {
       if (secrets && ca) throw new CliError('Usage', '--ca includes --secrets: pass only one of them');
       if (ca) return replaceAllKeys(access);
       const rotated = callCluster(access, 'POST', secrets ? '/sealing-keys' : '/service-account-keys');
-      print(await withProgress('changing the key', rotated));
+      print(await withProgress('rotating the key', rotated));
     });
 }
 
 /** Goes to people, beside the file. */
 const oneMachineNote = (machine: string) =>
-  `This kubeconfig works only while ${machine} does. To change that, set api.sharedAddress to a free address of your network (kubectl edit clustersettings), and get a new one.`;
+  `This kubeconfig works only while ${machine} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
 
 interface UpOptions extends GivenToken {
   config?: string;
@@ -112,7 +115,8 @@ async function up(options: UpOptions): Promise<void> {
   const config = loadConfig(options.config);
   if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
   if (options.witness || config.witness || readIdentity(pathsOf(config.dataDir))?.witness) {
-    if (options.newCluster) throw new CliError('Usage', 'a witness founds no cluster: it joins two machines that are there');
+    if (options.newCluster)
+      throw new CliError('Usage', '--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
     return (await import('../../node/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
@@ -122,8 +126,8 @@ async function up(options: UpOptions): Promise<void> {
   setDaemonOptions();
   const logger = createLogger('node', config.log.level);
   if (options.token !== undefined) {
-    const cure = `pass it by --token-file or ${tokenVariable}; once this machine is a member, it needs none`;
-    logger.warn({}, `everybody on this machine can read --token in the list of processes: ${cure}`);
+    const cure = `use --token-file or ${tokenVariable}; a node that has joined needs no token`;
+    logger.warn({}, `--token is visible to other users in the process list: ${cure}`);
   }
   const starting = startDaemon({
     config,
@@ -131,11 +135,11 @@ async function up(options: UpOptions): Promise<void> {
     ...(joining ? { join: joining } : {}),
     ...(options.newCluster ? { newCluster: true } : {}),
     onFatal(message) {
-      logger.error({ reason: message }, 'the daemon cannot continue and exits; containers keep running');
+      logger.error({ reason: message }, 'fatal error: the daemon is exiting; containers keep running');
       process.exit(70);
     },
     onRemoved(message) {
-      logger.error({ reason: message }, 'the daemon exits; its containers are stopped');
+      logger.error({ reason: message }, 'this node was removed: the daemon is exiting and its containers are stopped');
       process.exit(0);
     },
     onReplaced() {
@@ -152,7 +156,9 @@ async function up(options: UpOptions): Promise<void> {
     if (graceMs > 0 && (await isMachineEnding())) {
       await manager
         .tellStopTakes(graceMs + stopMs)
-        .catch((error: unknown) => logger.warn({ error }, 'systemd may not wait for all pods'));
+        .catch((error: unknown) =>
+          logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods"),
+        );
       await daemon.endPods();
     }
     await daemon.stop();
@@ -161,7 +167,7 @@ async function up(options: UpOptions): Promise<void> {
     end().then(
       () => process.exit(0),
       (error: unknown) => {
-        logger.error({ error }, 'stopping failed');
+        logger.error({ error }, 'failed to stop the daemon');
         process.exit(1);
       },
     );

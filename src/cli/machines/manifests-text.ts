@@ -3,11 +3,12 @@ import { counted, listed } from '../../machinery/words.ts';
 import type { ManifestStatus } from '../../node/manifests/report.ts';
 
 const pauses = {
-  skip: 'is left alone, since there is a file with the ending .skip',
-  unreadable: 'cannot be read; what it has made stays',
-  large: 'is too large (3 MiB compressed); what was there before stays',
-  open: 'can be written by every user of its machine, so it does not count: chmod o-w the file and its folders',
-  missing: 'is missing, but its folder is missing or another one: what it has made stays. To prune that, put an empty file there',
+  skip: 'is skipped because of its .skip file',
+  unreadable: 'cannot be read; its objects are kept',
+  large: 'is too large (over 3 MiB compressed); the previous version stays applied',
+  open: 'is ignored because it is world-writable: chmod o-w the file and its directories',
+  missing:
+    'is missing, but so is its directory, or that was replaced: its objects are kept. To prune them, put an empty file there',
 };
 
 export function manifestLines(all: readonly ManifestStatus[]): string[] {
@@ -32,9 +33,9 @@ const isCalm = ({ isDone, objects, pause, differing, changed, problems, trouble,
   problems.length === 0;
 
 function stateText({ kind, pause, problems, isDone, isRemoved, objects, trouble }: ManifestStatus): string {
-  if (kind === 'directory') return 'is not read in full';
+  if (kind === 'directory') return 'could not be read completely';
   if (pause) return pauses[pause];
-  if (problems.length > 0) return 'is wrong; what was there before stays';
+  if (problems.length > 0) return 'is invalid; the previous version stays applied';
   if (isRemoved) return 'was removed';
   if (!isDone) return trouble ? 'is not applied' : 'is being applied';
   return objects > 0 ? `applied, ${counted(objects, 'object')}` : 'has no objects, so nothing is pruned without a confirmation';
@@ -55,16 +56,16 @@ function troubleLines(status: ManifestStatus): string[] {
   const { name, title, on, differing, problems, changed, trouble, unread = [] } = status;
   return [
     `manifests: ${name}${title ? ` at ${title}` : ''} ${stateText(status)}`,
-    ...(trouble ? [`  the repository cannot be read: ${trouble}`] : []),
+    ...(trouble ? [`  cannot read the repository: ${trouble}`] : []),
     ...unread.map((entry) => `  not read, so nothing is pruned: ${entry}`),
     ...problems.map((problem) => `  ${problem}`),
     ...(differing
       ? [
-          `  the file of ${listed(on ?? [])} counts, which was written last; ${listed(differing)} ${differing.length > 1 ? 'have' : 'has'} another one`,
+          `  using the newest file, from ${listed(on ?? [])}; ${listed(differing)} ${differing.length > 1 ? 'have' : 'has'} a different version`,
         ]
       : []),
     ...changed.map(
-      ({ object, fields }) => `  ${object} was ${fields === 'deleted' ? 'deleted' : `changed by hand: ${listed(fields)}`}`,
+      ({ object, fields }) => `  ${object} was ${fields === 'deleted' ? 'deleted' : `changed manually: ${listed(fields)}`}`,
     ),
     ...pruneLines(status),
   ];

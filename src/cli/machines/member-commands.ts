@@ -37,14 +37,14 @@ interface TokenOptions extends ShowOptions {
   worker?: boolean;
 }
 
-const workerHelp = "for machines that never vote nor hold the cluster's state and keys, unless promoted";
+const workerHelp = "join as worker nodes, which never vote or store the cluster's state and keys unless promoted";
 
 export function addMemberCommands(program: Command): void {
   const member = program.command('member').description('list, add, remove, promote and demote nodes');
   withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(
     async (options: ShowOptions) => {
       const members = await callCluster<MemberView[]>(options, 'GET', '/members');
-      show(options, members, ['NAME', 'ROLE', 'VERDICT', 'LAG', 'STARTS', 'WANTED', 'ADDRESSES', 'ID'], (member) => [
+      show(options, members, ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID'], (member) => [
         member.name,
         memberRole(member),
         member.verdict,
@@ -57,32 +57,33 @@ export function addMemberCommands(program: Command): void {
     },
   );
 
-  withOutput(withAccess(program.command('version').description('show the version of this command and of each machine'))).action(
+  withOutput(withAccess(program.command('version').description('show the version of this binary and of each node'))).action(
     async (options: ShowOptions) => {
       const isJson = wantsJson(options);
       const members = await membersIfRunning(options);
       if (isJson)
         return print({ command: version, machines: members.map(({ name, version: runs }) => ({ name, version: runs })) });
-      const rows = members.map((one) => [one.name, one.version ?? 'not known']);
-      process.stdout.write(textTable([['MACHINE', 'VERSION'], ['(this command)', version], ...rows]));
+      const rows = members.map((one) => [one.name, one.version ?? 'unknown']);
+      process.stdout.write(textTable([['NODE', 'VERSION'], ['(this command)', version], ...rows]));
     },
   );
 
-  const adding = 'have other machines join: those that are named, by ssh; without names, print the command for one';
+  const adding =
+    'add nodes over SSH, or print a join command. HOSTS are SSH destinations; without any, prints the command to run on the new node';
   withOutput(withAccess(member.command('add [hosts...]').description(adding)))
-    .option('--nodes <number>', 'how many machines may join by the printed command', '1')
-    .option('--witness', 'for a computer that only votes, as the third beside two machines')
+    .option('--nodes <number>', 'how many nodes may join with the printed command', '1')
+    .option('--witness', 'join as a witness, the tiebreaker for two nodes')
     .option('--worker', workerHelp)
-    .option('--file <file>', 'the program as one file, for machines with another processor; default: this one')
+    .option('--file <file>', 'release binary to install, for hosts of another architecture; default: this binary')
     .action(async (targets: string[], { nodes, file, witness, worker, ...options }: AddOptions) => {
       const isJson = wantsJson(options);
-      if (witness && worker) throw new CliError('Usage', 'a witness votes, and a worker never does: choose one');
+      if (witness && worker) throw new CliError('Usage', '--witness and --worker are mutually exclusive');
       const body = { machines: targets.length || machinesOf(nodes), ...(worker && { forWorkers: true }) };
       const offer = await callCluster<{ address: string; token: string }>(options, 'POST', '/members/add', body);
       if (targets.length > 0) {
         const { addBySsh } = await import('./by-ssh.ts');
         const names = await withProgress(
-          'they install Kontiki and join',
+          'installing Kontiki and joining',
           addBySsh(targets, file, { ...offer, witness }, options),
         );
         if (isJson) print(names);
@@ -90,30 +91,34 @@ export function addMemberCommands(program: Command): void {
       } else if (isJson) print({ address: offer.address, token: offer.token });
       else process.stdout.write(joinCommand(offer, witness));
     });
-  const force = 'do it even if the loss of one more machine would then stop all writes';
-  withAccess(member.command('remove <name>').description('remove a machine from the cluster; its pods move to others'))
+  const force = 'proceed even if one more node failure would then lose quorum';
+  withAccess(
+    member.command('remove <name>').description('remove a node from the cluster. Its pods are rescheduled on other nodes'),
+  )
     .option('--force', force)
-    .option('--abandon-replicas', 'the node is gone for good: remove it even if it has the last in-sync replica of a volume')
-    .option('--stolen', 'somebody else may have its disk: also replace all keys that it knew')
-    .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: when it was last heard')
+    .option('--abandon-replicas', 'the node is permanently lost: remove it even if it has the last in-sync replica of a volume')
+    .option('--stolen', 'the node or its disk is compromised: also rotate all keys that it had')
+    .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: its last heartbeat')
     .action((name: string, options: ChangeOptions & { stolen?: boolean; since?: string }) => {
-      if (options.since !== undefined && !options.stolen) throw new CliError('Usage', '--since needs --stolen');
+      if (options.since !== undefined && !options.stolen) throw new CliError('Usage', '--since requires --stolen');
       return options.stolen ? removeStolen(name, options) : change('remove', name, options);
     });
-  withAccess(member.command('promote <name>').description('make a machine a voter')).action(
+  withAccess(member.command('promote <name>').description('promote a node to the control plane')).action(
     (name: string, options: AccessOptions) => change('promote', name, options),
   );
-  withAccess(member.command('demote <name>').description("take away a machine's vote and its copy of the state"))
+  withAccess(
+    member.command('demote <name>').description('demote a node to a worker. It loses its vote and its copy of the cluster state'),
+  )
     .option('--force', force)
     .action((name: string, options: AccessOptions & { force?: boolean }) => change('demote', name, options));
   withAccess(
-    member.command('auto <name>').description('undo promote or demote: the leader decides whether the machine votes'),
+    member.command('auto <name>').description("let the leader choose a node's role again. Undoes promote or demote"),
   ).action((name: string, options: AccessOptions) => change('auto', name, options));
 
-  const token = program.command('token').description('join tokens');
-  withOutput(withAccess(token.command('create').description('print a token with which one or more machines can join')))
+  const token = program.command('token').description('create, list and revoke join tokens');
+  withOutput(withAccess(token.command('create').description('create a join token and print it')))
     .option('--ttl <minutes>', 'how long the token is valid', '60')
-    .option('--nodes <number>', 'how many machines can join with it; default: any number')
+    .option('--nodes <number>', 'how many nodes may join with it; default: unlimited')
     .option('--worker', workerHelp)
     .action(async ({ ttl, nodes, worker, ...options }: TokenOptions) => {
       const isJson = wantsJson(options);
@@ -128,16 +133,18 @@ export function addMemberCommands(program: Command): void {
       if (isJson) print(answer);
       else process.stdout.write(`${answer.token}\n`);
     });
-  withOutput(withAccess(token.command('list').description('show the tokens; their secrets are not kept'))).action(
+  withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored'))).action(
     async (options: ShowOptions) => {
       const tokens = await callCluster<TokenView[]>(options, 'GET', '/tokens');
-      show(options, tokens, ['ID', 'EXPIRES', 'STATE', 'MACHINES LEFT'], tokenRow);
+      show(options, tokens, ['ID', 'EXPIRES', 'STATE', 'USES LEFT'], tokenRow);
     },
   );
-  withAccess(token.command('revoke <id>').description('revoke a token')).action(async (id: string, options: AccessOptions) => {
-    await callCluster(options, 'POST', '/tokens/revoke', { id });
-    process.stdout.write(`${id} is revoked\n`);
-  });
+  withAccess(token.command('revoke <id>').description('revoke a join token')).action(
+    async (id: string, options: AccessOptions) => {
+      await callCluster(options, 'POST', '/tokens/revoke', { id });
+      process.stdout.write(`revoked ${id}\n`);
+    },
+  );
 }
 
 /**
@@ -161,7 +168,7 @@ export function machinesOf(text: string): number {
 }
 
 export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): string[] {
-  const state = expired ? 'expired' : machinesLeft === 0 ? 'used' : 'good';
+  const state = expired ? 'expired' : machinesLeft === 0 ? 'used' : 'valid';
   return [id, new Date(expiresMs).toISOString(), state, String(machinesLeft ?? 'any')];
 }
 

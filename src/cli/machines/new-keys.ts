@@ -15,27 +15,29 @@ const pollMs = 1_000;
 /** Names in one line. */
 const namedMax = 20;
 
-const copyAgain =
-  'copies of cluster.key that you keep elsewhere open only backups of before: copy it again from a machine that votes';
+const copyAgain = 'your existing copies of cluster.key decrypt only earlier backups: copy it again from a control-plane node';
 
 export async function replaceAllKeys(access: AccessOptions): Promise<void> {
   const asked = callCluster<{ isReplaced: boolean }>(access, 'POST', '/rotation', undefined, timeoutMs);
-  const { isReplaced } = await withProgress('replacing the keys', asked);
+  const { isReplaced } = await withProgress('rotating the keys', asked);
   process.stdout.write(`${[stateText(isReplaced), copyAgain].join('\n')}\n`);
 }
 
 export async function removeStolen(name: string, { since, ...access }: AccessOptions & { since?: string }): Promise<void> {
   const moment = since === undefined ? undefined : momentOf(since, Date.now());
-  if (moment && !('atMs' in moment)) throw new CliError('Usage', '--since takes a time, not a revision');
+  if (moment && !('atMs' in moment)) throw new CliError('Usage', '--since must be a time, not a revision');
   const body = { name, stolen: true, ...(moment ? { sinceMs: moment.atMs } : {}) };
   const asked = callCluster<TakenBack>(access, 'POST', '/members/remove', body, timeoutMs);
-  process.stdout.write(takenBackText(await withProgress(`removing ${name} and replacing the keys`, asked)));
-  const ended = await withProgress('giving new service account tokens to pods, which takes a minute or two', tokensEnded(access));
-  process.stdout.write(ended ? 'what the thief could sign is refused now\n' : `${tokensLast}\n`);
+  process.stdout.write(takenBackText(await withProgress(`removing ${name} and rotating the keys`, asked)));
+  const ended = await withProgress(
+    'issuing new service account tokens to pods, which takes a minute or two',
+    tokensEnded(access),
+  );
+  process.stdout.write(ended ? 'tokens signed with the stolen keys are now rejected\n' : `${tokensLast}\n`);
 }
 
 const tokensLast =
-  'some pods have no new service account token yet, so the thief can still act as a pod: kontiki status says when that is over';
+  'some pods have no new service account token yet, so the stolen keys can still impersonate a pod: kontiki status shows when the rotation is complete';
 
 /** Whoever has the old keys can pretend to be a pod until then. The leader waits for machines that do not answer, and no longer. */
 async function tokensEnded(access: AccessOptions): Promise<boolean> {
@@ -52,22 +54,22 @@ export function takenBackText({ message, isReplaced, ended, secrets, heldState }
   const named = (names: readonly string[]) =>
     `${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ` and ${names.length - namedMax} more` : ''}`;
   const inSecrets = heldState
-    ? `passwords and keys in all ${secrets.length} Secrets, since it held the state: kubectl get secrets -A`
-    : `passwords and keys in Secrets of its pods and of Ingresses: ${named(secrets)}; also those of pods that ran there before`;
+    ? `passwords and keys in all ${secrets.length} Secrets, since the node stored the cluster state: kubectl get secrets -A`
+    : `passwords and keys in the Secrets of its pods and of Ingresses: ${named(secrets)}; also those of pods that ran there earlier`;
   return `${[
     message,
     stateText(isReplaced),
     ...(ended.length > 0
-      ? [`ended certificates: ${named(ended)}; new ones: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig`]
+      ? [`revoked certificates: ${named(ended)}; to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig`]
       : []),
-    'change yourself what the thief may have read:',
+    'rotate these credentials yourself, since they may be compromised:',
     ...(secrets.length > 0 ? [`  ${inSecrets}`] : []),
-    '  passwords and keys in its configuration: of buckets, of the login provider, of receivers of alerts',
+    '  passwords and keys in its configuration: for S3 buckets, the OIDC provider and alert receivers',
     copyAgain,
   ].join('\n')}\n`;
 }
 
 const stateText = (isReplaced: boolean) =>
   isReplaced
-    ? 'the cluster has new keys; who still uses the former ones: kontiki status'
-    : 'the leader is still replacing the keys; how far it is: kontiki status';
+    ? "the cluster's keys are rotated; kontiki status lists the users and pods that still use the old ones"
+    : 'the leader is still rotating the keys; kontiki status shows the progress';

@@ -76,13 +76,19 @@ export async function installRemotely(target: string, work: RemoteInstall): Prom
     case 'status':
       return nodeNameIn(text);
     case 'architecture':
-      throw new CliError('Usage', `it has another CPU architecture (${lastLines(text)}): name the binary for it with --file`);
+      throw new CliError(
+        'Usage',
+        `it has a different CPU architecture (${lastLines(text)}): pass a release binary for it with --file`,
+      );
     case 'incomplete':
-      throw new CliError('CommandFailed', `${program} did not arrive whole; does a startup file of the login shell read input?`);
+      throw new CliError(
+        'CommandFailed',
+        `the upload of ${program} is incomplete; does a startup file of the login shell read standard input?`,
+      );
     case 'failed':
       throw new CliError('CommandFailed', lastLines(text) || 'kontiki install failed without a message');
     default: {
-      const cause = `the installation did not run to its end (ssh exited with ${code}); it needs root or sudo without a password, and a login shell that runs commands`;
+      const cause = `the installation did not complete (ssh exited with ${code}); it needs root or passwordless sudo, and a login shell that runs commands`;
       throw new CliError('CommandFailed', `${lastLines(`${stdout}\n${stderr}`)}\n${cause}`.trim());
     }
   }
@@ -96,7 +102,7 @@ function nodeNameIn(status: string): string {
     throw new CliError('CommandFailed', `Kontiki is installed, but its status cannot be read: ${lastLines(errorMessage(error))}`);
   }
   if (typeof nodeName === 'string' && /^\w[\w.-]*$/.test(nodeName)) return nodeName;
-  throw new CliError('CommandFailed', 'Kontiki is installed, but its status has no valid node name; see: kontiki members');
+  throw new CliError('CommandFailed', 'Kontiki is installed, but its status has no valid node name; see: kontiki member list');
 }
 
 /** The end of a remote text, without the control characters that would drive the user's terminal. */

@@ -27,11 +27,11 @@ interface ResetOptions {
 
 export function addResetCommand(program: Command): void {
   const description =
-    'remove all containers and data of this machine, except the volumes of claims, which are usable again when it rejoins; the daemon must be stopped';
+    "remove this node's containers and data, except PVC volumes. The volumes are usable again when the node rejoins. Stop the daemon first";
   withConfig(program.command('reset').description(description))
     .option('--yes', 'do not ask')
-    .option('--keep-data', 'only stop all containers; images, volumes and the state of the cluster are kept for the next start')
-    .option('--delete-volumes', 'also delete the volumes of claims; this cannot be undone')
+    .option('--keep-data', 'only stop all containers; keep images, volumes and the cluster state for the next start')
+    .option('--delete-volumes', 'also delete PVC volumes; this cannot be undone')
     .option('--abandon-replicas', 'continue even if this node has, or may have, the last in-sync replica of a volume')
     .action(async (options: ResetOptions) => {
       await guardReplicas(options);
@@ -50,31 +50,31 @@ export async function guardReplicas({
   const config = loadConfig(file);
   const replicas = replicasOf(config);
   if (replicas.length === 0) return;
-  const cluster = await withProgress('asking the cluster about the replicas on this node', askCluster(config));
+  const cluster = await withProgress('checking the replicas on this node', askCluster(config));
   stdout.write(judgeReset(config.nodeName, replicas, cluster, deleteVolumes));
 }
 
 export async function reset({ config: file, yes, keepData, deleteVolumes }: ResetOptions): Promise<void> {
-  if (keepData && deleteVolumes) throw new CliError('Usage', '--keep-data and --delete-volumes contradict each other');
+  if (keepData && deleteVolumes) throw new CliError('Usage', '--keep-data and --delete-volumes are mutually exclusive');
   const config = loadConfig(file);
   demandUnlocked(pathsOf(config.dataDir));
   if (!keepData) stdout.write(resetText(config, volumesOf(config), deleteVolumes === true));
   if (!keepData && !deleteVolumes && existsSync(config.placeFile)) {
     stdout.write(
-      `${config.placeFile} stays, which says where the backups are, for kontiki snapshot restore latest; --delete-volumes deletes it.\n`,
+      `${config.placeFile} is kept: it records the backup target for kontiki backup restore latest; --delete-volumes deletes it.\n`,
     );
   }
   if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
   for (const error of await withProgress('stopping the containers', clearMachine(config))) {
     process.stderr.write(
-      `kontiki: the container runtime still has a record of a pod, which has ended: ${errorMessage(error)}\nto remove it from containerd: ctr -n k8s.io containers list, then … containers rm ID\n`,
+      `kontiki: the container runtime still has a record of a terminated pod: ${errorMessage(error)}\nto remove it from containerd: ctr -n k8s.io containers list, then … containers rm ID\n`,
     );
   }
   // The network of a local cluster's peer is not this one.
   if (!peerWith(file)) {
     for (const error of await removeTraces(config, createLogger('node', 'error'))) {
       process.stderr.write(
-        `kontiki: a part of the pod network could not be removed and stays until the next boot: ${errorMessage(error)}\n`,
+        `kontiki: failed to remove part of the pod network; it remains until the next boot: ${errorMessage(error)}\n`,
       );
     }
   }
@@ -86,8 +86,8 @@ export function resetText(
   volumes: readonly StoredVolume[],
   deletes: boolean,
 ): string {
-  const lost = `${nodeName} loses its containers, images, logs and place in the cluster (${dataDir}).\n`;
-  if (volumes.length === 0) return `${lost}Its disk has no volumes of claims.\n`;
+  const lost = `${nodeName} will lose its containers, images, logs and cluster membership (${dataDir}).\n`;
+  if (volumes.length === 0) return `${lost}It has no PVC volumes.\n`;
   const rows = volumes.map(({ claim = 'unknown', bytes, handle, isTrashed }) => [
     nodeName,
     isTrashed ? `${claim} (deleted)` : claim,
@@ -95,7 +95,7 @@ export function resetText(
     handle,
   ]);
   const fate = deletes
-    ? 'These volumes are DELETED with all their files:'
-    : 'These volumes stay on its disk, and their claims can use them again when it joins under the same name; --delete-volumes deletes them:';
-  return `${lost}${fate}\n${textTable([['MACHINE', 'CLAIM', 'SIZE', 'VOLUME'], ...rows])}`;
+    ? 'These volumes will be DELETED with all their data:'
+    : 'These volumes are kept, and their PVCs can use them again when the node rejoins under the same name; --delete-volumes deletes them:';
+  return `${lost}${fate}\n${textTable([['NODE', 'PVC', 'SIZE', 'VOLUME'], ...rows])}`;
 }

@@ -36,12 +36,12 @@ export function judgeReset(
   deletes: boolean,
 ): string {
   const refuse = (why: string, fix: string): never => {
-    const override = deletes ? 'To delete them all the same' : 'To reset it all the same';
+    const override = deletes ? 'To delete them anyway' : 'To reset it anyway';
     throw new CliError('CommandFailed', `${why}. ${fix}. ${override}, add --abandon-replicas`);
   };
   if (typeof cluster === 'string') {
     const why = `cannot tell whether ${node} has the last in-sync replica of ${namesOf(replicas)}: ${cluster}`;
-    return deletes ? refuse(why, "Set KUBECONFIG to an administrator's kubeconfig of its cluster") : `Warning: ${why}.\n`;
+    return deletes ? refuse(why, 'Set KUBECONFIG to an administrator kubeconfig of its cluster') : `Warning: ${why}.\n`;
   }
   const byHandle = new Map(cluster.volumes.map((volume) => [localVolumeOf(volume)?.handle, volume]));
   const volumes = replicas.flatMap(({ handle }) => byHandle.get(handle) ?? []);
@@ -49,7 +49,7 @@ export function judgeReset(
   const isMember = others.length < cluster.nodes.length;
   const last = lastReplicasOn(node, volumes, others);
   if (isMember && last.length > 0)
-    refuse(lastReplicaText(node, last), `Move the replicas first, while its daemon runs: kontiki volume evacuate ${node}`);
+    refuse(lastReplicaText(node, last), `Move the replicas first, while the daemon is running: kontiki volume evacuate ${node}`);
   if (!deletes) return '';
   const needed = volumes.filter((volume) => {
     const copies = copiesOf(volume);
@@ -61,8 +61,8 @@ export function judgeReset(
   }
   const unknown = replicas.filter(({ handle }) => !byHandle.has(handle));
   if (unknown.length === 0) return '';
-  const why = `cannot tell whether ${node} has the last replica of ${namesOf(unknown)}: the cluster that answered has no such volume`;
-  return refuse(why, 'kontiki volume import makes a PVC from such a file');
+  const why = `cannot tell whether ${node} has the last replica of ${namesOf(unknown)}: the cluster that responded has no such volume`;
+  return refuse(why, 'kontiki volume import creates a PVC from such a file');
 }
 
 const namesOf = (replicas: readonly StoredVolume[]): string =>
@@ -82,7 +82,7 @@ export async function askCluster(config: NodeConfig): Promise<ClusterView | stri
     return await asNode().catch(() => firstAnswer([sourceOfPerson({})]));
   } catch (error) {
     const cause = error instanceof AggregateError ? error.errors[0] : error;
-    return `its cluster did not answer to this node's credentials, nor to yours (${errorMessage(cause)})`;
+    return `its cluster could not be reached with this node's credentials or with yours (${errorMessage(cause)})`;
   }
 }
 

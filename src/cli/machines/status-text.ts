@@ -67,18 +67,19 @@ export function statusText(status: MachineStatus): string {
   const others = parts.filter((part) => !loops.includes(part));
   const role = status.witness ? 'witness' : roleText(consensus?.role ?? '-');
   const lines = [`${nodeName}: process ${pid}, ${role}, term ${consensus?.term ?? '-'}`];
-  if (servedBy !== undefined) lines.push(servedBy === null ? 'no machine serves it' : `served by ${servedBy}`);
-  if (notServing !== undefined) lines.push(`does not serve: ${notServing}`);
-  if (disk && disk.state !== 'ok') lines.push('the disk of the data folder has too little free space');
+  if (servedBy !== undefined)
+    lines.push(servedBy === null ? 'not connected to a control-plane node' : `connected to ${servedBy}`);
+  if (notServing !== undefined) lines.push(`not serving: ${notServing}`);
+  if (disk && disk.state !== 'ok') lines.push('low disk space in the data directory');
   if (status.sharedAddress) lines.push(sharedAddressLine(status.sharedAddress));
   lines.push(...overlaps, ...fillingUp);
   for (const part of others) {
     const { name, ageMs } = part;
-    const silent = `${isStill(part) ? 'stuck, ' : ''}no answer for ${seconds(ageMs)}`;
-    lines.push(`${name}: ${ageMs < slowMs ? 'answers' : silent}`);
+    const silent = `${isStill(part) ? 'stuck, ' : ''}no response for ${seconds(ageMs)}`;
+    lines.push(`${name}: ${ageMs < slowMs ? 'responding' : silent}`);
   }
   const slow = loops.filter(({ ageMs }) => ageMs >= slowMs).sort((a, b) => b.ageMs - a.ageMs);
-  if (loops.length > 0) lines.push(`control loops: ${loops.length - slow.length} of ${loops.length} make progress`);
+  if (loops.length > 0) lines.push(`controllers: ${loops.length - slow.length} of ${loops.length} making progress`);
   for (const part of slow) {
     const { name, ageMs, at } = part;
     lines.push(
@@ -87,14 +88,14 @@ export function statusText(status: MachineStatus): string {
   }
   for (const { loop, key, untilMs } of setAside) {
     const until = new Date(untilMs).toISOString();
-    lines.push(`${loop} skips ${key} until it is changed, or until ${until}, because it blocked all control loops`);
+    lines.push(`${loop} skips ${key} until it is changed, or until ${until}, because it blocked all controllers`);
   }
   if (status.newKeys) lines.push(...newKeyLines(status.newKeys));
   if (status.upgrade) lines.push(...upgradeLines(status.upgrade));
   lines.push(...outlookLines(status));
   if (status.idleManifests) {
     lines.push(
-      `manifests: ${counted(status.idleManifests, 'file')} here without effect, as this is a worker: put them on a machine that votes`,
+      `manifests: ${counted(status.idleManifests, 'file')} ignored on this worker node: put them on a control-plane node`,
     );
   }
   if (status.manifests) lines.push(...manifestLines(status.manifests));
@@ -104,8 +105,8 @@ export function statusText(status: MachineStatus): string {
 }
 
 function sharedAddressLine({ address, machine, trouble }: SharedAddressStatus): string {
-  if (trouble) return `nobody answers for api.sharedAddress: ${address} ${addressTroubleText(trouble)}`;
-  return `${address} leads to the API of ${machine ?? 'no machine, as nobody leads'}`;
+  if (trouble) return `the virtual IP (api.sharedAddress) is down: ${address} ${addressTroubleText(trouble)}`;
+  return `virtual IP ${address} is ${machine ? `on ${machine}` : 'unassigned: there is no leader'}`;
 }
 
 function outlookLines({ needed = [], losses }: MachineStatus): string[] {
@@ -116,36 +117,36 @@ function outlookLines({ needed = [], losses }: MachineStatus): string[] {
 }
 
 function lossLine([worst, ...others]: readonly MachineFailure[]): string {
-  if (!worst) return 'any one machine may fail: everything would go on, or start elsewhere';
-  const more = others.length > 0 ? `; ${counted(others.length, 'more machine')} would be missed` : '';
+  if (!worst) return 'the cluster tolerates the failure of any one node: all workloads would keep running or be rescheduled';
+  const more = others.length > 0 ? `; ${counted(others.length, 'more node')} cannot fail without impact` : '';
   return `if ${worst.machine} failed now, ${worst.effects[0]}${more} (kontiki why failures)`;
 }
 
 function neededLine(needed: readonly string[]): string {
-  const cure = 'a witness, a third computer that only votes, prevents that: kontiki member add --witness';
-  return `without ${needed.join(' or ')} nothing can be changed; ${cure}`;
+  const cure = 'for high availability, add a witness as a tiebreaker: kontiki member add --witness';
+  return `the cluster loses quorum if ${needed.join(' or ')} fails; ${cure}`;
 }
 
 const stepTexts = {
-  'cluster-key': 'the machines store another cluster key',
-  authority: 'the certificate authority is being replaced',
-  tokens: 'pods get new service account tokens',
+  'cluster-key': 'distributing the new cluster key',
+  authority: 'replacing the CA',
+  tokens: 'issuing new service account tokens to pods',
 };
 
 function newKeyLines({ step, certificates, pods }: RotationProgress): string[] {
   const named = ({ count, names }: RotationProgress['pods']) => `${names.join(', ')}${count > names.length ? ' and others' : ''}`;
   return [
-    ...(step ? [`all keys of the cluster are being replaced: ${stepTexts[step]}`] : []),
+    ...(step ? [`key rotation in progress: ${stepTexts[step]}`] : []),
     ...(certificates.count > 0
       ? [
-          `${certificates.count} ${certificates.count === 1 ? 'user has' : 'users have'} a certificate of the former authority: ${named(certificates)}`,
-          '  new ones: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
+          `${certificates.count} ${certificates.count === 1 ? 'user has' : 'users have'} a certificate from the old CA: ${named(certificates)}`,
+          '  to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
         ]
       : []),
     ...(pods.count > 0
       ? [
-          `${pods.count} ${pods.count === 1 ? 'pod knows' : 'pods know'} only the former authority: ${named(pods)}`,
-          '  they read the new one when they start again: kubectl rollout restart',
+          `${pods.count} ${pods.count === 1 ? 'pod trusts' : 'pods trust'} only the old CA: ${named(pods)}`,
+          '  restart them to load the new CA: kubectl rollout restart',
         ]
       : []),
   ];

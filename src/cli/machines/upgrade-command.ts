@@ -73,8 +73,11 @@ async function send(path: string, call: ClusterCall): Promise<string> {
       const { has } = await call<{ has: number }>('POST', '/upgrade/part', { sha256, from, data });
       // Some may be there from an earlier attempt. Where parts go to several machines, none gets all.
       if (has === from || (has < from && ++setbacks > setbacksMax)) {
-        const cure = 'name one machine with --server, or run this on one that votes';
-        throw new CliError('CommandFailed', `${path} does not arrive, as when its parts reach different machines: ${cure}`);
+        const cure = 'select one node with --server, or run this on a control-plane node';
+        throw new CliError(
+          'CommandFailed',
+          `the upload of ${path} makes no progress; its chunks may be reaching different nodes: ${cure}`,
+        );
       }
       from = has;
     }

@@ -5,16 +5,18 @@ import type { MemberView } from '../../node/members/voting/administration.ts';
 import type { OrderedUpgrade } from '../../node/upgrade/orders.ts';
 
 export function orderedText({ version, machines, apt, others }: OrderedUpgrade): string {
-  const get = machines.length === 1 ? `gets ${version}` : `get ${version}, one after the other`;
+  const get = machines.length === 1 ? `will be upgraded to ${version}` : `will be upgraded to ${version}, one at a time`;
   return [
-    machines.length > 0 ? `${listed(machines)} ${get}; to follow it: kontiki status` : `no machine needs ${version} from here`,
+    machines.length > 0
+      ? `${listed(machines)} ${get}; to watch the progress: kontiki upgrade status`
+      : `no node to upgrade to ${version} with this command`,
     ...(apt.length > 0
       ? [
-          `on ${listed(apt)} the program belongs to apt; there, one after the other: apt install ./kontiki_${version}_$(dpkg --print-architecture).deb`,
+          `skipping ${listed(apt)}, installed from the .deb; upgrade one node at a time: apt install ./kontiki_${version}_$(dpkg --print-architecture).deb`,
         ]
       : []),
     ...(others.length > 0
-      ? [`${listed(others)} did not start from the one file, as a service: upgrade them as you installed them`]
+      ? [`skipping ${listed(others)}, not running the release binary as a service: upgrade them the way you installed them`]
       : []),
   ]
     .map((line) => `${line}\n`)
@@ -38,10 +40,10 @@ export function upgradeState(members: readonly Pick<MemberView, 'name' | 'versio
 }
 
 export function upgradeText({ newest, versions }: Versions, upgrade?: UpgradeReport): string {
-  const lines = versions.map(({ version: runs, machines }) => `${runs ?? 'version not known yet'}: ${machines.join(', ')}`);
-  const next = `install ${newest} on the others, one at a time, the next when the last one is Ready again`;
+  const lines = versions.map(({ version: runs, machines }) => `${runs ?? 'unknown version'}: ${machines.join(', ')}`);
+  const next = `install ${newest} on the other nodes one at a time, waiting for each to become Ready`;
   const progress = upgrade ? upgradeLines(upgrade) : [];
   const rest =
-    versions.length === 1 ? ['all machines run the same version'] : upgrade?.endedMs === undefined && upgrade ? [] : [next];
+    versions.length === 1 ? ['all nodes run the same version'] : upgrade?.endedMs === undefined && upgrade ? [] : [next];
   return `${[...lines, ...progress, ...rest].join('\n')}\n`;
 }

@@ -23,7 +23,7 @@ interface PruneOptions extends AccessOptions {
 
 export function addManifestsCommands(program: Command): void {
   const group = program.command('manifests').description('manage GitOps sources: the manifests directory and Git repositories');
-  withAccess(group.command('prune').description('list the dropped objects that wait for a confirmation, then prune them'))
+  withAccess(group.command('prune').description('confirm and prune objects that were removed from their source'))
     .option('--yes', 'do not ask')
     .action(prune);
 }
@@ -35,7 +35,7 @@ async function prune(options: PruneOptions): Promise<void> {
     throw new CliError('CommandFailed', `nothing is pruned until all sources are read and applied. Fix this first:${errors}`);
   }
   for (const line of pruneListLines(report)) say(line);
-  if (report.id === '') return say('nothing waits for a confirmation');
+  if (report.id === '') return say('no objects are waiting to be pruned');
   const count = report.pending.filter(({ action }) => action !== 'stay').length;
   if (!(await confirmed(options.yes, `Prune ${counted(count, 'object')}?`, process.stdin.isTTY && process.stdout.isTTY))) {
     return say('nothing was pruned');
@@ -49,7 +49,7 @@ async function prune(options: PruneOptions): Promise<void> {
   );
   say(`pruned ${counted(pruned, 'object')}`);
   if (pruned < count)
-    throw new CliError('CommandFailed', `the API refused the rest:${failures.map((one) => `\n  ${one}`).join('')}`);
+    throw new CliError('CommandFailed', `the API server rejected the rest:${failures.map((one) => `\n  ${one}`).join('')}`);
 }
 
 async function settledReport(options: AccessOptions): Promise<PruneReport> {

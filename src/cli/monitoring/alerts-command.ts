@@ -23,19 +23,19 @@ export function alertsText(book: AlertBook): string {
   const present = book.alerts.filter((alert) => !isOver(alert)).sort((a, b) => a.sinceMs - b.sinceMs);
   const over = book.alerts.filter(isOver).sort((a, b) => a.sinceMs - b.sinceMs);
   const lines = [
-    ...(present.length === 0 ? ['nothing is wrong'] : []),
+    ...(present.length === 0 ? ['no active alerts'] : []),
     ...present.flatMap(({ sinceMs, cause, cure }) => [`since ${timeOf(sinceMs)}: ${cause}`, `  → ${cure}`]),
-    ...over.map(({ sinceMs, endedMs = 0, cause }) => `over, ${timeOf(sinceMs)} to ${timeOf(endedMs)}: ${cause}`),
+    ...over.map(({ sinceMs, endedMs = 0, cause }) => `resolved, ${timeOf(sinceMs)} to ${timeOf(endedMs)}: ${cause}`),
     ...receiverLines(book),
   ];
   return `${lines.join('\n')}\n`;
 }
 
 function receiverLines({ receivers, by }: AlertBook): string[] {
-  if (by === '') return ['no machine that leads has looked yet'];
-  if (receivers.length === 0) return ['nobody is told: add alerts.receivers with kubectl edit clustersettings'];
+  if (by === '') return ['the leader has not evaluated the alert rules yet'];
+  if (receivers.length === 0) return ['no receivers are configured: add alerts.receivers with kubectl edit clustersettings'];
   const problems = receivers.flatMap(({ problem }) => (problem === undefined ? [] : [`NOT SENT: ${problem}`]));
-  return [`told: ${receivers.map(({ name }) => name).join(', ')}`, ...problems];
+  return [`receivers: ${receivers.map(({ name }) => name).join(', ')}`, ...problems];
 }
 
 /** The alerts' lines for `kontiki status`. */
@@ -43,7 +43,7 @@ export function alertLines(book: AlertBook): string[] {
   const present = book.alerts.filter((alert) => !isOver(alert));
   const problems = book.receivers.filter(({ problem }) => problem !== undefined).map(({ name }) => name);
   const unsent = problems.length > 0 ? `; NOT SENT to ${problems.join(', ')}` : '';
-  const told = book.receivers.length === 0 ? '; nobody is told (alerts.receivers)' : unsent;
+  const told = book.receivers.length === 0 ? '; no receivers are configured (alerts.receivers)' : unsent;
   if (present.length === 0) return [`alerts: none${told}`];
-  return [`alerts: ${present.length}${told}; see kontiki alerts`, ...present.slice(0, 5).map(({ cause }) => `  ${cause}`)];
+  return [`alerts: ${present.length}${told}; see kontiki alert list`, ...present.slice(0, 5).map(({ cause }) => `  ${cause}`)];
 }

@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Command } from 'commander';
-import { errorCode } from '../../lib/errors.ts';
 import { logText } from '../../lib/log-text.ts';
 import { loadConfig, pathsOf } from '../../node/config/config.ts';
 import { runningDaemon } from '../../node/machine-lock.ts';
+import { stdoutClosed } from '../terminal/closed-pipe.ts';
 import { CliError } from '../terminal/errors.ts';
 import { wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 
@@ -21,24 +21,23 @@ interface LogOptions {
 const packagedUnit = 'kontiki.service';
 
 export function addLogCommands(program: Command): void {
-  withOutput(withConfig(program.command('logs').description("show the log of this machine's daemon and agent")))
-    .option('-f, --follow', 'keep printing new lines')
-    .option('--tail <lines>', 'number of earlier lines to show', '100')
+  withOutput(withConfig(program.command('logs').description("show the logs of this node's daemon and agent")))
+    .option('-f, --follow', 'stream new lines')
+    .option('--tail <lines>', 'number of recent lines to show', '100')
     .action(show);
 }
 
 async function show({ config, follow = false, tail, ...output }: LogOptions): Promise<void> {
   const isJson = wantsJson(output);
-  if (!/^\d+$/.test(tail)) throw new CliError('Usage', `--tail must be a number of lines; it is "${tail}"`);
+  if (!/^\d+$/.test(tail)) throw new CliError('Usage', `--tail must be a number of lines, not "${tail}"`);
   const [program, ...args] = reader(runningDaemon(pathsOf(loadConfig(config).dataDir)), tail, follow);
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = new Promise<void>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', () => resolve());
   });
-  process.stdout.once('error', (error) => {
-    if (errorCode(error) !== 'EPIPE') throw error;
-    // Whoever reads has seen enough, such as head.
+  stdoutClosed.addEventListener('abort', () => {
+    // With --follow, nothing else would end this command.
     child.kill();
     process.exit(0);
   });
@@ -57,7 +56,10 @@ function reader(pid: number | undefined, tail: string, follow: boolean): [string
   ];
   if (pid === undefined) {
     if (existsSync(`/lib/systemd/system/${packagedUnit}`)) return journal(packagedUnit);
-    throw new CliError('DaemonNotRunning', 'no daemon runs here; the log of an earlier one is where its output was sent');
+    throw new CliError(
+      'DaemonNotRunning',
+      'no daemon is running on this host; the logs of an earlier run are wherever its output was redirected',
+    );
   }
   const target = readlinkSync(`/proc/${pid}/fd/2`);
   if (target.startsWith('/') && existsSync(target) && statSync(target).isFile()) {
@@ -67,6 +69,6 @@ function reader(pid: number | undefined, tail: string, follow: boolean): [string
   if (target.startsWith('socket:') && unit) return journal(unit);
   throw new CliError(
     'CommandFailed',
-    `the daemon (process ${pid}) writes its log to ${target}, which this command cannot read: look there`,
+    `the daemon (process ${pid}) logs to ${target}, which this command cannot read: look there`,
   );
 }

@@ -17,14 +17,15 @@ interface TopOptions extends AccessOptions {
 }
 
 const help = `
-Without a name, all of them. Usage is kept each minute for a day, and each ten minutes for a month, also of what has ended.`;
+TYPE is nodes (the default), pods or volumes. For one object: TYPE NAME or TYPE/NAME.
+Usage is retained at 1-minute resolution for a day and at 10-minute resolution for a month, also for deleted objects.`;
 
 export function addTopCommand(program: Command): void {
   const command = program
     .command('top [type] [name]')
-    .description('show what nodes, pods or volumes have used, as curves')
-    .option('-A, --all-namespaces', 'pods or volumes of all namespaces')
-    .option('--since <time>', 'how far back, at most 31d: for example 30min, 6h, or "yesterday 14:00"', '1d')
+    .description('graph the resource usage of nodes, pods or volumes')
+    .option('-A, --all-namespaces', 'show pods or volumes in all namespaces')
+    .option('--since <time>', 'start of the time range, at most 31d ago, such as 30min, 6h or "yesterday 14:00"', '1d')
     .addHelpText('after', help);
   withAccess(withOutput(withNamespace(command, 'pods or volumes'))).action(top);
 }
@@ -47,7 +48,7 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
     ...(name ? { name } : {}),
   };
   const place = options.allNamespaces && !name ? { ...options, namespace: '' } : options;
-  const answer = await withProgress(`asking for the usage of ${name ?? kind}`, askCluster<UsageAnswer>('usage', query, place));
+  const answer = await withProgress(`fetching the usage of ${name ?? kind}`, askCluster<UsageAnswer>('usage', query, place));
   if (json) return print(answer);
   const to = Math.floor(Date.now() / 1_000);
   const unicode = /utf-?8/i.test(process.env.LC_ALL || process.env.LC_CTYPE || process.env.LANG || '');
@@ -58,12 +59,12 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
 function kindOf(word: string): UsageKind {
   const names: Record<string, UsageKind> = { no: 'nodes', po: 'pods', pvc: 'volumes', persistentvolumeclaims: 'volumes' };
   const kind = names[word] ?? usageKinds.find((kind) => kind === word || kind === `${word}s`);
-  if (!kind) throw new CliError('Usage', `there is no usage of "${word}": name nodes, pods or volumes`);
+  if (!kind) throw new CliError('Usage', `unknown type "${word}": use nodes, pods or volumes`);
   return kind;
 }
 
 export function secondsOf(since: string, nowMs: number): number {
   const seconds = Math.ceil((nowMs - sinceOf(since, nowMs)) / 1_000);
   if (seconds >= 60 && seconds <= 31 * 86_400) return seconds;
-  throw new CliError('Usage', `--since ${since} is not from 1min to 31d ago: write for example 30min, 6h or 1d`);
+  throw new CliError('Usage', `--since ${since} must be between 1min and 31d ago, such as 30min, 6h or 1d`);
 }

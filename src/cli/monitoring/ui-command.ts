@@ -9,22 +9,22 @@ interface UiOptions extends AccessOptions {
 }
 
 export function addUiCommand(program: Command): void {
-  withAccess(program.command('ui').description('open the web page of the cluster, signed in as you'))
+  withAccess(program.command('ui').description('open the dashboard, signed in as you'))
     .option('--no-open', 'only print the link')
-    .option('--sign-out', 'end all your sessions, on all devices')
+    .option('--sign-out', 'sign out of all your sessions, on all devices')
     .addHelpText('after', help)
     .action(ui);
 }
 
 const help = `
-The link works once, within 15 minutes. Your browser warns about the certificate until it trusts that of the cluster:
+The link works once and expires after 15 minutes. Your browser warns about the certificate until it trusts the cluster's CA:
 kubectl config view --minify --raw -o 'jsonpath={.clusters[0].cluster.certificate-authority-data}' | base64 -d > kontiki-ca.crt`;
 
 async function ui(options: UiOptions): Promise<void> {
   await withApi(options, async ({ url, ask }) => {
     if (options.signOut) {
       const { ended } = await ask<{ ended: number }>('DELETE', '/ui/session?all');
-      process.stdout.write(`${ended === 1 ? '1 session has' : `${ended} sessions have`} ended\n`);
+      process.stdout.write(`signed out of ${ended === 1 ? '1 session' : `${ended} sessions`}\n`);
       return;
     }
     const { code } = await ask<{ code: string }>('POST', '/ui/codes');
@@ -40,7 +40,7 @@ const hasDesktop = () => Boolean(process.env.DISPLAY || process.env.WAYLAND_DISP
 function opened(link: string): Promise<void> {
   return new Promise((resolve) => {
     execFile('xdg-open', [link], { timeout: 5_000 }, (error) => {
-      if (error) process.stderr.write('open the link in your browser: this desktop does not do it by itself\n');
+      if (error) process.stderr.write('failed to launch a browser: open the link yourself\n');
       resolve();
     });
   });

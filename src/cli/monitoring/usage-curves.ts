@@ -69,9 +69,9 @@ export const shownFields: [field: Exclude<UsageField, 'size'>, heading: string, 
   ['disk', 'DISK', 'disk'],
   ['received', 'RECEIVED', 'received'],
   ['sent', 'SENT', 'sent'],
-  ['cpuPressure', 'CPU WAIT', 'waited for a processor'],
-  ['memoryPressure', 'MEMORY WAIT', 'waited for memory'],
-  ['ioPressure', 'DISK WAIT', 'waited for a disk'],
+  ['cpuPressure', 'CPU WAIT', 'CPU pressure'],
+  ['memoryPressure', 'MEMORY WAIT', 'memory pressure'],
+  ['ioPressure', 'DISK WAIT', 'I/O pressure'],
 ];
 
 /** How full it is, if it has a size. */

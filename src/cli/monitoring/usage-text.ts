@@ -15,8 +15,8 @@ const gap = 2;
 const columnsMin = 3;
 
 export function usageText({ items, missing }: UsageAnswer, what: string, view: View, one: boolean): string {
-  const nothing = `nothing is known of ${what} in this time: usage is kept each minute, from the start of a machine's agent on\n`;
-  const silent = missing.length > 0 ? `without ${missing.join(', ')}: no answer, or nothing kept there\n` : '';
+  const nothing = `no usage data for ${what} in this period: each node samples usage once a minute while its agent is running\n`;
+  const silent = missing.length > 0 ? `no data from ${missing.join(', ')}: unreachable, or nothing recorded\n` : '';
   if (items.length === 0) return nothing + silent;
   return (one ? items.map((item) => closely(item, view)).join('\n') : list(items, view)) + silent;
 }
@@ -69,7 +69,7 @@ function closely(item: UsageColumns, view: View): string {
   const [first = 0, last = 0] = [at[0], at.at(-1)];
   const ended = last < view.to - endedSeconds;
   const where = kind === 'nodes' ? '' : ` on ${node}`;
-  const time = `${clock(first)} to ${ended ? `${clock(last)}, when it ended or left` : 'now'}`;
+  const time = `${clock(first)} to ${ended ? `${clock(last)}, when it terminated or moved` : 'now'}`;
   const rows = shownFields.flatMap(([field, , meaning]) => {
     const values = item[field];
     const now = lastOf(values);
@@ -77,7 +77,7 @@ function closely(item: UsageColumns, view: View): string {
     const most = Math.max(...values.map((value) => value ?? 0));
     const when = at[values.indexOf(most)] ?? last;
     const full = field === 'disk' ? fullness(item) : '';
-    const numbers = `${valueText(field, now)}${full ? ` (${full})` : ''}, most ${valueText(field, most)} at ${clock(when)}`;
+    const numbers = `${valueText(field, now)}${full ? ` (${full})` : ''}, peak ${valueText(field, most)} at ${clock(when)}`;
     return [{ field, values, meaning, numbers }];
   });
   const meaningWidth = Math.max(...rows.map(({ meaning }) => meaning.length));

@@ -20,11 +20,14 @@ interface WhatIfOptions extends AccessOptions {
 export function addWhatIfCommand(program: Command): void {
   const command = withOutput(program.command('what-if <words...>'))
     .description(
-      'try a change without making it: MACHINE fails, drain MACHINE, scale deploy/NAME COUNT, or apply -f FILE; tells which pods would go where, and which would wait and why',
+      'dry-run a node failure, drain, scale or apply. The impact analysis shows where pods would be scheduled, and which would stay Pending and why',
     )
-    .option('-f, --filename <file>', 'with apply: a file, a folder, or - for standard input; can be repeated', collected)
-    .option('-k, --kustomize <folder>', 'with apply: the kustomization of a folder')
-    .addHelpText('after', '\nAn object is named as TYPE/NAME or TYPE NAME.');
+    .option('-f, --filename <file>', 'with apply: a file, a directory, or - for standard input; can be repeated', collected)
+    .option('-k, --kustomize <directory>', 'with apply: a kustomization directory')
+    .addHelpText(
+      'after',
+      '\nForms: NODE fails; drain NODE; scale TYPE/NAME COUNT; apply -f FILE. TYPE NAME works like TYPE/NAME.',
+    );
   withAccess(withNamespace(command, 'object')).action(whatIf);
 }
 
@@ -55,10 +58,10 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
   if (!applies && (!question || options.filename || options.kustomize))
     throw new CliError(
       'Usage',
-      'usage: kontiki what-if MACHINE fails, what-if drain MACHINE, what-if scale deploy/NAME COUNT, or what-if apply -f FILE',
+      'usage: kontiki what-if NODE fails, what-if drain NODE, what-if scale deploy/NAME COUNT, or what-if apply -f FILE',
     );
   const asked: Promise<WhatIfAnswer> = question ? askCluster<WhatIfAnswer>('what-if', question, options) : applied(options);
-  const { text, ...answer } = await withProgress('trying it', asked);
+  const { text, ...answer } = await withProgress('simulating the change', asked);
   if (isJson) print(answer);
   else process.stdout.write(text);
 }

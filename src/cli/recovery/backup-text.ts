@@ -16,24 +16,26 @@ export function backupLines(status: BackupStatus): string[] {
 function volumeLines(overdue: readonly OverdueVolume[]): string[] {
   const lines = overdue.slice(0, volumesShown).map(({ claim, nodeName, savedMs, isUnconfigured }) => {
     const why = isUnconfigured ? '; backup.to is not set' : '';
-    return `  ${claim} on ${nodeName}: ${savedMs === undefined ? 'never saved' : `last saved ${timeOf(savedMs)}`}${why}`;
+    return `  ${claim} on ${nodeName}: ${savedMs === undefined ? 'never backed up' : `last backup ${timeOf(savedMs)}`}${why}`;
   });
   if (overdue.length > volumesShown) lines.push(`  … and ${overdue.length - volumesShown} more`);
-  return overdue.length === 0 ? [] : [`backups of ${overdue.length} volumes: OVERDUE; kubectl describe pvc says why`, ...lines];
+  return overdue.length === 0 ? [] : [`backups of ${overdue.length} volumes: OVERDUE; kubectl describe pvc shows why`, ...lines];
 }
 
 function stateLines({ makers, last, key, nextMs, isOverdue }: BackupStatus): string[] {
-  const latest = last ? `the last one was saved ${timeOf(last.savedMs)} by ${last.nodeName} to ${last.to}` : 'there is none yet';
+  const latest = last ? `last backup ${timeOf(last.savedMs)} by ${last.nodeName} to ${last.to}` : 'no backup yet';
   if (nextMs === undefined) {
-    const none = 'backups: not automatic; to change that, set backup.to: kubectl edit clustersettings';
+    const none = 'backups: not scheduled; to schedule them, set backup.to: kubectl edit clustersettings';
     return [last ? `${none} (${latest})` : none];
   }
   // What failed before another machine's success need not be so any more.
   const problems = makers.flatMap(({ nodeName, problem }) =>
     problem && problem.atMs > (last?.savedMs ?? 0) ? [`  ${nodeName}: ${problem.message}`] : [],
   );
-  const next = isOverdue ? `OVERDUE since ${timeOf(nextMs)}` : `the next one is due ${timeOf(nextMs)}`;
-  const open = isKeyMissing({ makers, ...(key && { key }) }) ? ['  NOT ENCRYPTED: kontiki backup key create changes that'] : [];
+  const next = isOverdue ? `OVERDUE since ${timeOf(nextMs)}` : `next due ${timeOf(nextMs)}`;
+  const open = isKeyMissing({ makers, ...(key && { key }) })
+    ? ['  NOT ENCRYPTED: to encrypt them, run kontiki backup key create']
+    : [];
   return [`backups: ${next}; ${latest}`, ...open, ...problems];
 }
 

@@ -52,7 +52,7 @@ interface RecoverCommandOptions extends ClusterKeyOptions {
 
 /** Folders that --from takes. More are refused. */
 const fromMax = 16;
-const onHolders = 'cluster.key in the data folder of a machine that holds the log';
+const onHolders = 'cluster.key from the data directory of a control-plane node';
 
 const sourceHelp = `
 FILE may also be:
@@ -105,27 +105,30 @@ async function save(file: string, options: SaveOptions): Promise<void> {
   const { saveSnapshotFile } = await import('../../node/recovery/backup.ts');
   const to = isStandardOutput(file) ? stderr : stdout;
   const saving = saveSnapshotFile(file, () => streamFromCluster(options, 'POST', '/snapshot'));
-  const saved = await withProgress('saving a snapshot', saving);
+  const saved = await withProgress('saving a backup', saving);
   show(saved, 'saved', isJson, to);
   if (!isJson && !('encrypted' in saved))
     say(keyToKeep(!namesPerson(options) && existsSync(clusterKey) ? clusterKey : onHolders), to);
 }
 
 const keyToKeep = (where: string) =>
-  `  secrets   encrypted: to restore them you need ${where}: keep a copy of it elsewhere\n` +
-  '  the rest  not encrypted; to change that: kontiki backup key create';
+  `  secrets   encrypted: restoring them requires ${where}; keep a copy of it elsewhere\n` +
+  '  the rest  not encrypted; to encrypt it: kontiki backup key create';
 
 /** Made by the daemon, as all others there are. */
 async function saveBackup(options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
   if (namesPerson(options))
-    throw new CliError('Usage', 'only a machine of the cluster saves to backup.to: name a file, or run this on such a machine');
+    throw new CliError(
+      'Usage',
+      'only a node of the cluster can write to the backup target (backup.to): pass a file, or run this on a node',
+    );
   const { controlSocket } = pathsOf(loadConfig(options.config).dataDir);
   const asked = callDaemon<LastBackup>(controlSocket, 'POST', '/backup', undefined, 0);
   const { name, to, bytes, nodeName, savedMs, encrypted = false } = await withProgress('saving a backup', asked);
   if (isJson) return print({ name, to, bytes, nodeName, savedAt: new Date(savedMs).toISOString(), encrypted });
-  say(`${to.replace(/\/+$/, '')}/${name}: saved, every byte checked (${bytes} bytes)`);
-  say(encrypted ? '  encrypted: only the recovery key opens it' : keyToKeep(onHolders));
+  say(`${to.replace(/\/+$/, '')}/${name}: saved, checksum verified (${bytes} bytes)`);
+  say(encrypted ? '  encrypted: restoring it requires the recovery key' : keyToKeep(onHolders));
 }
 
 async function list(place: string | undefined, { config, ...output }: SnapshotOptions): Promise<void> {
@@ -134,7 +137,7 @@ async function list(place: string | undefined, { config, ...output }: SnapshotOp
   const { to, stored } = await backupsAt(place, loadConfig(config));
   const listed = stored.map(listedBackup);
   if (isJson) return print(listed);
-  if (listed.length === 0) return say(`there is no backup in ${to}`);
+  if (listed.length === 0) return say(`no backups in ${to}`);
   stdout.write(backupTable(listed));
 }
 
@@ -152,7 +155,7 @@ async function verify(named: string, options: SnapshotOptions): Promise<void> {
     const verified = read
       ? verifySnapshot(readable(read(), secrets)).then((found) => ({ ...found, file }))
       : verifySnapshotFile(file, secrets);
-    show(await withProgress(`reading ${file}`, verified), 'whole', isJson);
+    show(await withProgress(`reading ${file}`, verified), 'valid', isJson);
   } catch (error) {
     if (!isJson) throw error;
     say(JSON.stringify({ file, valid: false, problem: errorCode(error) ?? 'Unknown', message: errorMessage(error) }, null, 2));
@@ -180,12 +183,14 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
     const fromFile = async (file: string) => {
       const snapshot = { ...(await withProgress(`reading ${source}`, verifySnapshotFile(file, secrets))), file: source };
       found.snapshot = snapshot;
-      tell(snapshotText(snapshot, 'whole'));
+      tell(snapshotText(snapshot, 'valid'));
       tell(
-        `\nA new cluster with this content will be created in ${config.dataDir}. This machine (${config.nodeName}) will be its only member.`,
+        `\nA new cluster will be created from this backup in ${config.dataDir}. This node (${config.nodeName}) will be its only member.`,
       );
-      tell('Machines of the old cluster cannot join it without a reset. Make sure that they are off: their pods may still run.');
-      const alive = await withProgress('checking whether its machines still answer', answering(snapshot.header.members));
+      tell(
+        'Nodes of the old cluster must be reset before they can join. Make sure that they are powered off: their pods may still be running.',
+      );
+      const alive = await withProgress('checking whether the old nodes are still reachable', answering(snapshot.header.members));
       found.alive = alive;
       for (const line of aliveLines(alive)) tell(line);
       if (!(await confirm('Restore it?'))) return undefined;
@@ -198,9 +203,9 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
 async function recoverHere(options: RecoverCommandOptions): Promise<void> {
   await showOutcome(options, async (found, tell, confirm) => {
     const from = options.from ?? [];
-    if (from.length > fromMax) throw new CliError('Usage', `--from takes at most ${fromMax} folders`);
+    if (from.length > fromMax) throw new CliError('Usage', `--from takes at most ${fromMax} directories`);
     const backup = from.find((each) => isBucket(each) || each.endsWith('.snapshot'));
-    if (backup) throw new CliError('Usage', `--from takes data folders; for a backup: kontiki snapshot restore ${backup}`);
+    if (backup) throw new CliError('Usage', `--from takes data directories; for a backup: kontiki backup restore ${backup}`);
     const config = loadConfig(options.config);
     const { recover } = await import('../../node/recovery/recover.ts');
     return recover({
@@ -220,7 +225,7 @@ async function recoverHere(options: RecoverCommandOptions): Promise<void> {
     }).catch((error: unknown) => {
       const { to } = knownBackup(config);
       if (errorCode(error) !== 'NothingToRecover' || to === undefined) throw error;
-      const cure = `to restore the latest backup in ${to}: kontiki snapshot restore latest`;
+      const cure = `to restore the latest backup in ${to}: kontiki backup restore latest`;
       throw new RecoveryError('NothingToRecover', `${errorMessage(error)}; ${cure}`, {}, error);
     });
   });

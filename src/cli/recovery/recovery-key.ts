@@ -18,7 +18,7 @@ const variable = 'KONTIKI_RECOVERY_KEY';
 export const withRecoveryKey = (command: Command): Command =>
   command.option(
     '--recovery-key <file>',
-    `file with the recovery key of an encrypted backup; also: the key itself in ${variable}`,
+    `file with the recovery key of an encrypted backup; or set ${variable} to the key itself`,
   );
 
 /** Asks at most once, and only when something is encrypted. CliError 'RecoveryKeyMissing' when nobody can be asked. */
@@ -34,30 +34,30 @@ async function find(file: string | undefined): Promise<readonly string[]> {
   const given = process.env[variable];
   if (file !== undefined) return keysIn(textOf(file), file);
   if (given) return keysIn(given, variable);
-  if (process.stdin.isTTY && process.stderr.isTTY) return keysIn(await typed(), 'what you typed');
+  if (process.stdin.isTTY && process.stderr.isTTY) return keysIn(await typed(), 'your input');
   throw new CliError(
     'RecoveryKeyMissing',
-    `the backup is encrypted: name the file with its recovery key by --recovery-key, or set ${variable}`,
+    `the backup is encrypted: pass its recovery key file with --recovery-key, or set ${variable}`,
   );
 }
 
 function keysIn(text: string, where: string): readonly string[] {
   const keys = secretsIn(text);
   if (keys.length > 0) return keys;
-  throw new CliError('Usage', `there is no recovery key in ${where}: it begins with AGE-SECRET-KEY-1 and has 74 characters`);
+  throw new CliError('Usage', `no recovery key found in ${where}: a key starts with AGE-SECRET-KEY-1 and has 74 characters`);
 }
 
 function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    throw new CliError('Usage', `the recovery key cannot be read: ${errorMessage(error)}`, {}, error);
+    throw new CliError('Usage', `cannot read the recovery key: ${errorMessage(error)}`, {}, error);
   }
 }
 
 /** Reads what a person types without showing it. */
 async function typed(): Promise<string> {
-  process.stderr.write('The backup is encrypted. Its recovery key: ');
+  process.stderr.write('The backup is encrypted. Recovery key: ');
   const nowhere = new Writable({ write: (_piece, _encoding, done) => done() });
   const terminal = createInterface({ input: process.stdin, output: nowhere, terminal: true });
   terminal.on('SIGINT', () => process.kill(process.pid, 'SIGINT'));
@@ -78,5 +78,5 @@ export async function unlock(
   if (!read && !statSync(name, { throwIfNoEntry: false })?.isFile()) return;
   if (await beginsEncrypted(read ? read() : bytesOf(name))) await secrets();
   else if (recoveryKey !== undefined || process.env[variable])
-    process.stderr.write(`NOTE: ${name} is not encrypted: whoever can write there may have made it\n`);
+    process.stderr.write(`NOTE: ${name} is not encrypted: anyone with write access to its location could have created it\n`);
 }

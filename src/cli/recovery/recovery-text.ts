@@ -13,7 +13,7 @@ export function snapshotText({ file, bytes, sha256, header, records, objects }: 
   const total = kinds.reduce((sum, [, count]) => sum + count, 0);
   const width = Math.max(0, ...kinds.map(([kind]) => kind.length));
   return [
-    `${file}: ${what}, every byte checked`,
+    `${file}: ${what}, checksum verified`,
     `  size      ${bytes} bytes, sha256 ${sha256}`,
     `  cluster   ${header.clusterId}`,
     `  saved     ${header.savedAt} by ${header.nodeName}`,
@@ -22,20 +22,20 @@ export function snapshotText({ file, bytes, sha256, header, records, objects }: 
       .map(({ nodeName }) => nodeName)
       .sort()
       .join(', ')}`,
-    `  records   ${records}, of them ${total} Kubernetes objects`,
+    `  records   ${records}, including ${total} Kubernetes objects`,
     ...kinds.map(([kind, count]) => `    ${kind.padEnd(width)}  ${count}`),
   ].join('\n');
 }
 
 export const encryptedText = ({ file, bytes, sha256 }: EncryptedSnapshot, what: string): string =>
   [
-    `${file}: ${what}, every byte checked`,
+    `${file}: ${what}, checksum verified`,
     `  size      ${bytes} bytes, sha256 ${sha256}`,
-    '  encrypted: only the recovery key opens it; kontiki snapshot verify shows what is in it',
+    '  encrypted: reading it requires the recovery key; kontiki backup verify shows its contents',
   ].join('\n');
 
 export function inspectionText(inspected: readonly Inspected[]): string {
-  const heads = ['FOLDER', 'NODE', 'LAST ENTRY', 'COMMITTED', 'APPLIED', 'REVISION', 'PEER'];
+  const heads = ['DIRECTORY', 'NODE', 'LAST ENTRY', 'COMMITTED', 'APPLIED', 'REVISION', 'PEER'];
   const rows = inspected.map(({ folder, nodeName, peer, found }) => {
     const name = [folder, nodeName ?? '-'];
     if (!found) return [...name, '-', '-', '-', '-', peer ?? '-'];
@@ -50,7 +50,7 @@ export function inspectionText(inspected: readonly Inspected[]): string {
   const problems = inspected.filter(({ problem }) => problem !== undefined).map((one) => `${one.folder}: ${one.problem}`);
   return [
     textTable([heads, ...rows]).trimEnd(),
-    ...(problems.length > 0 ? ['', 'Cannot be used:', ...problems.map((line) => `  ${line}`)] : []),
+    ...(problems.length > 0 ? ['', 'Unusable:', ...problems.map((line) => `  ${line}`)] : []),
   ].join('\n');
 }
 
@@ -59,7 +59,7 @@ export function planText(plan: RecoveryPlan, nodeName: string): string {
   const { last } = best.found.log;
   const lines = [
     '',
-    `The most recent log is that of ${best.nodeName} in ${best.folder}: it ends at entry ${last.index} of term ${last.term}.`,
+    `${best.nodeName} has the most recent Raft log, in ${best.folder}: it ends at entry ${last.index} of term ${last.term}.`,
     ...stateLines(plan),
     `Logs of ${present.length} of the ${voters.length} voters are available.`,
     '',
@@ -67,9 +67,9 @@ export function planText(plan: RecoveryPlan, nodeName: string): string {
   ];
   if (complete) {
     lines.push(
-      '  - They are a majority: if these folders are unchanged since their peers stopped, no acknowledged write is missing.',
+      '  - They form a quorum: if these directories are unchanged since their nodes stopped, no acknowledged write is missing.',
     );
-    lines.push('    If these machines can run, start their daemons instead: then no recovery is needed.');
+    lines.push('    If these nodes can run, start their daemons instead: then no recovery is needed.');
   } else {
     lines.push(`  - Writes that the lost voters acknowledged after entry ${last.index}, if any, are lost.`);
   }
@@ -79,15 +79,15 @@ export function planText(plan: RecoveryPlan, nodeName: string): string {
     const [first] = uncertain as [UncertainEntry];
     lines.push(
       `  - Entries up to ${committed} are known to be committed. ${first.index === last.index ? `Entry ${last.index}` : `Entries ${first.index} to ${last.index}`} will count as committed too,`,
-      '    although clients may never have got an answer for them:',
+      '    although clients may never have received a response for them:',
       ...uncertain.slice(0, entriesShown).map((entry) => `      ${entryText(entry)}`),
     );
     if (uncertain.length > entriesShown) lines.push(`      … and ${uncertain.length - entriesShown} more`);
   }
   lines.push(
     '',
-    `${nodeName} will be the only member. All other members are removed: reset them and let them join again.`,
-    'Make sure that they are off: a majority of them would continue as a second cluster, with the same pods.',
+    `${nodeName} will be the only member. All other nodes are removed: reset them, then join them again.`,
+    'Make sure that they are powered off: a quorum of them would continue as a second cluster with the same pods (split brain).',
   );
   return lines.join('\n');
 }
@@ -97,13 +97,13 @@ function stateLines({ best, state }: RecoveryPlan): string[] {
   const { damage } = state.found;
   if (damage !== undefined) {
     return [
-      `WARNING: the state in this folder is damaged (${damage}), and no other folder has an intact state that fits this log:`,
-      '  some objects may be wrong. Name more folders with --from, or restore a snapshot instead.',
+      `WARNING: the state in this directory is corrupt (${damage}), and no other directory has an intact state that matches this log:`,
+      '  some objects may be wrong. Pass more directories with --from, or restore a backup instead.',
     ];
   }
   if (state.folder === best.folder) return [];
   return [
-    `The state in this folder is damaged. The state of ${state.nodeName} in ${state.folder} is used instead, with the newer entries of this log.`,
+    `The state in this directory is corrupt. The state of ${state.nodeName} in ${state.folder} is used instead, with the newer entries of this log.`,
   ];
 }
 
@@ -112,15 +112,15 @@ export function aliveLines(alive: readonly { nodeName: string; address: string }
   if (alive.length === 0) return [];
   return [
     '',
-    'WARNING: these machines are not lost, they answer now:',
+    'WARNING: these nodes are still reachable:',
     ...alive.map(({ nodeName, address }) => `  ${nodeName} at ${address}`),
   ];
 }
 
 function entryText({ index, term, kind, keys }: UncertainEntry): string {
   const what = {
-    empty: 'start of a term, no content',
-    membership: 'change of the members',
+    empty: 'no-op entry at the start of a term',
+    membership: 'membership change',
     normal: `write of ${keys.join(', ')}`,
   };
   return `${index} of term ${term}: ${what[kind]}`;
@@ -131,14 +131,14 @@ export function lonePeerText(outcome: LonePeer, config: string | undefined): str
   const option = config === undefined ? '' : ` --config ${config}`;
   return [
     '',
-    `Done. This machine is the only member (peer ${peer}) of cluster ${clusterId}.`,
+    `Done. This node is the only member (peer ${peer}) of cluster ${clusterId}.`,
     `  former cluster   ${formerClusterId}`,
     `  revision         ${revision}`,
-    `  shut out         ${
+    `  fenced           ${
       fenced
         .map(({ nodeName, id }) => `${nodeName} (${id})`)
         .sort()
-        .join(', ') || 'nobody'
+        .join(', ') || 'none'
     }`,
     `  nodes removed    ${[...nodes].sort().join(', ') || 'none'}`,
     ...(replaced === undefined ? [] : [`  replaced files   ${replaced}`]),
@@ -146,12 +146,12 @@ export function lonePeerText(outcome: LonePeer, config: string | undefined): str
       ? []
       : [
           '',
-          `Other nodes may have newer data of these mirrored volumes: ${unverifiedVolumes.join(', ')}`,
-          'Their pods wait until those nodes have joined again, or until you run: kontiki volume accept-loss CLAIM',
+          `Other nodes may have newer data for these replicated volumes: ${unverifiedVolumes.join(', ')}`,
+          'Their pods wait until those nodes rejoin, or until you run: kontiki volume accept-loss PVC',
         ]),
     '',
     'Next:',
     `  kontiki up${option}`,
-    `  kontiki member add${option}        # for each further machine, empty or reset: prints the command that it joins by`,
+    `  kontiki member add${option}        # prints the join command for each additional node, new or reset`,
   ].join('\n');
 }

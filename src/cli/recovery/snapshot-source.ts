@@ -22,8 +22,8 @@ export async function openedPlace(named: string | undefined, config: NodeConfig)
   const backup = knownBackup(config);
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
   if (to === undefined) {
-    const cure = 'name a folder with backups, or s3://BUCKET/PREFIX';
-    throw new CliError('Usage', `this machine knows no place for backups (backup.to): ${cure}`);
+    const cure = 'pass a directory with backups, or s3://BUCKET/PREFIX';
+    throw new CliError('Usage', `no backup target is configured on this node (backup.to): ${cure}`);
   }
   if (isBucket(to)) trustSystemAuthorities();
   return { to, place: await openPlace(placeAt(to, backup), systemClock) };
@@ -54,8 +54,8 @@ async function latestAt(asked: string | undefined, config: NodeConfig): Promise<
   const latest = stored.filter(({ name }) => backupOf(name)).at(-1);
   if (latest) return one(to, latest.name, config);
   const others =
-    stored.length > 0 ? `; name one of its files: ${stored.map(({ name }) => name).join(', ')}` : '; is its disk mounted?';
-  throw new CliError('CommandFailed', `there is no backup in ${to}${isBucket(to) && stored.length === 0 ? '' : others}`);
+    stored.length > 0 ? `; pass one of its files: ${stored.map(({ name }) => name).join(', ')}` : '; is its disk mounted?';
+  throw new CliError('CommandFailed', `no backups in ${to}${isBucket(to) && stored.length === 0 ? '' : others}`);
 }
 
 async function one(named: string, name: string, config: NodeConfig): Promise<SnapshotSource> {

@@ -10,13 +10,13 @@ export function failureText(error: unknown): string {
   return errorMessage(error).replaceAll(systemError, (whole, code: string, path = 'a file', target?: string) => {
     if (code === 'ENOENT') {
       const folder = dirname(target ?? path);
-      return existsSync(folder) ? `there is no file ${path}` : `there is no folder ${folder}`;
+      return existsSync(folder) ? `no such file: ${path}` : `no such directory: ${folder}`;
     }
-    if (code === 'EACCES' || code === 'EPERM') return `this user may not use ${target ?? path}${rootCure()}`;
-    if (code === 'EISDIR') return `${path === 'a file' ? 'this' : path} is a folder, not a file`;
-    if (code === 'ENOTDIR') return `a part of ${path} is a file, not a folder`;
-    if (code === 'EROFS') return `${path} is on a disk that is read-only`;
-    if (code === 'ENOSPC') return 'there is no room left on the disk';
+    if (code === 'EACCES' || code === 'EPERM') return `permission denied for ${target ?? path}${rootCure()}`;
+    if (code === 'EISDIR') return `${path === 'a file' ? 'this' : path} is a directory, not a file`;
+    if (code === 'ENOTDIR') return `a component of ${path} is a file, not a directory`;
+    if (code === 'EROFS') return `${path} is on a read-only file system`;
+    if (code === 'ENOSPC') return 'no space left on device';
     return whole;
   });
 }

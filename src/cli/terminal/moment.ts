@@ -12,7 +12,7 @@ export function momentOf(text: string, nowMs: number): Asked {
   if (/^(revision |r)?\d{1,15}$/.test(words)) return { revision: Number(words.replace(/^\D+/, '')) };
   const span = spanOf(words);
   const atMs = span === undefined ? (dayTimeOf(words, nowMs) ?? dateOf(text.trim())) : nowMs - span;
-  if (Number.isNaN(atMs)) throw new CliError('Usage', `${JSON.stringify(text)} is no time; write for example ${examples}`);
+  if (Number.isNaN(atMs)) throw new CliError('Usage', `invalid time ${JSON.stringify(text)}; use a value such as ${examples}`);
   if (atMs > nowMs) throw new CliError('Usage', `${JSON.stringify(text)} is in the future`);
   return { atMs };
 }
@@ -50,7 +50,7 @@ function dateOf(text: string): number {
 export function sinceOf(text: string, nowMs: number): number {
   const asked = momentOf(text, nowMs);
   if ('atMs' in asked) return asked.atMs;
-  throw new CliError('Usage', '--since takes a time, not a revision');
+  throw new CliError('Usage', '--since must be a time, not a revision');
 }
 
 /** The moment as part of a query. */

@@ -13,7 +13,7 @@ export function socketOf(config: string | undefined): string {
 
 /** The image of Kontiki sets the variable: whoever runs the container reaches the API by the port that it publishes. */
 export const serverOption = (whose: string) =>
-  new Option('--server <url>', `URL at which the ${whose} reaches the API`).env('KONTIKI_SERVER');
+  new Option('--server <url>', `URL at which the ${whose} reaches the API server`).env('KONTIKI_SERVER');
 
 export function withOutput(command: Command): Command {
   return command.option('-o, --output <format>', 'json');
@@ -21,7 +21,7 @@ export function withOutput(command: Command): Command {
 
 /** Throws when `-o` asks for anything but JSON. */
 export function wantsJson({ output }: { output?: string }): boolean {
-  if (output !== undefined && output !== 'json') throw new CliError('Usage', '-o takes only json');
+  if (output !== undefined && output !== 'json') throw new CliError('Usage', '-o must be json');
   return output === 'json';
 }
 

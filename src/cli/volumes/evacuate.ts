@@ -21,17 +21,17 @@ const pollMs = 1_000;
 const blockedMs = 10_000;
 
 const help = `
-The node is cordoned. Each replica is built on another node before it is removed from this one, and pods that use it here are evicted
-last. The command fails if a replica cannot move, and says why. The evacuation continues in the background until it is complete or you
-run kubectl uncordon. Volumes of the class local are only listed.`;
+The node is cordoned. Each replica is rebuilt on another node before it is removed from this one, and pods that use it here are evicted
+last. The command fails, with the reason, if a replica cannot move. The evacuation continues in the background until it is complete or you
+run kubectl uncordon. Volumes of the StorageClass local are only listed.`;
 
 export function addEvacuateCommand(volume: Command): void {
-  withAccess(volume.command('evacuate <node>').description('move all replicas of mirrored volumes off a node, and wait for that'))
+  withAccess(volume.command('evacuate <node>').description('move all volume replicas off a node. Waits until they have moved'))
     .option('--timeout <seconds>', 'stop waiting after this long without progress', '300')
     .addHelpText('after', help)
     .action(async (node: string, { timeout, ...options }: AccessOptions & { timeout: string }) => {
       const timeoutMs = Number(timeout) * 1_000;
-      if (!(timeoutMs > 0)) throw new CliError('Usage', `--timeout takes a number of seconds, not "${timeout}"`);
+      if (!(timeoutMs > 0)) throw new CliError('Usage', `--timeout must be a number of seconds, not "${timeout}"`);
       await withApi(options, ({ client }) => evacuate(node, { client, clock: systemClock, timeoutMs, say }));
     });
 }
@@ -46,7 +46,7 @@ export interface EvacuateOptions {
 /** CliError when replicas stay on the node. */
 export async function evacuate(node: string, options: EvacuateOptions): Promise<void> {
   const { client, say } = options;
-  const { spec } = await found(client.get(nodes, node), `there is no node ${node}: kubectl get nodes lists them`);
+  const { spec } = await found(client.get(nodes, node), `node ${node} not found: kubectl get nodes lists them`);
   if (!spec?.unschedulable) await client.patch(nodes, node, 'merge', { spec: { unschedulable: true } });
   say(`${node} is cordoned; kubectl uncordon ${node} cancels the evacuation`);
   const left = await waitForReplicas(node, options);

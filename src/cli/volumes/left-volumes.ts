@@ -40,7 +40,7 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
       (answer) => json(answer),
       noneOfEarlier,
     );
-    const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('it does not answer')));
+    const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
     const found = (await Promise.race([asked, late]).finally(() => stop.abort())) as StoredVolume[];
     return found.map(({ handle, claim = null, bytes }) => {
       return { claim, volume: handle, machine, size: formatBytes(bytes), used: null, phase: leftBehind };
@@ -48,7 +48,7 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
   };
   const found = ready.map(({ metadata: { name } }) =>
     ask(name).catch((error: unknown) => {
-      process.stderr.write(`volumes without a claim on ${name} are not shown: ${errorMessage(error)}\n`);
+      process.stderr.write(`volumes without a PVC on ${name} are not shown: ${errorMessage(error)}\n`);
       return [];
     }),
   );

@@ -38,9 +38,9 @@ export async function verify(claim: string, options: VolumeOptions): Promise<voi
     if (others.length > 0) process.exitCode = 1;
     if (isJson) return print({ claim: `${api.namespace}/${claim}`, comparedWith: writer, differing, verifiedAt: at });
     if (others.length === 0)
-      return say(`the replicas of ${claim} on ${listed([writer, ...Object.keys(differing)])} are the same`);
+      return say(`the replicas of ${claim} on ${listed([writer, ...Object.keys(differing)])} are identical`);
     for (const node of others) say(`the replicas on ${writer} and ${node} differ within ${formatBytes(differing[node]!)}`);
-    say(`find out which disk is damaged, then: kontiki volume resolve ${claim} --keep NODE -n ${api.namespace}`);
+    say(`find out which disk is faulty, then run: kontiki volume resolve ${claim} --keep NODE -n ${api.namespace}`);
   });
 }
 
@@ -63,19 +63,19 @@ async function result(
     report(`compared ${formatBytes(offset)} of ${volume.spec?.capacity?.storage} …`);
   }
   const why = `its node may be down, or run an earlier release: kontiki why pvc/${claim}`;
-  throw new CliError('CommandFailed', `the comparison has made no progress for five minutes, and stays requested; ${why}`);
+  throw new CliError('CommandFailed', `the comparison has made no progress for five minutes, and remains queued; ${why}`);
 }
 
 function recordOf(volume: PersistentVolume, claim: string): Copies {
   const copies = copiesOf(volume);
   if (copies) return copies;
-  throw new CliError('CommandFailed', `the volume of ${claim} is not mirrored: it has no other replica`);
+  throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
 }
 
 function checkComparable(volume: PersistentVolume, claim: string): void {
   const copies = recordOf(volume, claim);
   if (copies.current.length > 1 && !isOnHold(copies)) return;
-  throw new CliError('CommandFailed', `the volume of ${claim} has no two replicas in sync: kontiki why pvc/${claim} says why`);
+  throw new CliError('CommandFailed', `the volume of ${claim} has fewer than two in-sync replicas: see kontiki why pvc/${claim}`);
 }
 
 export async function resolve(
@@ -92,13 +92,13 @@ export async function resolve(
         `no replicas of ${claim} are known to differ: kontiki volume verify ${claim} compares them`,
       );
     }
-    if (!choices.includes(keep)) throw new CliError('Usage', `--keep takes ${listed(choices, 'or')}, not ${keep}`);
+    if (!choices.includes(keep)) throw new CliError('Usage', `--keep must be ${listed(choices, 'or')}, not ${keep}`);
     if (!readyNodes((await api.client.list(nodes)).items).includes(keep)) {
-      throw new CliError('CommandFailed', `${keep} is not ready: bring it back, or keep another replica`);
+      throw new CliError('CommandFailed', `${keep} is not Ready: bring it back, or keep another replica`);
     }
     const others = holdersOf(copies).filter((node) => node !== keep);
-    stdout.write(`The volume of ${claim} goes on with the replica on ${keep}. Pods that use it are replaced.
-What only ${listed(others, 'or')} has will not be in it. Those replicas are kept as orphans until you purge them, and are rebuilt in full.
+    stdout.write(`The volume of ${claim} will continue from the replica on ${keep}. Pods that use it are replaced.
+It will lack data that only ${listed(others, 'or')} has. Those replicas are kept as orphans until you purge them, and are rebuilt in full.
 `);
     if (!(await confirmed(yes, `Keep the replica on ${keep}?`, stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
     await writeConfirmed(
@@ -107,7 +107,7 @@ What only ${listed(others, 'or')} has will not be in it. Those replicas are kept
       copies,
       changedCopies(copies, { type: 'choose', machine: keep, at: new Date().toISOString() }),
     );
-    say(`the volume of ${claim} goes on with the replica on ${keep}`);
+    say(`the volume of ${claim} continues from the replica on ${keep}`);
   });
 }
 

@@ -5,27 +5,30 @@ import { resolve, verify } from './replica-checks.ts';
 import { acceptLoss, mirror } from './volume-copies.ts';
 
 const mirrorHelp = `
-Pods that have used the volume before it was mirrored must start anew once. Then it is copied while they write to it. On a terminal you are
-asked whether to replace them now; --restart does it without a question.`;
+Pods that were using the volume before it became replicated must restart once. The new replicas then sync while the pods write. On a
+terminal you are asked whether to restart them now; --restart skips the question.`;
 
 const verifyHelp = `
-Pods go on using the volume. Each replica is read at up to 32 MiB/s. If you interrupt this command, the comparison continues.`;
+Pods keep using the volume. Each replica is read at up to 32 MiB/s. If you interrupt this command, the comparison continues.`;
 
 /** `command` adds a subcommand that takes a namespace and the options of API access. */
 export function addReplicaCommands(command: (usage: string, description: string) => Command): void {
-  command('mirror <pvc>', 'keep the volume of a claim on several machines, so that its pods go on when one is lost')
-    .option('--replicas <number>', 'on how many machines; 1 deletes the other copies', '2')
-    .option('--restart', 'replace its running pods now, so that copying begins; they are down for some seconds')
+  command('mirror <pvc>', 'replicate the volume of a PVC across nodes. Its pods then fail over when a node is lost')
+    .option('--replicas <number>', 'number of replicas; 1 deletes the others', '2')
+    .option('--restart', 'restart its pods now, so that replication starts; they are down for a few seconds')
     .addHelpText('after', mirrorHelp)
     .action(mirror);
-  command('accept-loss <pvc>', 'go on with an older copy of a mirrored volume when the machines with the latest writes are lost')
+  command(
+    'accept-loss <pvc>',
+    'continue from an out-of-sync replica, losing the latest writes. Use it when all nodes with an in-sync replica are lost',
+  )
     .option('--yes', 'do not ask for confirmation')
     .action(acceptLoss);
-  withOutput(command('verify <pvc>', 'compare the replicas of a mirrored volume now; exits with 1 if they differ'))
+  withOutput(command('verify <pvc>', 'compare the replicas of a volume. Exits with 1 if they differ'))
     .addHelpText('after', verifyHelp)
     .action(verify);
-  command('resolve <pvc>', 'choose the replica that counts when the replicas of a mirrored volume differ or have diverged')
-    .requiredOption('--keep <node>', 'name of the node whose replica counts')
+  command('resolve <pvc>', 'choose the replica to keep when replicas differ or have diverged')
+    .requiredOption('--keep <node>', 'node whose replica to keep')
     .option('--yes', 'do not ask for confirmation')
     .action(resolve);
 }

@@ -26,13 +26,13 @@ export async function found<T>(call: Promise<T>, otherwise: string): Promise<T> 
 
 /** CliError when the claim has no volume of this sort. */
 export async function volumeOf({ client, namespace }: Api, name: string): Promise<PersistentVolume> {
-  const absent = `there is no claim ${name} in namespace ${namespace}: kubectl get pvc -A shows all`;
+  const absent = `PVC ${name} not found in namespace ${namespace}: kubectl get pvc -A lists all`;
   const claim = await found(client.get(persistentVolumeClaims, name, { namespace }), absent);
   const volume = claim.spec?.volumeName ? await client.get(persistentVolumes, claim.spec.volumeName) : undefined;
   if (volume && claim.status?.phase === 'Bound' && localVolumeOf(volume)) return volume;
   throw new CliError(
     'CommandFailed',
-    `claim ${name} has no volume on a machine's own disk: kontiki volume list shows those that have`,
+    `PVC ${name} is not bound to a local or replicated volume: kontiki volume list shows those that are`,
   );
 }
 
@@ -45,5 +45,5 @@ export async function waitText({ client, namespace }: Api, claim: string): Promi
   const holder = holderOf(claim, users.items, budgets.items);
   if (!holder) return undefined;
   const { budget, pod } = holder;
-  return `waiting: the disruption budget ${budget} lets nobody evict pod ${pod}. To go on: kubectl delete pod ${pod} -n ${namespace}`;
+  return `waiting: the PodDisruptionBudget ${budget} blocks the eviction of pod ${pod}. To continue: kubectl delete pod ${pod} -n ${namespace}`;
 }

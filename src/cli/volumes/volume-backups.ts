@@ -68,11 +68,8 @@ export async function volumeContent(
   const known = await backupsOf(place, of.namespace, of.claim);
   const found = named === 'latest' ? known.at(-1) : known.find(({ name }) => name === named);
   if (!found) {
-    const cure = 'kontiki volume backups shows all; name the claim that was saved with --of';
-    throw new CliError(
-      'CommandFailed',
-      `${to} has no such backup of the claim ${of.claim} in namespace ${of.namespace}: ${cure}`,
-    );
+    const cure = 'see kontiki volume backup list; select the backed-up PVC with --of';
+    throw new CliError('CommandFailed', `${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${cure}`);
   }
   const name = `${claimFolder(of.namespace, of.claim)}/${found.name}`;
   return archived(place, name, `${to}/${name}`, secrets);

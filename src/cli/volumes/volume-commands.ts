@@ -26,19 +26,19 @@ import { importFile, restore } from './volume-restore.ts';
 import { listDeleted, purge } from './volume-trash.ts';
 
 export function addVolumeCommands(program: Command): void {
-  const volume = program.command('volume').description('volumes on the disks of the machines');
+  const volume = program.command('volume').description('manage local and replicated volumes and their backups');
   const command = (usage: string, description: string, group = volume) =>
     withAccess(withNamespace(group.command(usage).description(description), 'PVC'));
-  withOutput(withAccess(volume.command('list').description('show the volumes, their machines and how full they are')))
+  withOutput(withAccess(volume.command('list').description('list volumes with their nodes and usage')))
     .option('--deleted', 'show the trash: the volumes of deleted PVCs that can still be restored')
     .action((options: Options & { deleted?: true }) => (options.deleted ? listDeleted(options) : list(options)));
-  command('purge [name]', 'erase a deleted volume in the trash, or a left-behind one, now')
+  command('purge [name]', 'permanently erase a deleted or left-behind volume')
     .option('--all', 'empty the trash of all nodes and namespaces')
     .option('--yes', 'do not ask')
     .addHelpText('after', purgeHelp)
     .action(purge);
-  command('move <pvc>', 'move the volume of a claim, and the pods that use it, to another machine')
-    .requiredOption('--to <node>', 'name of the new node; to cancel a move, name the present one')
+  command('move <pvc>', 'move the volume of a PVC, and its pods, to another node')
+    .requiredOption('--to <node>', 'destination node; to cancel a move, pass the current node')
     .addHelpText('after', moveHelp)
     .action(move);
   addReplicaCommands(command);
@@ -53,15 +53,15 @@ export function addVolumeCommands(program: Command): void {
   withRecoveryKey(command('restore <pvc> <file>', restoring, backups))
     .option(...of)
     .addHelpText('after', scheduledHelp)
-    .option('--to <node>', 'name of the node for the volume; default: this machine')
+    .option('--to <node>', 'node for the volume; default: this node')
     .option(...inClass)
-    .option('--block', 'the backup is that of a raw device (volumeMode: Block)')
+    .option('--block', 'the backup is of a raw block volume (volumeMode: Block)')
     .action(restore);
   const importing = `import a volume file into a PVC. Use it after the volume's node or its PVC was lost. ${otherRestores('volume import')}`;
   withRecoveryKey(command('import <pvc> <file>', importing))
-    .option('--to <node>', 'name of the node for the volume; default: its former node, else this machine')
+    .option('--to <node>', 'node for the volume; default: its previous node, else this node')
     .option(...inClass)
-    .option('--block', 'the file is that of a raw device (volumeMode: Block)')
+    .option('--block', 'the file is a raw block volume (volumeMode: Block)')
     .option(...of)
     .addHelpText('after', importHelp + scheduledHelp)
     .action(importFile);
@@ -71,32 +71,30 @@ const purgeHelp = `
 NAME is a deleted PVC, or a VOLUME from "kontiki volume list --deleted". A volume that "kontiki volume list" shows as LeftBehind is erased only by its VOLUME name.`;
 
 const scheduledHelp = `
-FILE may also be a scheduled backup: "latest", or a name from "kontiki volume backups", if needed with its folder or s3://BUCKET/PREFIX.
-Claims are saved by a schedule if they have the annotation kontiki.io/backup: "true" and the configuration has backup.to.`;
+FILE may also be a scheduled backup: "latest", or a name from "kontiki volume backup list", optionally preceded by its directory or s3://BUCKET/PREFIX.
+A PVC is backed up on a schedule if it has the annotation kontiki.io/backup: "true" and backup.to is set.`;
 
 const importHelp = `
-The file may also be a backup. If the claim has lost its volume, it gets this one and its pods start again. If there is no such claim, it is created.
-Volumes are in agent/volumes below the data folder, mirrored ones in agent/volume-copies; kontiki volume list shows those without a claim (LeftBehind). The file itself is not changed.`;
+FILE may also be a backup. If the PVC has lost its volume, it gets this one and its pods start again. If the PVC does not exist, it is created.
+Volume files are in agent/volumes under the data directory, replicas in agent/volume-copies; kontiki volume list shows those without a PVC as LeftBehind. The file itself is not changed.`;
 
 const moveHelp = `
-The volume is copied while pods use it. Then they are stopped, the last changes are copied, and the pods start on the other machine. The
-volume stays where it is until checksums show that both copies are equal. If you interrupt this command, the move continues.`;
+The volume is copied while pods use it. Then the pods are stopped, the last changes are copied, and the pods start on the other node. The
+source is kept until checksums show that the copy is identical. If you interrupt this command, the move continues.`;
 
 const backupHelp = `
-The file is an ext4 file system, compressed by zstd: zstd -d FILE -o volume.ext4 && mount -o loop,ro volume.ext4 /mnt shows its files.
-If the cluster has a recovery key, the file is encrypted: age -d -i KEYFILE FILE gives the compressed one.`;
+The file is a zstd-compressed ext4 image. To browse it: zstd -d FILE -o volume.ext4 && mount -o loop,ro volume.ext4 /mnt
+If the cluster has a recovery key, the file is encrypted. Decrypt it first: age -d -i KEYFILE FILE`;
 
 const lost = 'Lost';
-const columns = ['CLAIM', 'MACHINE', 'SIZE', 'USED', 'STATUS', 'VOLUME', 'SAVED'];
+const columns = ['PVC', 'NODE', 'SIZE', 'USED', 'STATUS', 'VOLUME', 'SAVED'];
 
 async function listBackups({ config, ...output }: { config?: string; output?: string }): Promise<void> {
   const isJson = wantsJson(output);
   const { volumeBackups } = await import('./volume-backups.ts');
   const saved = await volumeBackups(loadConfig(config));
   if (isJson) return print(saved);
-  process.stdout.write(
-    textTable([['CLAIM', 'SAVED', 'NAME'], ...saved.map(({ claim, savedAt, name }) => [claim, savedAt, name])]),
-  );
+  process.stdout.write(textTable([['PVC', 'SAVED', 'NAME'], ...saved.map(({ claim, savedAt, name }) => [claim, savedAt, name])]));
 }
 
 async function list(options: Options): Promise<void> {
@@ -136,13 +134,11 @@ async function list(options: Options): Promise<void> {
     return [claim ?? '-', place, size, used ?? '-', phase, volume, savedAt ?? '-', ...others];
   });
   const sorted = cells.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
-  process.stdout.write(textTable([[...columns, ...(isMirrored ? ['COPIES'] : [])], ...sorted]));
+  process.stdout.write(textTable([[...columns, ...(isMirrored ? ['REPLICAS'] : [])], ...sorted]));
   if (rows.some(({ phase }) => phase === lost))
-    say(`\n${lost}: its machine or its file is gone; kontiki why pvc/CLAIM says what helps`);
+    say(`\n${lost}: its node or its file is gone; for the fix, run kontiki why pvc/NAME`);
   if (rows.some(({ phase }) => phase === leftBehind))
-    say(
-      `\n${leftBehind}: ${leftMeaning}; for details, run kontiki doctor on its machine; to erase it: kontiki volume purge VOLUME`,
-    );
+    say(`\n${leftBehind}: ${leftMeaning}; for details, run kontiki doctor on its node; to erase it: kontiki volume purge VOLUME`);
 }
 
 async function move(claim: string, { to, ...options }: Options & { to: string }): Promise<void> {
@@ -155,7 +151,7 @@ async function move(claim: string, { to, ...options }: Options & { to: string })
       if (moveOf(volume) ?? copiesMoveOf(volume)) await annotate(noMove);
       return say(`the volume of ${claim} stays on ${to}`);
     }
-    await found(api.client.get(nodes, to), `there is no machine ${to}: kubectl get nodes shows them`);
+    await found(api.client.get(nodes, to), `node ${to} not found: kubectl get nodes lists them`);
     await annotate({ ...noMove, [moveTarget]: to });
     await arrival(api, name, { claim, to });
   });
@@ -175,7 +171,7 @@ async function arrival(api: Api, name: string, { claim, to }: { claim: string; t
     if (localVolumeOf(volume)?.node === to && !copiesMove) return say(`the volume of ${claim} is on ${to}`);
     const step = copiesMove ? (copiesMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
     if (!step) {
-      const why = `kubectl describe pvc ${claim} -n ${api.namespace} says why`;
+      const why = `see kubectl describe pvc ${claim} -n ${api.namespace}`;
       throw new CliError('CommandFailed', `the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
     }
     const text = (step === 'copied' && (await waitText(api, claim))) || `${texts[step]} …`;

@@ -48,7 +48,7 @@ export function copiesCell({ wanted, current, behind, diverged, unverified, diff
     if (progress !== undefined) return `${machine} ${Math.floor(progress * 100)} %`;
     return incomplete
       ? `${machine} incomplete`
-      : `${machine} behind for ${humanDuration(Math.max(0, nowMs - Date.parse(since)))}`;
+      : `${machine} out of sync for ${humanDuration(Math.max(0, nowMs - Date.parse(since)))}`;
   });
   return [`${current.length}/${wanted} ${current.join(', ')}`, ...late].join('; ');
 }
@@ -78,13 +78,13 @@ export function lossOffer(copies: Copies, isReady: (machine: string) => boolean)
   const unheard = unverified.filter((node) => !isReady(node));
   if (living !== undefined && unheard.length > 0) return { machine: living, holders: unheard };
   if (living !== undefined && (writer === undefined || writer === living)) {
-    return `nothing needs to be lost: ${living} is ready and has all writes`;
+    return `there is no loss to accept: ${living} is Ready and in sync`;
   }
-  if (writer !== undefined) return `${writer} has not certainly stopped writing yet: try again in some seconds`;
+  if (writer !== undefined) return `${writer} is not fenced yet and may still be writing: try again in a few seconds`;
   const [latest] = Object.entries(behind)
     .filter(([machine, { mixed }]) => !mixed && isReady(machine))
     .sort(([, a], [, b]) => Date.parse(b.since) - Date.parse(a.since));
-  if (!latest) return 'no machine that is ready has a complete copy, not even an older one';
+  if (!latest) return 'no Ready node has a complete replica, not even an out-of-sync one';
   return { machine: latest[0], since: latest[1].since, holders: current };
 }
 
@@ -92,13 +92,13 @@ export function lossText(claim: string, { machine, since, holders }: LossOffer, 
   const kept = `If ${listed(holders, 'or')} comes back, its replica is kept as an orphan and is not merged.`;
   if (since === undefined) {
     return `The cluster was restored. The replica on ${machine} may lack writes to the volume of ${claim} that only ${listed(holders, 'or')} has.
-If you go on, the volume will not have those writes. ${kept}
+If you continue, the volume will not have those writes. ${kept}
 `;
   }
   const at = `${new Date(since).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
   const are = holders.length === 1 ? 'is' : 'are';
-  return `Only ${holders.join(' and ')}, which ${are} not ready, ${holders.length === 1 ? 'has' : 'have'} the latest writes to the volume of ${claim}.
-The copy on ${machine} has nothing that was written after ${at} (${humanDuration(Math.max(0, nowMs - Date.parse(since)))} ago).
-If you go on, the volume will not have those writes. ${kept}
+  return `Only ${holders.join(' and ')}, which ${are} not Ready, ${holders.length === 1 ? 'has' : 'have'} the latest writes to the volume of ${claim}.
+The replica on ${machine} has no writes after ${at} (${humanDuration(Math.max(0, nowMs - Date.parse(since)))} ago).
+If you continue, the volume will not have those writes. ${kept}
 `;
 }

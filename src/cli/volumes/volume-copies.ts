@@ -25,7 +25,7 @@ type MirrorOptions = VolumeOptions & { replicas: string; restart?: true };
 
 export async function mirror(claim: string, { replicas: text, restart, ...options }: MirrorOptions): Promise<void> {
   const wanted = copiesFrom(text);
-  if (wanted === undefined) throw new CliError('Usage', `--replicas takes a number from 1 to ${copiesMax}, not ${text}`);
+  if (wanted === undefined) throw new CliError('Usage', `--replicas must be a number from 1 to ${copiesMax}, not ${text}`);
   await withApi(options, async (api) => {
     for (let attempt = 1; ; attempt += 1) {
       const volume = await volumeOf(api, claim);
@@ -33,15 +33,15 @@ export async function mirror(claim: string, { replicas: text, restart, ...option
       if (next === undefined || (await write(api, volume, next))) break;
       if (attempt === attemptsMax) throw changing(claim);
     }
-    if (wanted === 1) return say(`the volume of ${claim} is kept on one machine`);
-    say(`the volume of ${claim} is kept on ${wanted} machines; kontiki volume list shows how far the copies are`);
+    if (wanted === 1) return say(`the volume of ${claim} is set to 1 replica`);
+    say(`the volume of ${claim} is set to ${wanted} replicas; kontiki volume list shows the sync progress`);
     const users = (await isBegun(api, claim)) ? [] : await podsOf(api, claim);
     if (users.length === 0) return;
     const names = users.map(({ metadata }) => metadata.name).join(' ');
     const canAsk = stdin.isTTY && stdout.isTTY;
-    if (restart || (canAsk && (await confirmed(false, `Copying begins when ${names} is replaced. Do it now?`, canAsk))))
+    if (restart || (canAsk && (await confirmed(false, `Replication starts when ${names} is restarted. Restart now?`, canAsk))))
       return startAnew(api, claim, users);
-    say(`copying begins when its pods start anew: kubectl delete pod ${names} -n ${api.namespace}`);
+    say(`replication starts when its pods restart: kubectl delete pod ${names} -n ${api.namespace}`);
   });
 }
 
@@ -62,13 +62,10 @@ async function startAnew(api: Api, claim: string, users: readonly Pod[]): Promis
   const lonely = users.find(({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller));
   if (lonely) {
     const { name } = lonely.metadata;
-    throw new CliError(
-      'CommandFailed',
-      `pod ${name} has no controller that would create it again: delete and create it yourself`,
-    );
+    throw new CliError('CommandFailed', `pod ${name} has no controller to recreate it: delete and recreate it yourself`);
   }
   const ids = new Set(users.map(({ metadata }) => metadata.uid));
-  say('replacing its pods …');
+  say('restarting its pods …');
   for (let told: string | undefined; !(await isBegun(api, claim)); await new Promise((resolve) => setTimeout(resolve, lookMs))) {
     const left = (await podsOf(api, claim)).filter(({ metadata }) => ids.has(metadata.uid) && !metadata.deletionTimestamp);
     for (const pod of left) await evictPod(api.client, pod).catch(unlessLater);
@@ -76,7 +73,7 @@ async function startAnew(api: Api, claim: string, users: readonly Pod[]): Promis
     if (text && text !== told) say(text);
     told = text;
   }
-  say('its pods use it again, and it is copied while they write to it');
+  say('its pods are running again; the replicas sync in the background');
 }
 
 /** A budget may forbid it for the moment, and the pod may be gone. */
@@ -91,8 +88,8 @@ export function withWanted(volume: PersistentVolume, wanted: number): Copies | u
   if (wanted === 1) return undefined;
   const { node = '' } = localVolumeOf(volume) ?? {};
   const move = moveOf(volume);
-  if (move) throw new CliError('CommandFailed', `the volume is moving to ${move.to}; wait until it is there`);
-  if (!isMade(volume)) throw new CliError('CommandFailed', `${node} has not made the volume yet; try again in a moment`);
+  if (move) throw new CliError('CommandFailed', `the volume is moving to ${move.to}; wait until the move is complete`);
+  if (!isMade(volume)) throw new CliError('CommandFailed', `${node} has not provisioned the volume yet; try again in a moment`);
   return firstCopy(node, wanted);
 }
 
@@ -100,7 +97,7 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
   await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
     const copies = copiesOf(volume);
-    if (!copies) throw new CliError('CommandFailed', `the volume of ${claim} is not mirrored: it has no other copy`);
+    if (!copies) throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
     const ready = readyNodes((await api.client.list(nodes)).items);
     const wiped = isMissing(volume) ? localVolumeOf(volume)?.node : undefined;
     const offer = lossOffer(copies, (name) => name !== wiped && ready.includes(name));
@@ -114,7 +111,7 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
       copies,
       changedCopies(copies, { type, machine: offer.machine, at: new Date().toISOString() }),
     );
-    say(`the volume of ${claim} goes on with the copy on ${offer.machine}`);
+    say(`the volume of ${claim} continues from the replica on ${offer.machine}`);
   });
 }
 
@@ -131,7 +128,7 @@ export async function writeConfirmed(api: Api, claim: string, seen: Copies, next
 }
 
 const changing = (claim: string) =>
-  new CliError('CommandFailed', `the copies of the volume of ${claim} have changed meanwhile: run the command again`);
+  new CliError('CommandFailed', `the replicas of ${claim} changed in the meantime: run the command again`);
 
 /** False when somebody else has changed the volume since it was read. */
 async function write({ client }: Api, { metadata }: PersistentVolume, copies: Copies, more: object = {}): Promise<boolean> {

@@ -29,7 +29,7 @@ export async function volumeFile(file: string, isRaw: boolean, secrets: Secrets)
   }
   const { size } = await stat(file);
   const bytes = isRaw ? size : fileSystemSize(head, file);
-  if (bytes === 0 || size < bytes) throw new CliError('CommandFailed', `${file} is cut off: it has ${size} of ${bytes} bytes`);
+  if (bytes === 0 || size < bytes) throw new CliError('CommandFailed', `${file} is truncated: it has ${size} of ${bytes} bytes`);
   // Most of a volume is zeros.
   const fast = { params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 } };
   return {
@@ -44,8 +44,8 @@ async function firstBytes(file: string): Promise<Buffer> {
     const { buffer, bytesRead } = await handle.read(Buffer.alloc(superblock.end), 0, superblock.end, 0);
     return buffer.subarray(0, bytesRead);
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') throw new CliError('Usage', `there is no file ${file}`);
-    throw new CliError('CommandFailed', `${file} cannot be read: ${errorMessage(error)}`, {}, error);
+    if (errorCode(error) === 'ENOENT') throw new CliError('Usage', `no such file: ${file}`);
+    throw new CliError('CommandFailed', `cannot read ${file}: ${errorMessage(error)}`, {}, error);
   }
 }
 
@@ -64,7 +64,7 @@ async function backupSize(content: Readable, file: string, isRaw: boolean): Prom
     }
   } catch (error) {
     if (error instanceof CliError || errorCode(error) === 'WrongKey') throw error;
-    throw new CliError('CommandFailed', `${file} is not a backup of a volume, or is damaged: ${errorMessage(error)}`, {}, error);
+    throw new CliError('CommandFailed', `${file} is not a volume backup, or is corrupt: ${errorMessage(error)}`, {}, error);
   } finally {
     content.destroy();
   }
@@ -74,7 +74,7 @@ async function backupSize(content: Readable, file: string, isRaw: boolean): Prom
 function fileSystemSize(head: Buffer, file: string): number {
   const block = head.subarray(superblock.start, superblock.end);
   if (block.length < 1024 || block.readUInt16LE(0x38) !== superblock.magic) {
-    throw new CliError('CommandFailed', `${file} contains no file system; if it is the file of a raw device, add --block`);
+    throw new CliError('CommandFailed', `${file} contains no file system; for a raw block volume, add --block`);
   }
   return block.readUInt32LE(0x4) * 2 ** (10 + block.readUInt32LE(0x18));
 }

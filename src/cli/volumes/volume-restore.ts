@@ -50,9 +50,9 @@ export async function restore(
   await withApi(options, async ({ client, stream }) => {
     const { items: claims } = await client.list(persistentVolumeClaims, { namespace });
     if (claims.some(({ metadata }) => metadata.name === claim)) {
-      throw new CliError('CommandFailed', `the claim ${claim} already exists: delete it first, or choose another name`);
+      throw new CliError('CommandFailed', `PVC ${claim} already exists: delete it first, or choose another name`);
     }
-    await found(client.get(nodes, node), `there is no machine ${node}: kubectl get nodes shows them; name one with --to`);
+    await found(client.get(nodes, node), `node ${node} not found: choose one from kubectl get nodes with --to`);
     const wanted = className === localClassName ? 1 : await copiesIn(client, className);
     const name = `restored-${randomUUID()}`;
     const claimRef = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace, name: claim };
@@ -87,15 +87,18 @@ export async function restore(
       throw error;
     }
   });
-  say(`claim ${claim} has the content of ${source}, on ${node}`);
+  say(`restored ${source} into PVC ${claim}, on ${node}`);
 }
 
 /** The number of machines that volumes of this class are on. */
 async function copiesIn(client: Api['client'], className: string): Promise<number> {
-  const missing = `there is no storage class ${className}: kubectl get storageclass shows them`;
+  const missing = `StorageClass ${className} not found: kubectl get storageclass lists them`;
   const storageClass = await found(client.get(storageClasses, className), missing);
   if (storageClass.provisioner === localProvisioner) return copiesWanted(storageClass);
-  throw new CliError('CommandFailed', `the class ${className} is not for volumes on the machines' own disks: name another one`);
+  throw new CliError(
+    'CommandFailed',
+    `StorageClass ${className} does not provision local or replicated volumes: choose another one`,
+  );
 }
 
 /** Gives its content to a claim that has lost its volume, or makes the claim. */
@@ -109,8 +112,8 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const { items: machines } = await client.list(nodes);
     const isMachine = (machine: string) => machines.some(({ metadata }) => metadata.name === machine);
     if (!volume || !lossOf(volume, isMachine)) {
-      const why = name ? 'has its volume' : 'has no volume yet';
-      throw new CliError('CommandFailed', `claim ${claim} ${why}: import the file under another claim name`);
+      const why = name ? 'still has its volume' : 'has no volume yet';
+      throw new CliError('CommandFailed', `PVC ${claim} ${why}: import the file under another PVC name`);
     }
     const config = loadConfig(options.config);
     const isRaw = volume.spec?.volumeMode === 'Block' || block === true;
@@ -118,7 +121,7 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const before = localVolumeOf(volume)?.node ?? '';
     const node = to ?? (isMachine(before) ? before : config.nodeName);
     if (!isMachine(node))
-      throw new CliError('CommandFailed', `there is no machine ${node}: kubectl get nodes shows them; name one with --to`);
+      throw new CliError('CommandFailed', `node ${node} not found: choose one from kubectl get nodes with --to`);
     const copies = copiesOf(volume);
     const annotations = copies ? { [copiesAnnotation]: copiesText(importedCopy(copies, node, new Date().toISOString())) } : {};
     if (node !== before || copies) {
@@ -126,7 +129,7 @@ export async function importFile(claim: string, file: string, options: RestoreOp
       await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
     }
     await sent(() => stream('POST', contentPath(node, volume.metadata.name), content()));
-    say(`claim ${claim} has its volume again, on ${node}`);
+    say(`PVC ${claim} has its volume again, on ${node}`);
     return true;
   });
   if (!isLost) await restore(claim, file, options);

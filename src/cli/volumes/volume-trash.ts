@@ -23,7 +23,7 @@ export interface PurgeTarget extends Pick<ListedVolume, 'claim' | 'volume' | 'ma
 function readTrash(api: Api): Promise<DeletedVolumes> {
   return api.ask<DeletedVolumes>('GET', deletedVolumesPath).catch((error: Error) => {
     if (!isReason(error.cause, 'NotFound')) throw error;
-    throw new CliError('CommandFailed', 'the node that answered runs an earlier release without a volume trash', {}, error);
+    throw new CliError('CommandFailed', 'the node that responded runs an earlier release without a volume trash', {}, error);
   });
 }
 
@@ -35,15 +35,15 @@ const rowsOf = ({ items }: DeletedVolumes) =>
 export async function listDeleted(options: VolumeOptions): Promise<void> {
   const isJson = wantsJson(options);
   const trash = await withApi(options, readTrash);
-  for (const node of trash.unreachable) process.stderr.write(`the trash of ${node} is not shown: the node does not answer\n`);
+  for (const node of trash.unreachable) process.stderr.write(`the trash of ${node} is not shown: the node is unreachable\n`);
   const rows = rowsOf(trash);
   if (isJson) return print(rows);
   const cells = rows.map(({ claim, machine, size, allocatedBytes, deletedAt, expiresAt, volume }) => {
     const times = [timeText(deletedAt), expiresAt ? timeText(expiresAt) : '-'];
     return [claim ?? '-', machine, size, readableBytes(allocatedBytes), ...times, volume];
   });
-  stdout.write(textTable([['CLAIM', 'MACHINE', 'SIZE', 'ON DISK', 'DELETED', 'EXPIRES', 'VOLUME'], ...cells]));
-  if (rows.length > 0) say('\nTo bring one back: kontiki restore pvc/NAME -n NAMESPACE, or kontiki restore namespace/NAME');
+  stdout.write(textTable([['PVC', 'NODE', 'SIZE', 'ON DISK', 'DELETED', 'EXPIRES', 'VOLUME'], ...cells]));
+  if (rows.length > 0) say('\nTo restore one: kontiki restore pvc/NAME -n NAMESPACE, or kontiki restore namespace/NAME');
 }
 
 /** A name selects by VOLUME, or in the trash by PVC. Nobody has deleted a left-behind volume, so only its own name selects it. Pure. */
@@ -57,12 +57,12 @@ export function purgeTargets(all: readonly PurgeTarget[], name: string | undefin
 
 export async function purge(name: string | undefined, options: VolumeOptions & { all?: true; yes?: true }): Promise<void> {
   if ((name === undefined) === !options.all)
-    throw new CliError('Usage', 'name a deleted PVC or a volume, or pass --all to empty the whole trash');
+    throw new CliError('Usage', 'pass a deleted PVC or a volume, or --all to empty the whole trash');
   await withApi(options, async (api) => {
     const [trash, left] = await Promise.all([readTrash(api), name === undefined ? [] : leftVolumes(api)]);
     const targets = purgeTargets([...rowsOf(trash), ...left.map((one) => ({ ...one, handle: one.volume }))], name, api.namespace);
     const failures = trash.unreachable.map(
-      (node) => `${node} does not answer, and may still have data: run this again when it is back`,
+      (node) => `${node} is unreachable and may still have data: run this again when it is back`,
     );
     if (targets.length === 0 && name !== undefined) {
       const lists = `kontiki volume list --deleted shows the trash, and kontiki volume list what is ${leftBehind}`;
@@ -70,13 +70,15 @@ export async function purge(name: string | undefined, options: VolumeOptions & {
     } else if (targets.length === 0) say('there is nothing to erase');
     else {
       const cells = targets.map(({ claim, machine, size, phase, volume }) => [claim ?? '-', machine, size, phase, volume]);
-      stdout.write(`This data is erased for good:\n${textTable([['CLAIM', 'MACHINE', 'SIZE', 'STATUS', 'VOLUME'], ...cells])}`);
+      stdout.write(
+        `This data will be erased permanently:\n${textTable([['PVC', 'NODE', 'SIZE', 'STATUS', 'VOLUME'], ...cells])}`,
+      );
       if (!(await confirmed(options.yes, 'Erase it?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
     }
     for (const { machine, handle, volume } of targets) {
       await api.ask('POST', `/api/v1/nodes/${machine}/proxy/volumes/${encodeURIComponent(handle)}/purge`).then(
         () => say(`erased ${volume} on ${machine}`),
-        (error: unknown) => failures.push(`${volume} on ${machine} was not erased: ${errorMessage(error)}`),
+        (error: unknown) => failures.push(`failed to erase ${volume} on ${machine}: ${errorMessage(error)}`),
       );
     }
     if (failures.length > 0) throw new CliError('CommandFailed', failures.join('\n'));

@@ -31,7 +31,7 @@ export function credentialsBy(plugin: ExecPlugin, cluster: Cluster): () => Promi
 
 async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
   const failed = (why: string, cause?: unknown) =>
-    new CliError('CommandFailed', `${plugin.command}, which the kubeconfig names for your credentials, ${why}`, {}, cause);
+    new CliError('CommandFailed', `the kubeconfig's credential plugin ${plugin.command} ${why}`, {}, cause);
   const { apiVersion = '', interactiveMode = 'IfAvailable' } = plugin;
   const interactive = process.stdin.isTTY === true && interactiveMode !== 'Never';
   if (interactiveMode === 'Always' && !interactive) throw failed('needs a terminal');
@@ -43,11 +43,11 @@ async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
     text = await outputOf(plugin, { ...process.env, ...own, KUBERNETES_EXEC_INFO: info }, interactive);
   } catch (error) {
     const hint = plugin.installHint ? `\n${plugin.installHint}` : '';
-    throw failed(errorCode(error) === 'ENOENT' ? `is not installed${hint}` : `has failed: ${errorMessage(error)}`, error);
+    throw failed(errorCode(error) === 'ENOENT' ? `is not installed${hint}` : `failed: ${errorMessage(error)}`, error);
   }
   const { status } = answerIn(text);
   const { token, clientCertificateData: cert, clientKeyData: key, expirationTimestamp } = status ?? {};
-  if (!token && !(cert && key)) throw failed('has given neither a token nor a certificate with its key');
+  if (!token && !(cert && key)) throw failed('returned neither a token nor a certificate and key');
   return {
     credentials: { ...(token && { headers: { authorization: `Bearer ${token}` } }), ...(cert && key && { cert, key }) },
     untilMs: expirationTimestamp ? Date.parse(expirationTimestamp) : Number.POSITIVE_INFINITY,

@@ -93,17 +93,15 @@ export function readKubeconfig(file: string): Kubeconfig {
     return kubeconfigIn(readFileSync(file), dirname(file));
   } catch (error) {
     const isAbsent = ['ENOENT', 'EACCES'].includes(errorCode(error) ?? '');
-    const why = isAbsent
-      ? 'run this as root on a machine of the control plane, or name a file with --kubeconfig'
-      : errorMessage(error);
-    throw new CliError('Usage', `the kubeconfig ${file} cannot be read: ${why}`, {}, error);
+    const why = isAbsent ? 'run this as root on a control-plane node, or pass --kubeconfig' : errorMessage(error);
+    throw new CliError('Usage', `cannot read the kubeconfig ${file}: ${why}`, {}, error);
   }
 }
 
 /** Reads a kubeconfig from YAML or JSON. Paths become absolute: they are relative to `folder`. */
 export function kubeconfigIn(text: Uint8Array | string, folder = ''): Kubeconfig {
   const content = readYaml(text).value ?? {};
-  if (typeof content !== 'object' || Array.isArray(content)) throw new Error('it has no keys');
+  if (typeof content !== 'object' || Array.isArray(content)) throw new Error('it is not a YAML mapping');
   const value = content as Record<string, unknown>;
   const at = (path: string | undefined) => (path ? resolve(folder, path) : path);
   const listed = <T>(key: string, part: string) =>

@@ -34,8 +34,8 @@ export function partsOf(
     throw new CliError('Usage', `the kubeconfig has no current context: choose one with --context; it has ${names}`);
   }
   if (!cluster.server) {
-    const cure = 'run this as root on a machine of the control plane, or name a file with --kubeconfig';
-    throw new CliError('NoKubeconfig', `no kubeconfig names a cluster: ${cure}`);
+    const cure = 'run this as root on a control-plane node, or pass --kubeconfig';
+    throw new CliError('NoKubeconfig', `no kubeconfig defines a cluster: ${cure}`);
   }
   // Whoever names a token means to act by it, not by other credentials of the kubeconfig.
   const user = wanted.token ? { token: wanted.token } : as ? named('user', users, as).user : {};
@@ -55,10 +55,7 @@ export function serverOf(cluster: Cluster, user: User, environment: NodeJS.Proce
   const url = urlOf(server.includes('://') ? server : `https://${server}`, 'server');
   const ca = contentOf(cluster['certificate-authority-data'], cluster['certificate-authority']);
   if (ca && unchecked) {
-    throw new CliError(
-      'Usage',
-      `the kubeconfig has a certificate authority for ${url.href}, and insecure-skip-tls-verify: remove one`,
-    );
+    throw new CliError('Usage', `the kubeconfig sets both a CA and insecure-skip-tls-verify for ${url.href}: remove one`);
   }
   if (!ca && !unchecked) trustSystemAuthorities();
   const proxy = cluster['proxy-url'] ? urlOf(cluster['proxy-url'], 'proxy-url') : proxyFor(url, environment);
@@ -110,7 +107,7 @@ function tokenIn(file: string, otherwise: string | undefined): string | undefine
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
     if (otherwise) return otherwise;
-    throw new CliError('Usage', `the kubeconfig's tokenFile cannot be read: ${errorMessage(error)}`, {}, error);
+    throw new CliError('Usage', `cannot read the kubeconfig's tokenFile: ${errorMessage(error)}`, {}, error);
   }
 }
 
@@ -121,9 +118,8 @@ function tokenOf({ name, config }: NonNullable<User['auth-provider']>): string {
     ? (JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as { exp?: number })
     : {};
   if (token && exp * 1_000 > Date.now()) return token;
-  const cure =
-    name === 'oidc' ? 'kubectl version gets a new one' : 'kubectl does not know it either any more; use an exec plugin';
-  throw new CliError('CommandFailed', `the kubeconfig has no valid token of its auth-provider ${name}: ${cure}`);
+  const cure = name === 'oidc' ? 'run kubectl version to refresh it' : 'kubectl no longer supports it either; use an exec plugin';
+  throw new CliError('CommandFailed', `the kubeconfig has no valid token for its auth-provider ${name}: ${cure}`);
 }
 
 /** Whoever acts as somebody else must not do it with their own rights. */

@@ -12,7 +12,7 @@ const answerMsMax = 30_000;
 export function agentThrough(proxy: URL, server: URL): http.Agent {
   const { Agent } = server.protocol === 'https:' ? https : http;
   if (/^socks5h?:$/.test(proxy.protocol)) return withSocks(new Agent({ keepAlive: true }), proxy, server);
-  if (!/^https?:$/.test(proxy.protocol)) throw new Error(`a proxy cannot be reached by ${proxy.protocol}//`);
+  if (!/^https?:$/.test(proxy.protocol)) throw new Error(`unsupported proxy scheme ${proxy.protocol}//`);
   return new Agent({ keepAlive: true, proxyEnv: { HTTP_PROXY: proxy.href, HTTPS_PROXY: proxy.href } });
 }
 
@@ -32,7 +32,7 @@ function withSocks(agent: http.Agent, proxy: URL, server: URL): http.Agent {
 async function socksConnection(proxy: URL, host: string, port: number): Promise<Socket> {
   const at: NetConnectOpts = { host: proxy.hostname.replace(/^\[|\]$/g, ''), port: Number(proxy.port || 1080) };
   const socket = connect(at);
-  socket.setTimeout(answerMsMax, () => socket.destroy(new Error('the proxy does not answer')));
+  socket.setTimeout(answerMsMax, () => socket.destroy(new Error('the proxy did not respond')));
   try {
     const [user, password] = [proxy.username, proxy.password].map((text) => counted(decodeURIComponent(text))) as [
       Buffer,
@@ -43,8 +43,8 @@ async function socksConnection(proxy: URL, host: string, port: number): Promise<
     if (method === 2) {
       socket.write(Buffer.concat([Buffer.from([1]), user, password]));
       const [, refused] = await bytes(socket, 2);
-      if (refused) throw new Error('the proxy refuses this user and password');
-    } else if (method !== 0) throw new Error('the proxy wants another way to log in');
+      if (refused) throw new Error('the proxy rejected the username and password');
+    } else if (method !== 0) throw new Error('the proxy requires an unsupported authentication method');
     socket.write(Buffer.concat([Buffer.from([5, 1, 0, 3]), counted(host), Buffer.from([port >> 8, port & 255])]));
     const [, failure, , kind] = await bytes(socket, 4);
     if (failure) throw new Error(`the proxy cannot reach ${host}:${port} (SOCKS error ${failure})`);
@@ -69,7 +69,7 @@ async function bytes(socket: Socket, count: number): Promise<Buffer> {
   for (;;) {
     const found = socket.read(count) as Buffer | null;
     if (found?.length === count) return found;
-    if (found || socket.readableEnded) throw new Error('the proxy ended the connection');
+    if (found || socket.readableEnded) throw new Error('the proxy closed the connection');
     const other = new AbortController();
     await Promise.race(['readable', 'end'].map((event) => once(socket, event, { signal: other.signal })));
     other.abort();
