@@ -64,7 +64,7 @@ export const lastOf = (values: readonly (number | null)[] = []): number | undefi
 
 /** The words for people. `size` is no curve: it is the top of that of `disk`. */
 export const shownFields: [field: Exclude<UsageField, 'size'>, heading: string, meaning: string][] = [
-  ['cpu', 'CPU', 'processor'],
+  ['cpu', 'CPU', 'CPU'],
   ['memory', 'MEMORY', 'memory'],
   ['disk', 'DISK', 'disk'],
   ['received', 'RECEIVED', 'received'],

@@ -21,15 +21,15 @@ test('the table says who may do what, until when', () => {
 });
 
 test('before a revocation one learns what ends, and when nobody else would be administrator', () => {
-  const warning = "nobody else has an administrator's certificate";
+  const warning = 'no other user has an administrator certificate';
   assert.not.match(revocationText('ann', [ann, root], nowMs), warning);
   assert.match(revocationText('kubernetes-admin', [ann, root, file], nowMs), warning);
-  assert.match(revocationText('kubernetes-admin', [ann, root, file], nowMs), 'Machines make the kubeconfigs on their disks anew');
+  assert.match(revocationText('kubernetes-admin', [ann, root, file], nowMs), 'Nodes regenerate their own kubeconfig files');
   assert.match(revocationText('bbbbbbbb', [ann, root, file], nowMs), warning, 'a file on a disk is for root there');
   const bob = view('bob', 'dddddddddd', { rights: [{ role: 'cluster-admin' }] });
   assert.not.match(revocationText('bbbbbbbb', [ann, root, bob], nowMs), warning);
   assert.match(revocationText('anne', [ann, root], nowMs), 'No certificate of anne is known');
-  assert.match(revocationText('anne', [ann, root], nowMs), 'Known are: ann, kubernetes-admin');
+  assert.match(revocationText('anne', [ann, root], nowMs), 'Known users: ann, kubernetes-admin');
 });
 
 test.run();

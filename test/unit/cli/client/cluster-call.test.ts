@@ -34,7 +34,7 @@ test('each asks the cluster of the context that is named, as its user', () =>
 
 test('a backup to the place of the cluster is not made by the daemon of another one', () =>
   withMockApi(refusal, async (world) => {
-    assert.match(await failureOf('snapshot', 'save', '--kubeconfig', twoContexts(world)), /name a file/);
+    assert.match(await failureOf('snapshot', 'save', '--kubeconfig', twoContexts(world)), /pass a file/);
     assert.equal(world.asked, []);
   }));
 
@@ -44,7 +44,7 @@ test('a kubeconfig without a current context, and one of another Kubernetes, are
     const undecided = write('undecided', { ...config, 'current-context': '' });
     assert.match(await failureOf('members', '--kubeconfig', undecided), /no current context: .* --context; it has other$/);
     for (const words of [['members'], ['snapshot', 'save', join(folder, 'saved')]])
-      assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not that of Kontiki/);
+      assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not Kontiki/);
   }));
 
 test('the parts of a new version and the order share a connection, which a load balancer leads to one machine', () => {
@@ -62,7 +62,7 @@ test('parts that reach two machines in turns are not sent for ever', () => {
   const answer = () => (++count > 100 ? refusal : { has: (count % 2) * 2 ** 20 });
   return withMockApi(answer, async (world) => {
     const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
-    assert.match(await failureOf('upgrade', file, '--kubeconfig', twoContexts(world)), /does not arrive.*--server/);
+    assert.match(await failureOf('upgrade', file, '--kubeconfig', twoContexts(world)), /makes no progress.*--server/);
   });
 });
 

@@ -21,13 +21,13 @@ test('what is lost, in the way or replaced comes before a thousand new objects, 
   const notes = ['the volume of claim data is gone: it gets a new, empty one'];
   const many = plan([step('namespaces/shop'), ...maps, changed, step('services/web')], { notes, clashes: [clash] });
   const lines = restorationText(many, false).trimEnd().split('\n');
-  assert.match(lines[2] ?? '', /^To bring back namespaces\/shop as of .* \(revision 7\):$/);
+  assert.match(lines[2] ?? '', /^To restore namespaces\/shop as of .* \(revision 7\):$/);
   assert.equal(lines.toSpliced(2, 1), [
-    'Clash: services/web cannot have its node port 30080: Service other/one has it now',
+    'Conflict: services/web cannot use node port 30080: it is now allocated to Service other/one',
     'Note: the volume of claim data is gone: it gets a new, empty one',
     '  change deployments.apps/web',
     '    spec.replicas: 1 → 3',
-    '  create 1500 configmaps, 1 namespaces, 1 services (--full names them)',
+    '  create 1500 configmaps, 1 namespaces, 1 services (--full lists them)',
   ]);
   assert.is(restorationText(many, true).match(/^ {2}create /gm)?.length, 1_502);
 });

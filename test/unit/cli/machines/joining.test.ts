@@ -14,10 +14,10 @@ test('the token comes from an option or the environment, and the option counts',
 });
 
 test('what cannot be meant is refused', () => {
-  assert.throws(() => joiningOf({ token: 'x' }, {}), /--token needs --join/);
-  assert.throws(() => joiningOf({ tokenFile: 'x' }, {}), /--token-file needs --join/);
-  assert.throws(() => joiningOf({ join, token: 'x', tokenFile: 'x' }, {}), /contradict/);
-  assert.throws(() => joiningOf({ join, newCluster: true }, {}), /contradict/);
+  assert.throws(() => joiningOf({ token: 'x' }, {}), /--token requires --join/);
+  assert.throws(() => joiningOf({ tokenFile: 'x' }, {}), /--token-file requires --join/);
+  assert.throws(() => joiningOf({ join, token: 'x', tokenFile: 'x' }, {}), /mutually exclusive/);
+  assert.throws(() => joiningOf({ join, newCluster: true }, {}), /mutually exclusive/);
 });
 
 test.run();

@@ -17,8 +17,8 @@ test('a token says how many machines it still admits', () => {
   assert.equal(
     [told(), told(2), told(0)],
     [
-      ['good', 'any'],
-      ['good', '2'],
+      ['valid', 'any'],
+      ['valid', '2'],
       ['used', '0'],
     ],
   );

@@ -11,7 +11,7 @@ test('a machine that is well takes a few lines', () => {
   const parts = [part('peer-thread'), part('agent', 1_000), part('control-loops/replicaset'), part('control-loops/scheduler')];
   assert.is(
     statusText({ nodeName: 'a', pid: 7, disk: { state: 'ok' }, consensus, parts }),
-    'a: process 7, leader, term 3\npeer-thread: answers\nagent: answers\ncontrol loops: 2 of 2 make progress\n',
+    'a: process 7, leader, term 3\npeer-thread: responding\nagent: responding\ncontrollers: 2 of 2 making progress\n',
   );
 });
 
@@ -33,14 +33,14 @@ test('what stands still, waits, or is passed over is named with its key', () => 
       .split('\n')
       .slice(1, -1),
     [
-      'does not serve: damaged',
+      'not serving: damaged',
       'a overlaps b',
       ...fillingUp,
-      'agent: stuck, no answer for 31 s',
-      'control loops: 0 of 2 make progress',
+      'agent: stuck, no response for 31 s',
+      'controllers: 0 of 2 making progress',
       '  b: stuck for 40 s, at x/z',
       '  a: waiting for 5 s, at x/y',
-      'b skips x/w until it is changed, or until 1970-01-01T00:00:00.000Z, because it blocked all control loops',
+      'b skips x/w until it is changed, or until 1970-01-01T00:00:00.000Z, because it blocked all controllers',
     ],
   );
 });
@@ -50,11 +50,13 @@ test('whether any one machine may fail, and else what the worst failure would do
     statusText({ nodeName: 'a', pid: 7, consensus, losses: losses ?? [] })
       .split('\n')
       .slice(1, -1);
-  assert.equal(told([]), ['any one machine may fail: everything would go on, or start elsewhere']);
+  assert.equal(told([]), [
+    'the cluster tolerates the failure of any one node: all workloads would keep running or be rescheduled',
+  ]);
   const loss = (machine: string, effect: string) => ({ machine, effects: [effect], harm: 'some' as const });
   const losses = [loss('b', 'shop/db would be down until it is back, for volumes on its disk'), loss('c', 'x would be gone')];
   assert.equal(told(losses), [
-    'if b failed now, shop/db would be down until it is back, for volumes on its disk; 1 more machine would be missed (kontiki why failures)',
+    'if b failed now, shop/db would be down until it is back, for volumes on its disk; 1 more node cannot fail without impact (kontiki why failures)',
   ]);
 });
 
@@ -69,7 +71,7 @@ test('of two machines, whose failure would stop all changes, and what prevents t
   assert.equal(neededOfTwo([...pair, machine('c', 'voter', { wanted: 'gone' })]), ['a']);
   assert.is(
     statusText({ nodeName: 'a', pid: 7, consensus, needed: ['a', 'b'] }).split('\n')[1],
-    'without a or b nothing can be changed; a witness, a third computer that only votes, prevents that: kontiki member add --witness',
+    'the cluster loses quorum if a or b fails; for high availability, add a witness as a tiebreaker: kontiki member add --witness',
   );
   const losses = [{ machine: 'a', effects: ['nothing could be changed'], harm: 'some' as const }];
   assert.is(statusText({ nodeName: 'a', pid: 7, consensus, needed: ['a'], losses }).split('\n').length, 3, 'one line says it');
@@ -79,7 +81,7 @@ test('of two machines, whose failure would stop all changes, and what prevents t
 test('a removed machine, and a worker', () => {
   assert.is(statusText({ nodeName: 'a', removed: true, message: 'a was removed' }), 'a was removed\n');
   const served = { nodeName: 'a', pid: 7, servedBy: 'b', consensus: { role: 'client', term: 3 } };
-  assert.is(statusText(served), 'a: process 7, worker, term 3\nserved by b\n');
+  assert.is(statusText(served), 'a: process 7, worker, term 3\nconnected to b\n');
 });
 
 test('after a replacement of all keys it says who still has the former ones, and what to do', () => {
@@ -88,13 +90,13 @@ test('after a replacement of all keys it says who still has the former ones, and
   const nobody = { count: 0, names: [] };
   assert.equal(told(undefined), []);
   assert.equal(told({ step: 'tokens', certificates: nobody, pods: nobody }), [
-    'all keys of the cluster are being replaced: pods get new service account tokens',
+    'key rotation in progress: issuing new service account tokens to pods',
   ]);
   assert.equal(told({ certificates: { count: 1, names: ['ann'] }, pods: { count: 12, names: ['a/b', 'a/c'] } }), [
-    '1 user has a certificate of the former authority: ann',
-    '  new ones: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
-    '12 pods know only the former authority: a/b, a/c and others',
-    '  they read the new one when they start again: kubectl rollout restart',
+    '1 user has a certificate from the old CA: ann',
+    '  to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
+    '12 pods trust only the old CA: a/b, a/c and others',
+    '  restart them to load the new CA: kubectl rollout restart',
   ]);
 });
 

@@ -68,7 +68,7 @@ test('a reader that has seen enough ends it without a complaint', ({ folder }) =
 
 test('without a daemon it says who may have the log', async ({ folder }) => {
   const problem = await logs(folder).catch(errorMessage);
-  assert.is(problem, 'no daemon runs here; the log of an earlier one is where its output was sent');
+  assert.is(problem, 'no daemon is running on this host; the logs of an earlier run are wherever its output was redirected');
 });
 
 test.run();

@@ -43,10 +43,10 @@ test('one object tells when it used most, and when it ended', () => {
     memory: at.slice(0, 20).map((_, index) => index * 2 ** 20),
   });
   const text = usageText({ items: [killed], missing: ['n2'] }, 'web-1', view(120), true);
-  assert.match(text, /^shop\/web-1 on n1, .* to .*, when it ended or left\n/);
-  assert.match(text, /processor .*1\.5 CPU, most 1\.5 CPU at/);
-  assert.match(text, /memory .*█ {2}19 MiB, most 19 MiB at/);
-  assert.match(text, /without n2: no answer/);
+  assert.match(text, /^shop\/web-1 on n1, .* to .*, when it terminated or moved\n/);
+  assert.match(text, /CPU .*1\.5 CPU, peak 1\.5 CPU at/);
+  assert.match(text, /memory .*█ {2}19 MiB, peak 19 MiB at/);
+  assert.match(text, /no data from n2: unreachable/);
 });
 
 test('a volume tells how full it is', () => {
@@ -60,7 +60,7 @@ test('a volume tells how full it is', () => {
     size: at.map(() => 2 ** 30),
   };
   assert.match(usageText({ items: [volume], missing: [] }, 'volumes', view(80), false), /▄▄▄▄ +50 % of 1 GiB/);
-  assert.match(usageText({ items: [], missing: [] }, 'volumes', view(80), false), /nothing is known of volumes/);
+  assert.match(usageText({ items: [], missing: [] }, 'volumes', view(80), false), /no usage data for volumes/);
 });
 
 test.run();

@@ -12,7 +12,10 @@ test('where neither a daemon nor a kubeconfig can be asked, it says what to do',
   process.env.KUBECONFIG = join(folder, 'none');
   try {
     const why = kontikiProgram().parseAsync(['node', 'kontiki', 'why', 'pod/web']);
-    assert.match(await why.then(String, errorMessage), /^no daemon runs here, .*: kontiki up, or name .* --kubeconfig$/);
+    assert.match(
+      await why.then(String, errorMessage),
+      /^no daemon is running on this host, .*: kontiki up, or pass .* --kubeconfig$/,
+    );
   } finally {
     if (KUBECONFIG === undefined) delete process.env.KUBECONFIG;
     else process.env.KUBECONFIG = KUBECONFIG;

@@ -41,7 +41,7 @@ test('without a quorum of logs it says that acknowledged writes may be missing',
   assert.match(text, /Logs of 1 of the 3 voters are available/);
   assert.match(text, /acknowledged after entry 9, if any, are lost/);
   assert.match(text, /Entries up to 7 are known to be committed. Entries 8 to 9 will count as committed too/);
-  assert.match(text, /8 of term 3: write of \/k8\n +9 of term 3: change of the members/);
+  assert.match(text, /8 of term 3: write of \/k8\n +9 of term 3: membership change/);
 });
 
 test('with a quorum of logs nothing acknowledged can be missing, and recovery may not be needed', () => {
@@ -52,14 +52,17 @@ test('with a quorum of logs nothing acknowledged can be missing, and recovery ma
 });
 
 test('it says whose state is taken when that of the best log is damaged, and warns when there is no sound one', () => {
-  assert.not.match(planText(plan({}), 'one'), /state in this folder/);
+  assert.not.match(planText(plan({}), 'one'), /state in this directory/);
   const other = { ...best, folder: '/other', nodeName: 'two' };
   assert.match(
     planText(plan({ state: other }), 'one'),
-    /The state in this folder is damaged\. The state of two in \/other is used instead/,
+    /The state in this directory is corrupt\. The state of two in \/other is used instead/,
   );
   const damaged = { ...best, found: { ...found, damage: 'rot' } };
-  assert.match(planText(plan({ best: damaged, state: damaged }), 'one'), /WARNING: the state in this folder is damaged \(rot\)/);
+  assert.match(
+    planText(plan({ best: damaged, state: damaged }), 'one'),
+    /WARNING: the state in this directory is corrupt \(rot\)/,
+  );
 });
 
 test('a long list is cut, and its length told', () => {

@@ -33,21 +33,21 @@ function failureOf(run: () => unknown): string {
 test('a missing file, a missing folder and a folder in place of a file are told apart', ({ folder }) => {
   assert.is(
     failureOf(() => readFileSync(`${folder}/a`)),
-    `there is no file ${folder}/a`,
+    `no such file: ${folder}/a`,
   );
   assert.is(
     failureOf(() => writeFileSync(`${folder}/b/a.partial`, '')),
-    `there is no folder ${folder}/b`,
+    `no such directory: ${folder}/b`,
   );
   assert.is(
     failureOf(() => writeFileSync(folder, '')),
-    `${folder} is a folder, not a file`,
+    `${folder} is a directory, not a file`,
   );
   assert.is(
     failureText(new Error("cannot read it: ENOENT: no such file or directory, open '/a'")),
-    'cannot read it: there is no file /a',
+    'cannot read it: no such file: /a',
   );
-  assert.is(failureText(new Error('ENOSPC: no space left on device, write')), 'there is no room left on the disk');
+  assert.is(failureText(new Error('ENOSPC: no space left on device, write')), 'no space left on device');
 });
 
 /** Runs as a user who is not root; the effective user alone decides about files. */
@@ -69,7 +69,7 @@ asRoot(test)('who is not root learns that only root may ask the daemon', async (
   await once(server, 'listening');
   chmodSync(`${folder}/run`, 0o700);
   const asked = () => callDaemon(`${folder}/run/control.sock`, 'GET', '/status').catch(errorMessage);
-  assert.is(await asNobody(asked), 'only root may ask the daemon: run this as root');
+  assert.is(await asNobody(asked), 'only root can connect to the daemon: run this as root');
   server.close();
 });
 
@@ -77,12 +77,12 @@ test('credentials of another cluster are called that', () => {
   const { message } = accessError(new Error('the API server cannot be reached: self-signed certificate in certificate chain'), {
     url: 'https://10.0.0.1:6443',
   });
-  assert.match(message, /^the API at https:\/\/10\.0\.0\.1:6443 belongs to another cluster than these credentials: /);
+  assert.match(message, /^the API server at https:\/\/10\.0\.0\.1:6443 belongs to a different cluster than these credentials: /);
 });
 
 test('credentials that have ended are called that, with the command that makes new ones', () => {
   const { message } = accessError(unauthorized(), { url: 'https://10.0.0.1:6443' });
-  assert.match(message, /^these credentials have ended, or were revoked: to get new ones, run kontiki kubeconfig /);
+  assert.match(message, /^these credentials have expired or were revoked: to get new ones, run kontiki kubeconfig /);
 });
 
 test('a word of other programs leads to the command that is meant', async () => {

@@ -55,7 +55,7 @@ test('anything else is refused', () => {
   ]) {
     assert.throws(
       () => at(text),
-      (error: unknown) => /is no time; write for example 30m/.test(errorMessage(error)),
+      (error: unknown) => /^invalid time .*; use a value such as 30m/.test(errorMessage(error)),
       text,
     );
   }

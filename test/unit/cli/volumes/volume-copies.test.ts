@@ -33,7 +33,7 @@ test('the list tells where the copies are, and how far those are that lack somet
     { machine: 'b', since, incomplete: true, progress: 0.625 },
     { machine: 'c', since, incomplete: false },
   ]);
-  assert.is(listed && copiesCell(listed, nowMs), '1/3 a; b 62 %; c behind for 10m; d incomplete');
+  assert.is(listed && copiesCell(listed, nowMs), '1/3 a; b 62 %; c out of sync for 10m; d incomplete');
   assert.is(listedCopies(volume({})), undefined);
 });
 
@@ -43,9 +43,9 @@ test('the latest complete copy is offered when no machine with all writes is rea
   assert.equal(offer, { machine: 'c', since, holders: ['a'] });
   assert.is(
     typeof offer === 'object' && lossText('data', offer, nowMs),
-    `Only a, which is not ready, has the latest writes to the volume of data.
-The copy on c has nothing that was written after 2026-12-23 12:00:00 UTC (10m ago).
-If you go on, the volume will not have those writes. If a comes back, its replica is kept as an orphan and is not merged.
+    `Only a, which is not Ready, has the latest writes to the volume of data.
+The replica on c has no writes after 2026-12-23 12:00:00 UTC (10m ago).
+If you continue, the volume will not have those writes. If a comes back, its replica is kept as an orphan and is not merged.
 `,
   );
   assert.equal(
@@ -57,10 +57,10 @@ If you go on, the volume will not have those writes. If a comes back, its replic
 test('no loss is offered when none is needed or possible', () => {
   const refusal = (copies: Partial<Copies>, ready: string) => lossOffer(record(copies), (name) => ready.includes(name));
   const behind = { b: { since } };
-  assert.is(refusal({ behind }, 'ab'), 'nothing needs to be lost: a is ready and has all writes');
-  assert.is(refusal({ behind, writer: 'a' }, 'b'), 'a has not certainly stopped writing yet: try again in some seconds');
-  assert.match(refusal({ current: ['a', 'c'], behind, writer: 'a' }, 'bc') as string, /^a has not certainly stopped/);
-  assert.match(refusal({ behind: { b: { since, mixed: true } } }, 'b') as string, /^no machine that is ready/);
+  assert.is(refusal({ behind }, 'ab'), 'there is no loss to accept: a is Ready and in sync');
+  assert.is(refusal({ behind, writer: 'a' }, 'b'), 'a is not fenced yet and may still be writing: try again in a few seconds');
+  assert.match(refusal({ current: ['a', 'c'], behind, writer: 'a' }, 'bc') as string, /^a is not fenced yet/);
+  assert.match(refusal({ behind: { b: { since, mixed: true } } }, 'b') as string, /^no Ready node/);
 });
 
 test('an imported file is the only current content', () => {

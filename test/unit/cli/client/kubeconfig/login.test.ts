@@ -75,7 +75,7 @@ printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${w
     assert.equal([apiVersion, spec.cluster], ['client.authentication.k8s.io/v1', { ...world.cluster, config: null }]);
     const exec = { command: 'no-such-plugin', installHint: 'install it' };
     const failure = await askedBy(world, world.cluster, { exec }).then(String, errorMessage);
-    assert.match(failure, /^no-such-plugin, which .* is not installed\ninstall it$/);
+    assert.match(failure, /^the kubeconfig's credential plugin no-such-plugin is not installed\ninstall it$/);
   }));
 
 /** Takes connections on loopback and leads all of them to the API. Returns what each has asked for. */
@@ -128,7 +128,7 @@ test('a proxy of the kubeconfig or the environment, the name in the certificate,
     assert.match(wrong, 'other.example');
     await askedBy(world, { server: cluster.server, 'insecure-skip-tls-verify': true, 'tls-server-name': 'other.example' }, {});
     const unknown = await askedBy(world, { server: cluster.server }, {}).then(String, errorMessage);
-    assert.match(unknown, /belongs to another cluster/);
+    assert.match(unknown, /belongs to a different cluster/);
     assert.is(world.asked.length, 6);
   }));
 
@@ -151,8 +151,8 @@ test('of several files the first decides, and options name other parts', () =>
     const missing = await seen({ context: 'c' }).catch(errorMessage);
     assert.is(missing, 'the kubeconfig has no context c: it has a, b');
     process.env.KUBECONFIG = `${world.folder}/none`;
-    assert.match(await seen({}).catch(errorMessage), /^no kubeconfig names a cluster/);
-    assert.match(await seen({ kubeconfig: `${world.folder}/none` }).catch(errorMessage), /^the kubeconfig \S+ cannot be read/);
+    assert.match(await seen({}).catch(errorMessage), /^no kubeconfig defines a cluster/);
+    assert.match(await seen({ kubeconfig: `${world.folder}/none` }).catch(errorMessage), /^cannot read the kubeconfig \S+: /);
   }));
 
 test.run();
