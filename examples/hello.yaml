@@ -1,4 +1,4 @@
-# Three web servers that say who they are, spread over the machines, and a Service in front of them.
+# Three web servers that print their pod and node names, with a Service and an Ingress.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -18,7 +18,7 @@ spec:
       terminationGracePeriodSeconds: 2
       containers:
         - name: web
-          # Built by `npm start` from Debian's busybox-static and imported into every peer.
+          # Built by `npm start` from Debian's busybox-static and imported into every node.
           image: kontiki/hello:1
           env:
             - name: NODE
@@ -40,7 +40,7 @@ kind: Service
 metadata:
   name: hello
 spec:
-  # Reachable in the cluster as http://hello/, and on a port of each machine.
+  # Reachable in the cluster as http://hello/, and on a NodePort of each node.
   type: NodePort
   selector:
     app: hello
@@ -54,8 +54,8 @@ kind: Ingress
 metadata:
   name: hello
 spec:
-  # Every machine serves it at its ports 80 and 443. Names that end in .localhost stand for one's own machine, where the local cluster
-  # answers at http://hello.localhost:8080/
+  # Every node serves it on ports 80 and 443. Names that end in .localhost resolve to your own host, where the local cluster
+  # serves it at http://hello.localhost:8080/
   rules:
     - host: hello.localhost
       http:

@@ -1,14 +1,14 @@
-# .github/workflows/test.yaml: a cluster for the tests of an application, on one of GitHub's runners.
-# KONTIKI is the address of the one file, where you keep it: a release, a package registry, a bucket.
+# .github/workflows/test.yaml: runs an application's tests in a Kontiki cluster on a GitHub runner.
+# KONTIKI is the URL of the release binary, for example in a release, a package registry or a bucket.
 on: push
 jobs:
   test:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
-      # Not in the checkout: Docker reads all of that, and the cluster's folder is root's alone.
+      # Keep both outside the checkout: it is Docker's build context, and only root can read the cluster's directory.
       - run: curl -fsSLo ~/kontiki "${{ vars.KONTIKI }}" && chmod +x ~/kontiki
-      - run: sudo ~/kontiki dev up --peers 1 --dir ~/cluster
+      - run: sudo ~/kontiki dev up --nodes 1 --dir ~/cluster
       - run: mkdir -p ~/.kube && sudo cat ~/cluster/kubeconfig >~/.kube/config
       - run: docker build -t web:test . && sudo ~/kontiki dev load web:test --dir ~/cluster
       - run: kubectl apply -f manifests/ && kubectl rollout status deployment/web --timeout=60s

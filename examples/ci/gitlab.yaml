@@ -1,4 +1,4 @@
-# .gitlab-ci.yml: a cluster for the tests of an application, in Docker-in-Docker, for which the runner must allow privileged containers.
+# .gitlab-ci.yml: runs an application's tests in a Kontiki cluster in Docker-in-Docker. The runner must allow privileged containers.
 # KONTIKI_IMAGE is Kontiki's image in your registry: docker load --input kontiki-image.tar, then tag and push it.
 test:
   image: docker:27
@@ -7,7 +7,7 @@ test:
     KUBECONFIG: $CI_PROJECT_DIR/kubeconfig
   script:
     - apk add kubectl
-    # The service answers to the name docker, so the cluster's machine has it, too.
+    # The job reaches the service as "docker", so the node gets that hostname too.
     - docker run -d --name kontiki --hostname docker --privileged -p 6443:6443 -p 80:80 $KONTIKI_IMAGE
     - until docker exec kontiki kontiki kubeconfig --server https://docker:6443 >"$KUBECONFIG"; do sleep 0.2; done
     - docker build -t web:test .
