@@ -20,15 +20,15 @@ sub fail {
   exit 1;
 }
 
-my ($path) = $configuration =~ /"agentSocket"\s*:\s*"([^"]+)"/ or fail('the configuration names no agentSocket');
-my ($uid) = ($ENV{CNI_ARGS} // '') =~ /(?:^|;)K8S_POD_UID=([^;]+)/ or fail('the runtime does not tell K8S_POD_UID');
+my ($path) = $configuration =~ /"agentSocket"\s*:\s*"([^"]+)"/ or fail('the network configuration has no agentSocket');
+my ($uid) = ($ENV{CNI_ARGS} // '') =~ /(?:^|;)K8S_POD_UID=([^;]+)/ or fail('K8S_POD_UID is missing from CNI_ARGS');
 
 # The agent may be restarting.
 my $socket;
 for my $try (1 .. 50) {
   socket($socket, PF_UNIX, SOCK_STREAM, 0) or fail("socket: $!");
   last if connect($socket, pack_sockaddr_un($path));
-  fail("the Kontiki agent does not answer at $path: $!") if $try == 50;
+  fail("cannot connect to the Kontiki agent at $path: $!") if $try == 50;
   select(undef, undef, undef, 0.2);
 }
 
@@ -38,7 +38,7 @@ my $request = "POST /pod-network/" . encoded($uid) . "?$query HTTP/1.0\r\nHost: 
 send($socket, $request, 0) == length $request or fail("send: $!");
 my $answer = do { local $/; <$socket> } // '';
 my ($head, $body) = split /\r\n\r\n/, $answer, 2;
-fail('the Kontiki agent has closed the connection') unless defined $body;
+fail('the Kontiki agent closed the connection') unless defined $body;
 if ($head !~ m{^HTTP/1\.\d 200 }) {
   my ($why) = $body =~ /"message"\s*:\s*"((?:[^"\\]|\\.)*)"/;
   fail($why // $body);

@@ -21,10 +21,10 @@ my $not_waiting = 2048;          # O_NONBLOCK; 1 is O_WRONLY.
 
 # Taken for good, so that no pipe ever has the number under which detached processes find theirs.
 open(my $third, '<', '/dev/null') or die "/dev/null: $!\n";
-fileno($third) == 3 or die "descriptor 3 is taken\n";
+fileno($third) == 3 or die "descriptor 3 is already in use\n";
 # Namespaces that this process leaves for a moment. Netlink messages name the first by its number.
 my %own_spaces = map { open(my $handle, '<', "/proc/self/ns/$_") or die "/proc/self/ns/$_: $!\n"; ($_ => $handle) } qw(net ipc uts);
-fileno($own_spaces{net}) == 4 or die "descriptor 4 is taken\n";
+fileno($own_spaces{net}) == 4 or die "descriptor 4 is already in use\n";
 open(my $home, '<', '.') or die "the working directory: $!\n";
 # The standard streams of detached processes.
 open(my $null, '+<', '/dev/null') or die "/dev/null: $!\n";
@@ -90,7 +90,7 @@ sub become {
 
 sub run_command {
   my ($id, $timeout_ms, $input, $cwd, $env, @command) = @_;
-  return reply('failed', $id, 'an argument holds a NUL') if grep { /\0/ } $cwd, @command;
+  return reply('failed', $id, 'an argument contains a NUL byte') if grep { /\0/ } $cwd, @command;
   return mount_here($id, $cwd, @command) if $command[0] eq '+mount';
   return make_namespaces($id, @command) if $command[0] eq '+namespaces';
   return ask_network($id, $input, @command) if $command[0] eq '+netlink';
@@ -143,7 +143,7 @@ sub mount_here {
 sub elsewhere {
   my ($setns, $leave, $do) = @_;
   my $why = $leave->() ? $do->() : "namespaces: $!";
-  for (values %own_spaces) { syscall($setns, fileno $_, 0) == 0 or die "the way back: $!\n" }
+  for (values %own_spaces) { syscall($setns, fileno $_, 0) == 0 or die "setns to the original namespace: $!\n" }
   return $why;
 }
 
@@ -250,7 +250,7 @@ sub take_turn {
       $end->($count ? '' : "$pipe: nobody wrote");
     },
   ];
-  $timers{"take $id"} = [now() + $seconds, sub { $end->("$pipe: nobody wrote in time") }, $id];
+  $timers{"take $id"} = [now() + $seconds, sub { $end->("$pipe: timed out waiting for a writer") }, $id];
 }
 
 # +give PIPE: the other way round, a byte for who waits to read one.
@@ -359,7 +359,7 @@ sub reap {
 # Without a sync pipe it closes by itself when the command has begun.
 sub detach_command {
   my ($id, $sync, $cwd, $env, @command) = @_;
-  return reply('failed', $id, 'an argument holds a NUL') if grep { /\0/ } $cwd, @command;
+  return reply('failed', $id, 'an argument contains a NUL byte') if grep { /\0/ } $cwd, @command;
   pipe(my $line, my $child_line) or return reply('failed', $id, "$!");
   my %more = unpack '(N/a*)*', $env;
   local @ENV{keys %more} = values %more;

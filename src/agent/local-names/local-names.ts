@@ -138,7 +138,7 @@ export class LocalNames {
     // Most machines have no such names, and do without the memory.
     const { AvahiPublisher } = await import('./avahi.ts');
     const avahi = await AvahiPublisher.find(onGone);
-    logger.info({ by: avahi ? 'avahi' : 'ourselves' }, 'names that end in .local are announced');
+    logger.info({ by: avahi ? 'avahi' : 'built-in' }, 'names that end in .local are announced');
     return avahi ?? new (await import('./multicast.ts')).MulticastPublisher({ clock, random, logger });
   };
 

@@ -6,7 +6,7 @@ import { AgentError } from '../errors.ts';
 import { executable } from './executable.ts';
 
 /** The code expects 42 bytes. */
-const complaint = "the container's program cannot be started\n";
+const complaint = "failed to execute the container's command\n";
 
 const x64 = [
   '488b1c24 488d6c2410 4c8d64dc10 4989ed', // rbp: the first place; r12: the variables; r13: the next text, in both lists

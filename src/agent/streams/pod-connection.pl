@@ -19,7 +19,7 @@ sub refuse { print STDERR @_; exit 1 }
 syscall($prctl + 0, 1, 9);
 open(my $agent, '+<&=', 3) or refuse("descriptor 3: $!");
 if ($network ne '') {
-  open(my $space, '<', $network) or refuse('the pod has gone');
+  open(my $space, '<', $network) or refuse('the pod no longer exists');
   syscall($setns + 0, fileno $space, 0) == 0 or refuse("setns: $!");
 }
 my ($server, $refusal);

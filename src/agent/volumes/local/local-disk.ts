@@ -67,7 +67,7 @@ const growScript = `
   if [ -n "$device" ]; then
     before=$(blockdev --getsize64 "$device") && more=$(($(stat --format %s "$1") - before)) || exit 3
     if [ "$more" -gt 0 ]; then
-      [ "$more" -le "$2" ] || { echo "the disk has no room for all of it at once" >&2; exit 3; }
+      [ "$more" -le "$2" ] || { echo "the disk has too little free space to allocate the whole increase" >&2; exit 3; }
       fallocate --offset "$before" --length "$more" "$1" || exit 3
     fi
     losetup --set-capacity "$device" && resize2fs "$device" && [ "$(device_of "$1")" = "$device" ] || exit 3
