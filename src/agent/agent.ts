@@ -124,10 +124,10 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       history.start();
       await server.listen();
       await imageDoor?.listen();
-      logger.info({ node: options.nodeName, socket: options.agentSocket }, 'agent runs');
+      logger.info({ node: options.nodeName, socket: options.agentSocket }, 'agent started');
     },
     async stop() {
-      stopping.abort(new Error('the agent stops'));
+      stopping.abort(new Error('the agent is stopping'));
       stats.stop();
       await history.stop();
       await kubeletPort?.close();

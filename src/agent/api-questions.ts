@@ -44,7 +44,7 @@ export const replicaStateReader =
 export const recipientReader =
   (apiSocket: string): ReadRecipient =>
   async (signal) => {
-    const answer = await read(apiSocket, backupKeyPath, 'the API', signal);
+    const answer = await read(apiSocket, backupKeyPath, 'the API server', signal);
     return (JSON.parse(await textOf(answer)) as Partial<BackupKey>).recipient;
   };
 
@@ -54,7 +54,7 @@ export type ReadTag = (image: string, signal: AbortSignal) => Promise<string | u
 export const tagReader =
   (apiSocket: string): ReadTag =>
   async (image, signal) => {
-    const answer = await read(apiSocket, `${keptTagPath}?image=${encodeURIComponent(image)}`, 'the API', signal);
+    const answer = await read(apiSocket, `${keptTagPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
     return (JSON.parse(await textOf(answer)) as KeptTag).digest;
   };
 
@@ -64,7 +64,7 @@ export type ReadImageNodes = (image: string, signal: AbortSignal) => Promise<rea
 export const imageNodesReader =
   (apiSocket: string): ReadImageNodes =>
   async (image, signal) => {
-    const answer = await read(apiSocket, `${imageNodesPath}?image=${encodeURIComponent(image)}`, 'the API', signal);
+    const answer = await read(apiSocket, `${imageNodesPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
     return (JSON.parse(await textOf(answer)) as ImageNodes).nodes;
   };
 
@@ -84,11 +84,11 @@ function read(socketPath: string, path: string, whom: string, signal: AbortSigna
         const told = JSON.parse(await textOf(response)) as Status & { error?: string };
         reject(told.error === undefined ? new StatusError(told) : serviceUnavailable(`${whom}: ${told.error}`));
       } catch (error) {
-        reject(serviceUnavailable(`${whom} did not answer: ${errorMessage(error)}`));
+        reject(serviceUnavailable(`invalid response from ${whom}: ${errorMessage(error)}`));
       }
     });
-    call.on('timeout', () => call.destroy(new Error('no answer in time')));
-    call.on('error', (error) => reject(serviceUnavailable(`${whom} cannot be asked: ${errorMessage(error)}`)));
+    call.on('timeout', () => call.destroy(new Error('request timed out')));
+    call.on('error', (error) => reject(serviceUnavailable(`cannot reach ${whom}: ${errorMessage(error)}`)));
     call.end();
   });
 }

@@ -61,7 +61,7 @@ export class LeaseWatch {
       if (leftMs > longMs) return calmIntervalMs;
       return leftMs > 0 && leftMs <= lastMs ? lastIntervalMs : askIntervalMs;
     };
-    const onError = (error: unknown) => logger.warn({ error }, 'the lease could not be checked; its last state counts');
+    const onError = (error: unknown) => logger.warn({ error }, 'failed to check the lease; using its last known state');
     this.#task = new RepeatingTask({ clock: aligned, intervalMs, run: () => this.#look(), onError });
   }
 
@@ -116,7 +116,7 @@ export class LeaseWatch {
   #lost(): void {
     const { clock, logger, events, node, onLeaseLost } = this.#options;
     this.#lostMs = clock.monotonicMs();
-    const message = 'This machine has lost contact with the quorum of the cluster, and its lease has expired';
+    const message = 'This node has lost contact with the control-plane quorum, and its lease has expired';
     logger.warn({ code: 'NodeLeaseLost' }, message);
     events.record(about(node()), 'Warning', 'NodeLeaseLost', message);
     onLeaseLost?.();
@@ -125,7 +125,7 @@ export class LeaseWatch {
   #regained(): void {
     const { clock, logger, events, node, onLeaseRegained } = this.#options;
     const seconds = Math.round((clock.monotonicMs() - this.#lostMs) / 1000);
-    const message = `This machine was without a lease for ${seconds} s and is in contact with the quorum of the cluster again`;
+    const message = `This node has regained contact with the control-plane quorum after ${seconds} s without a lease`;
     logger.info({ seconds }, message);
     events.record(about(node()), 'Normal', 'NodeLeaseRegained', message);
     onLeaseRegained?.();
@@ -166,7 +166,7 @@ export function askLed(socketPath: string, revision: number, signal: AbortSignal
     const call = request({ socketPath, path: `/led/${revision}`, signal }, (response) => {
       response.resume();
       if (response.statusCode === 200) resolve();
-      else reject(new Error(`the daemon answers with status ${response.statusCode}`));
+      else reject(new Error(`the daemon returned status ${response.statusCode}`));
     });
     call.on('error', reject);
     call.end();

@@ -66,7 +66,7 @@ async function main(): Promise<void> {
   const stopping = new AbortController();
   const stop = async (why: string) => {
     if (stopping.signal.aborted) return;
-    logger.info({ why }, 'the agent stops; containers keep running');
+    logger.info({ why }, 'stopping the agent; containers keep running');
     stopping.abort(new Error(why));
     // What still waits for a command must not keep this process alive: if the daemon has gone, nobody is left who would kill it.
     clock.setTimer(stopMsMax, () => process.exit(1));
@@ -76,7 +76,7 @@ async function main(): Promise<void> {
     }
     process.exit(0);
   };
-  const orphaned = () => void stop('the parent has gone');
+  const orphaned = () => void stop('the parent process exited');
   process.on('SIGTERM', () => void stop('SIGTERM'));
   process.on('disconnect', orphaned);
   process.stdin.on('end', orphaned).on('error', orphaned).resume();
@@ -137,6 +137,6 @@ async function main(): Promise<void> {
 
 await main().catch((error: unknown) => {
   if (!(error instanceof AgentError)) throw error;
-  createLogger('agent', 'error').error({ error }, 'the agent cannot start');
+  createLogger('agent', 'error').error({ error }, 'failed to start the agent');
   process.exit(1);
 });

@@ -13,17 +13,17 @@ export function certificateIn({ data = {} }: Secret): { pem: string } | { why: s
   if (missing.length > 0) return { why: `it has no ${missing.join(' and no ')}` };
   const chain = text('tls.crt').match(block) ?? [];
   const [first] = chain;
-  if (!first) return { why: 'its tls.crt holds no certificate in PEM form' };
+  if (!first) return { why: 'its tls.crt contains no PEM certificate' };
   try {
     // Parsed and encoded again, so that nothing else in the Secret reaches the server.
     const cert = chain.map((one) => new X509Certificate(one).toString()).join('');
     const privateKey = createPrivateKey(text('tls.key'));
-    if (!new X509Certificate(first).checkPrivateKey(privateKey)) return { why: 'its tls.key does not belong to its tls.crt' };
+    if (!new X509Certificate(first).checkPrivateKey(privateKey)) return { why: 'its tls.key does not match its tls.crt' };
     const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
     // Throws for keys that servers refuse as too weak.
     createSecureContext({ cert, key });
     return { pem: key + cert };
   } catch (error) {
-    return { why: `its certificate or key cannot be read (${errorMessage(error)})` };
+    return { why: `its certificate or key cannot be parsed (${errorMessage(error)})` };
   }
 }

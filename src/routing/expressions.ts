@@ -11,19 +11,19 @@ const escaped = /^\\[dDwWsSbB.*+?^$|()[\]{}/\\-]$/;
 
 /** Why the expression cannot be served; undefined if it can. */
 export function problemIn(expression: string): string | undefined {
-  if (expression.length > lengthMax) return `regular expressions have at most ${lengthMax} characters`;
+  if (expression.length > lengthMax) return `regular expressions are limited to ${lengthMax} characters`;
   const unsupported = (part: string) => `${part} is not supported in the regular expression ${expression}`;
   try {
     new RegExp(expression, 'u');
   } catch {
-    return `${expression} is not a regular expression`;
+    return `${expression} is not a valid regular expression`;
   }
   /** The size of each open group. */
   const sizes = [0];
   const add = (size: number) => sizes.push((sizes.pop() ?? 0) + size);
   let last = 0;
   for (const part of expression.match(token) ?? []) {
-    if (!/^[\x20-\x7e]+$/.test(part)) return unsupported('what is not ASCII');
+    if (!/^[\x20-\x7e]+$/.test(part)) return unsupported('non-ASCII text');
     if (part.startsWith('(?') && part !== '(?:') return unsupported(part);
     if (part.startsWith('(')) sizes.push(10);
     else if (part.startsWith('{')) {
@@ -36,7 +36,7 @@ export function problemIn(expression: string): string | undefined {
       add(last);
     }
   }
-  return sizes[0]! > sizeMax ? `the regular expression ${expression} repeats too much` : undefined;
+  return sizes[0]! > sizeMax ? `the regular expression ${expression} has too many repetitions` : undefined;
 }
 
 /** Dialects differ about empty classes, and about brackets within. */

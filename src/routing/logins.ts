@@ -18,7 +18,7 @@ export function usersFor(wish: LoginWish, findSecret: FindSecret): { list: UserL
   const secret = findSecret(wish.namespace, wish.secret);
   const found = secret ? usersIn(secret, wish.form) : { why: 'it does not exist' };
   if ('users' in found) return { list: { name: listName(wish), users: found.users } };
-  const message = `Nobody can log in with the Secret ${wish.secret}: ${found.why}`;
+  const message = `No client can authenticate with Secret ${wish.secret}: ${found.why}`;
   const cause = { type: 'visitors', secrets: [`${wish.namespace}/${wish.secret}`] } as const;
   return { list: { name: listName(wish), users: new Map() }, problem: { reason: 'UsersMissing', message, cause } };
 }

@@ -38,7 +38,7 @@ export function pathOf(
   if (prefix === undefined) {
     if (!exact && (regular ? /[[\]{}()*+?^$|\\]/ : /^[^(]*\(.*\)/).test(written)) {
       return {
-        problem: `The path ${written} is not supported: the only regular expressions allowed are (/|$)(.*), /(.*) and /.* at its end`,
+        problem: `Path ${written} is not supported: the only regular expressions allowed are a trailing (/|$)(.*), /(.*) or /.*`,
       };
     }
     const path = exact ? encoded(written) : prefixOf(written);
@@ -52,12 +52,12 @@ export function pathOf(
   const rest = separator ? '$2' : '$1';
   const to = target.slice(0, -rest.length);
   if (!target.endsWith(rest) || to.includes('$') || !plain.test(path)) {
-    return { problem: `The path ${written} cannot be rewritten to ${target}: the target must end with ${rest}` };
+    return { problem: `Path ${written} cannot be rewritten to ${target}: the target must end with ${rest}` };
   }
   return { path, rewrite: { from: path, to } };
 }
 
-const withoutGroup = (written: string, target: string) => ({ problem: `The path ${written} has no capture group for ${target}` });
+const withoutGroup = (written: string, target: string) => ({ problem: `Path ${written} has no capture group for ${target}` });
 
 const prefixOf = (path: string) => withoutLastSlashes(encoded(path));
 

@@ -3,7 +3,7 @@ import { problemIn as problemOfAll } from './expressions.ts';
 import type { MovedAddress, PathChange } from './model.ts';
 import type { Draft } from './wishes.ts';
 
-export const problemIn = (expression: string) => (expression === '' ? 'has no expression' : problemOfAll(expression));
+export const problemIn = (expression: string) => (expression === '' ? 'has no regex' : problemOfAll(expression));
 
 /** An expression that stands for this text. */
 export const literal = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
@@ -17,7 +17,7 @@ export function replacementOf(regex = '', replacement = ''): PathChange | string
   if (problem) return problem;
   const groups = [...replacement.matchAll(/\$(?:\{(\w+)\}|(\w+))/g)].map(([, braced, bare]) => braced ?? bare ?? '');
   const odd = groups.find((one) => !/^\d$/.test(one));
-  if (odd) return `has a replacement with ${odd}, which is not the number of a group`;
+  if (odd) return `has a replacement that references ${odd}, which is not a capture group number`;
   if (replacement.length > lengthMax || !/^[\x20-\x7e]*$/.test(replacement) || /['\\]/.test(replacement))
     return 'has a replacement that is not a URL';
   return { match: regex, to: replacement.replace(/\$(?:\{(\d)\}|(\d))/g, '\\$1$2') };
@@ -28,7 +28,7 @@ const lengthMax = 2_000;
 
 /** Returns why it cannot be done. */
 export function changePath({ treatment }: Draft, change: PathChange): string | undefined {
-  if (change.match.length + change.to.length > lengthMax) return `has more than ${lengthMax} characters`;
+  if (change.match.length + change.to.length > lengthMax) return `is longer than ${lengthMax} characters`;
   treatment.paths = [...(treatment.paths ?? []), change];
   return undefined;
 }

@@ -76,7 +76,7 @@ export function signInOf(wish: SignInWish, findService: FindService): { signIn: 
     ...(address.name === undefined ? {} : { host: authorityOf(address) }),
     ...(address.scheme === 'https' ? { tls: trustsAny ? 'unchecked' : 'checked' } : {}),
   };
-  return { signIn: { ...signIn, server }, ...(problem ? { problem: `Nobody can sign in: ${problem}` } : {}) };
+  return { signIn: { ...signIn, server }, ...(problem ? { problem: `External auth is unavailable: ${problem}` } : {}) };
 }
 
 /** Services of the type ExternalName may lead to others of this type. */
@@ -92,20 +92,20 @@ function placeOf(
   const family = isIP(name);
   const isBarred = family > 0 && unreachable.check(name, family === 6 ? 'ipv6' : 'ipv4');
   if (family > 0)
-    return { at: { name, port }, ...(isBarred ? { problem: `no pod or other machine has the address ${name}` } : {}) };
+    return { at: { name, port }, ...(isBarred ? { problem: `${name} cannot be the IP address of a pod or a remote host` } : {}) };
   const short = name.replace(/\.svc(\.cluster\.local)?$/, '');
   const [service = '', of = namespace, ...more] = short.split('.');
   const found = more.length === 0 ? findService(of, service) : undefined;
   if (!found && short === name && name.includes('.')) return { at: { name, port } };
   const at = { namespace: of, service, port };
-  if (!found) return { at, problem: `the Service ${of}/${service} does not exist` };
+  if (!found) return { at, problem: `Service ${of}/${service} does not exist` };
   const { type, externalName = '', ports = [] } = found.spec ?? {};
   if (type === 'ExternalName') {
     const next = addressIn(`${scheme}://${externalName}:${port}`);
     if (next && hops < hopsMax) return placeOf(next, of, findService, hops + 1);
-    return { at, problem: `the Service ${of}/${service} leads nowhere` };
+    return { at, problem: `the externalName of Service ${of}/${service} is invalid or forms a loop` };
   }
-  return ports.some((one) => one.port === port) ? { at } : { at, problem: `the Service ${of}/${service} has no port ${port}` };
+  return ports.some((one) => one.port === port) ? { at } : { at, problem: `Service ${of}/${service} has no port ${port}` };
 }
 
 /** The single words of ingress-nginx, which count only with an address. */

@@ -23,15 +23,15 @@ export function usersIn({ type, data = {} }: Secret, form: UsersForm): { users: 
     const sum = createHash('sha1').update(Buffer.from(password, 'base64')).digest('base64');
     return { users: new Map([[user, `{SHA}${sum}`]]) };
   }
-  if (form === 'auth-file' && !data.auth) return { why: 'it has no key auth' };
+  if (form === 'auth-file' && !data.auth) return { why: 'it has no "auth" key' };
   const [only, ...more] = Object.values(data);
   const file = data.auth ?? data.users ?? (more.length === 0 ? only : undefined);
-  if (form === 'any' && !file) return { why: 'it must have the key users, or only one key' };
+  if (form === 'any' && !file) return { why: 'it must have a "users" key, or exactly one key' };
   const lines = text(file ?? '').split(/\r?\n/);
   const entries = form === 'auth-map' ? Object.entries(data).map(([user, value]) => [user, text(value)]) : lines.map(parted);
   const users = new Map<string, string>();
   for (const [user = '', value = ''] of entries) if (isUserName(user) && hash.test(value)) users.set(user, value);
-  if (users.size === 0) return { why: 'it has no user with a password hashed by htpasswd' };
+  if (users.size === 0) return { why: 'it has no user with an htpasswd password hash' };
   return { users };
 }
 

@@ -123,9 +123,9 @@ export function finished(draft: Draft): Wishes {
   // The server reads no Secrets of namespaces other than the one in which they are asked for.
   const [secret = '', of = login.namespace] = login.secret.split('/').reverse();
   if (wanted && (!secret || of !== login.namespace)) closing.push(wanted);
-  if (wanted && treatment.login) refusals.push('two passwords are asked for');
+  if (wanted && treatment.login) refusals.push('basic auth is configured twice');
   const question = questionOf(draft.question, draft.namespace);
-  if (draft.signIn && question) refusals.push('two servers are to decide who gets in');
+  if (draft.signIn && question) refusals.push('external auth is configured twice');
   const signIn = draft.signIn ?? question;
   const demanded = draft.anyClient ? undefined : draft.authorities;
   const [clients, where = login.namespace] = (demanded?.secret ?? '').split('/').reverse();

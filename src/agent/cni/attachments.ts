@@ -56,7 +56,7 @@ export class Attachments {
       } catch (error) {
         // What cannot be removed now is removed before the next attempt.
         await this.#removeAll(podUid).catch((cause: unknown) =>
-          this.#options.logger.info({ podUid, error: cause }, 'not removed yet'),
+          this.#options.logger.info({ podUid, error: cause }, 'failed to roll back a CNI attachment; retrying before the next attempt'),
         );
         throw error;
       }
@@ -72,7 +72,7 @@ export class Attachments {
         this.#leftover.delete(podUid);
       } catch (error) {
         if (!this.#leftover.has(podUid)) {
-          const message = 'a CNI plugin could not remove a pod that has ended, and is called again until it can';
+          const message = 'CNI DEL failed for a terminated pod; retrying';
           this.#options.logger.warn({ podUid, reason: errorMessage(error) }, message);
         }
         this.#leftover.add(podUid);
@@ -110,7 +110,7 @@ export class Attachments {
           await check(plugins, attachment).catch((error: unknown) => {
             logger.warn(
               { podUid, reason: errorMessage(error) },
-              'a CNI plugin finds the network of a pod broken: delete the pod to repair it',
+              'CNI CHECK failed: the pod network is broken; delete the pod to repair it',
             );
           });
         }
@@ -132,7 +132,7 @@ export class Attachments {
     for (let last = left.at(-1); last; last = left.at(-1)) {
       const missing = await remove(plugins, last);
       const fields = { podUid, network: last.network, plugins: missing };
-      if (missing.length > 0) logger.warn(fields, 'a pod has ended, but the CNI plugins that connected it have gone');
+      if (missing.length > 0) logger.warn(fields, 'skipping CNI DEL for a terminated pod: its CNI plugins are no longer installed');
       left.pop();
       await this.#write(podUid, left);
     }
@@ -157,7 +157,7 @@ export class Attachments {
         if (version !== 1) throw new AgentError('CorruptState', `${file}: unknown version`, { file });
         this.#pods.set(name.slice(0, -extension.length), attachments);
       } catch (error) {
-        logger.error({ file, error }, 'what CNI plugins have made for a pod is unknown, since the file is damaged');
+        logger.error({ file, error }, 'the CNI attachments of a pod are unknown: the state file is corrupt');
       }
     }
   }

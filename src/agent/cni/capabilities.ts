@@ -29,8 +29,8 @@ export function withWishes(plugins: readonly PluginConfig[], { name, capabilitie
   });
   for (const wish of Object.keys(capabilities)) {
     if (able.some((plugin) => plugin.capabilities?.[wish] === true)) continue;
-    const cure = `none of its plugins (${plugins.map(({ type }) => type).join(', ')}) has the capability`;
-    throw new AgentError('Network', `the network ${name} cannot give a pod its own ${wish}: ${cure}`, { name, wish });
+    const cure = `none of its plugins (${plugins.map(({ type }) => type).join(', ')}) has this capability`;
+    throw new AgentError('Network', `network ${name} does not support per-pod ${wish}: ${cure}`, { name, wish });
   }
   if (!cniArgs) return able;
   return able.map((plugin) => {

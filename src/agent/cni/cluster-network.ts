@@ -104,8 +104,8 @@ export function withoutClusterNetwork({
     async start(podCidr, nodeIp) {
       const pods = await former.living();
       if (pods > 0) {
-        const message = `${pods} pods of this machine run in the network of CNI plugins, but agent.network is builtin`;
-        throw new AgentError('Network', `${message}: restart the machine, or set agent.network to cni again`, { pods });
+        const message = `${pods} pods on this node use CNI networking, but agent.network is builtin`;
+        throw new AgentError('Network', `${message}: reboot the node, or set agent.network back to cni`, { pods });
       }
       await former.adopt(new Set());
       await network.start(podCidr, nodeIp);
@@ -121,7 +121,7 @@ async function firstOf(networks: NetworkFolder): Promise<NetworkList> {
   const list = await networks.first();
   if (list) return list;
   const folder = networks.path;
-  throw new AgentError('Network', `the CNI plugins are not installed yet: there is no network configuration in ${folder}`, {
+  throw new AgentError('Network', `the CNI plugins are not installed yet: no network configuration found in ${folder}`, {
     ...about({ type: 'network-missing', folder }),
   });
 }
@@ -132,7 +132,7 @@ async function connect(
   { podUid, netnsFile }: { podUid: string; netnsFile: string },
   connected: ConnectedPod | undefined,
 ): Promise<PodNetworkSetup> {
-  if (!connected) throw new AgentError('Network', 'CNI plugins must know the pod', { podUid });
+  if (!connected) throw new AgentError('Network', 'cannot call the CNI plugins without pod metadata', { podUid });
   const { pod, signal } = connected;
   const list = await firstOf(networks);
   const parameters = {
@@ -148,7 +148,7 @@ async function connect(
   const { ips = [], mac } = interfacesOf(made?.result, device).find(({ name }) => name === device) ?? {};
   const [ip] = ips;
   if (ip === undefined)
-    throw new AgentError('Network', `network ${list.name}: its plugins have given the pod no address`, { podUid });
+    throw new AgentError('Network', `network ${list.name}: the CNI plugins assigned no IP address to the pod`, { podUid });
   return { ip, ips, mac };
 }
 
@@ -158,7 +158,7 @@ async function freeUnused({ plugins, networks, logger }: ClusterNetworkOptions, 
     const list = await networks.first();
     if (list) await collect(plugins, list, [...attachments.all().values()].flat());
   } catch (error) {
-    logger.warn({ error }, 'CNI plugins could not free what belongs to no pod');
+    logger.warn({ error }, 'CNI garbage collection failed');
   }
 }
 

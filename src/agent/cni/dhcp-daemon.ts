@@ -77,10 +77,10 @@ export class DhcpDaemon {
         if (ips?.some((ip) => before?.includes(ip))) continue;
         logger.warn(
           { ...fields, ips, before },
-          'the DHCP server has given the address of a pod away: delete the pod to get another',
+          "the DHCP server reassigned a pod's IP address: delete the pod to get a new one",
         );
       } catch (error) {
-        logger.warn({ ...fields, error }, 'the DHCP lease of a pod could not be renewed');
+        logger.warn({ ...fields, error }, "failed to renew a pod's DHCP lease");
       }
     }
   }

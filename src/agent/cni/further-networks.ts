@@ -140,7 +140,7 @@ class FurtherNetworks {
     });
     this.#tending = new GatheredWrites({
       write: () => this.#tend(),
-      onError: (error) => isExecutorAway(error) || logger.warn({ error }, 'further networks of pods: trying again'),
+      onError: (error) => isExecutorAway(error) || logger.warn({ error }, 'failed to reconcile secondary pod networks; retrying'),
       // `tend` is called regularly.
       retry: () => undefined,
     });
@@ -254,7 +254,7 @@ class FurtherNetworks {
     } catch (error) {
       if (!isReason(error, 'NotFound')) throw error;
       const finding = about({ type: 'missing', kind: 'NetworkAttachmentDefinition', namespace, name });
-      throw new AgentError('Network', `there is no ${shown}, which the pod names`, finding);
+      throw new AgentError('Network', `${shown}, which the pod references, was not found`, finding);
     }
   }
 

@@ -98,7 +98,7 @@ class Loans {
     for (const device of devices) {
       try {
         if (pod.spec?.hostNetwork) {
-          refuse('a pod with hostNetwork: true cannot have a network interface of its own: remove one of the two');
+          refuse('a pod with hostNetwork: true cannot have a dedicated network interface: remove one of the two');
         }
         await this.#turns.run('', () => this.#give(pod, netnsFile, device));
       } catch (error) {
@@ -119,21 +119,21 @@ class Loans {
 
   async #give({ metadata }: Pod, netnsFile: string, { hostInterfaceName: name, name: podName }: NetDevice): Promise<void> {
     const former = (await this.#load()).get(name);
-    if (former && former.podUid !== metadata.uid) refuse(`pod ${former.pod} has the network interface ${name} until it ends`);
+    if (former && former.podUid !== metadata.uid) refuse(`network interface ${name} is in use by pod ${former.pod} until that pod terminates`);
     const present = () => this.#ip.links(netnsFile);
     if (former?.given && (await present()).some(({ ifalias }) => ifalias === aliasOf(former))) {
       if (former.podName === podName) return;
-      refuse(`the pod has the network interface ${name} as ${former.podName} already: only a new pod gets it as ${podName}`);
+      refuse(`network interface ${name} is already in the pod as ${former.podName}: recreate the pod to rename it to ${podName}`);
     }
     // An attempt that was interrupted; or somebody has pulled it out, and perhaps plugged it in again.
     if (former) await this.#end(former);
     const link = await this.#ip.link(name);
-    if (!link) refuse(`the machine has no network interface ${name}: plug it in, or write a name there that "ip link" shows`);
+    if (!link) refuse(`network interface ${name} not found on this node: plug it in, or use a name that "ip link" shows`);
     if (link.addr_info?.some(({ local }) => local === this.nodeIp)) {
-      refuse(`the machine itself needs the network interface ${name}: other machines reach it there, at ${this.nodeIp}`);
+      refuse(`network interface ${name} carries the node IP ${this.nodeIp} and cannot be moved into a pod`);
     }
     if ((await present()).some(({ ifname }) => ifname === podName)) {
-      refuse(`the pod has another network interface ${podName} already: write another name there`);
+      refuse(`the pod already has a network interface named ${podName}: choose another name`);
     }
     const pod = `${metadata.namespace}/${metadata.name}`;
     const before = await this.#describe(link);
@@ -143,7 +143,7 @@ class Loans {
       await this.#move(loan);
     } catch (error) {
       // What is left of it is the first thing that the next attempt looks for.
-      await this.#end(loan).catch((cause: unknown) => this.#options.logger.info({ name, error: cause }, 'not given back yet'));
+      await this.#end(loan).catch((cause: unknown) => this.#options.logger.info({ name, error: cause }, 'failed to return a network interface to the host'));
       throw error;
     }
     await this.#remember({ ...loan, given: true });
@@ -153,11 +153,11 @@ class Loans {
     const { name, podName, netnsFile, before } = loan;
     await this.#ip.change(['link', 'set', 'dev', name, 'alias', aliasOf(loan)]);
     await this.#ip.change(['link', 'set', 'dev', name, 'netns', netnsFile, 'name', podName]).catch((error: unknown) => {
-      refuse(`the kernel does not move ${name} into a pod, as it is with Wi-Fi and bridges: ${errorMessage(error)}`);
+      refuse(`cannot move ${name} into the pod's network namespace (Wi-Fi interfaces and bridges cannot be moved): ${errorMessage(error)}`);
     });
     // Its name may be a template, such as `net%d`.
     const moved = (await this.#ip.links(netnsFile)).find(({ ifalias }) => ifalias === aliasOf(loan));
-    if (!moved) refuse(`the network interface ${name} has disappeared`);
+    if (!moved) refuse(`network interface ${name} has disappeared`);
     await this.#setUp(moved.ifname, before, netnsFile);
     await arrangeAnswers(this.#options.executor, netnsFile);
   }
@@ -183,7 +183,7 @@ class Loans {
     }
     if (found) await this.#restore(found, before);
     if (found && found.ifname !== name) {
-      logger.warn({ name, now: found.ifname }, 'a network interface is back from a pod, but another one has its name now');
+      logger.warn({ name, now: found.ifname }, 'a network interface was returned to the host, but its original name is taken');
     }
     await this.#forget(loan);
   }
@@ -201,7 +201,7 @@ class Loans {
         if (isExecutorAway(error)) throw error;
         this.#options.logger.warn(
           { ifname, reason: errorMessage(error) },
-          'a route by a network interface could not be restored',
+          'failed to restore a route of a returned network interface',
         );
       });
     }
@@ -241,7 +241,7 @@ class Loans {
     } catch (error) {
       this.#options.logger.error(
         { file: this.#file, error },
-        'which network interfaces pods have is unknown: the file is damaged',
+        'the network interfaces assigned to pods are unknown: the state file is corrupt',
       );
       return new Map();
     }

@@ -41,7 +41,7 @@ export class NetworkFolder {
       }
     }
     const why = problems.length > 0 ? ` (${problems.join('; ')})` : '';
-    throw new AgentError('Network', `no file in ${this.path} has the network ${name}${why}`, {
+    throw new AgentError('Network', `no file in ${this.path} defines network ${name}${why}`, {
       name,
       ...about({ type: 'network-missing', folder: this.path, network: name }),
     });

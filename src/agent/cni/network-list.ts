@@ -68,7 +68,7 @@ function readObject(content: Uint8Array | string, refuse: Refusal): Record<strin
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw refuse(`not JSON: ${errorMessage(error)}`);
+    throw refuse(`invalid JSON: ${errorMessage(error)}`);
   }
   if (!isObject(value)) throw refuse('a network configuration must be a JSON object');
   return value;
@@ -78,7 +78,7 @@ function listOf(config: Record<string, unknown>, refuse: Refusal, name: string |
   const given = config.name ?? name;
   if (typeof given !== 'string' || given === '') throw refuse('the network has no name');
   if (!nameForm.test(given))
-    throw refuse(`${JSON.stringify(given)} is not a name for a network: use letters, digits, "_", "." and "-"`);
+    throw refuse(`invalid network name ${JSON.stringify(given)}: use letters, digits, "_", "." and "-"`);
   return {
     name: given,
     versions: versionsOf(config, refuse),
@@ -102,11 +102,11 @@ function versionsOf({ cniVersion, cniVersions: listed }: Record<string, unknown>
 }
 
 function plugin(value: unknown, refuse: Refusal): PluginConfig {
-  if (!isObject(value)) throw refuse('each of the plugins must be an object');
+  if (!isObject(value)) throw refuse('each plugin must be an object');
   const { type, capabilities, ipam } = value;
   if (typeof type !== 'string' || type === '') throw refuse('a plugin has no type');
-  if (!typeForm.test(type)) throw refuse(`${JSON.stringify(type)} is not the type of a plugin: it is the name of its program`);
-  if (!isObject(capabilities ?? {})) throw refuse(`capabilities of the plugin ${type} must be an object`);
-  if (!isObject(ipam ?? {})) throw refuse(`ipam of the plugin ${type} must be an object`);
+  if (!typeForm.test(type)) throw refuse(`invalid plugin type ${JSON.stringify(type)}: it must be the file name of the plugin binary`);
+  if (!isObject(capabilities ?? {})) throw refuse(`capabilities of plugin ${type} must be an object`);
+  if (!isObject(ipam ?? {})) throw refuse(`ipam of plugin ${type} must be an object`);
   return value as PluginConfig;
 }

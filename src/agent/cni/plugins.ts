@@ -52,8 +52,8 @@ async function findPlugin(type: string, folders: readonly string[]): Promise<str
 export async function pluginProgram(type: string, folders: readonly string[]): Promise<string> {
   const program = await findPlugin(type, folders);
   if (program !== undefined) return program;
-  const message = `this machine has no CNI plugin ${type} in ${folders.join(' or ')}`;
-  throw new AgentError('Network', `${message}; most are in Debian's package containernetworking-plugins`, {
+  const message = `CNI plugin ${type} not found in ${folders.join(' or ')} on this node`;
+  throw new AgentError('Network', `${message}; most plugins are in the Debian package containernetworking-plugins`, {
     type,
     ...about({ type: 'network-plugin-missing', plugin: type }),
   });
@@ -125,16 +125,16 @@ export class Plugins {
         .filter((part) => typeof part === 'string' && part !== '')
         .join('; ')
         // How the plugin `dhcp` says it.
-        .replace('no more tries', 'no DHCP server has answered');
+        .replace('no more tries', 'no response from a DHCP server');
       throw failed(
         words ||
           stderr.trim().slice(-500) ||
           stdout.trim().slice(-500) ||
-          (killer ? `it was ended by ${killer}` : `exit code ${exitCode}`),
+          (killer ? `killed by ${killer}` : `exit code ${exitCode}`),
         typeof code === 'number' ? code : undefined,
       );
     }
-    if (answer === undefined && stdout.trim() !== '') throw failed(`its answer is not JSON: ${stdout.trim().slice(0, 200)}`);
+    if (answer === undefined && stdout.trim() !== '') throw failed(`its output is not JSON: ${stdout.trim().slice(0, 200)}`);
     return answer;
   }
 

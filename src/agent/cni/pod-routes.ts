@@ -85,7 +85,7 @@ async function forEachFamily(
     if (gateway === undefined) continue;
     await use(family, gateway, async (lines) => {
       const { exitCode, stderr } = await ip(executor, netnsFile, [flagOf(family), '-batch', '-'], lines);
-      if (exitCode !== 0) throw new AgentError('Network', `the routes of the pod could not be set: ${stderr.trim()}`, { lines });
+      if (exitCode !== 0) throw new AgentError('Network', `failed to set the pod's routes: ${stderr.trim()}`, { lines });
     });
   }
 }

@@ -53,11 +53,11 @@ export function selectedNetworks({ metadata, spec }: Pod): SelectedNetwork[] {
   const text = metadata.annotations?.[networksAnnotation]?.trim();
   if (!text || spec?.hostNetwork) return [];
   const selections = /^[[{"]/.test(text) ? readList(text) : text.split(',').map(readShort);
-  if (selections.length > networksMax) throw wrong(`it names more than ${networksMax} networks`);
+  if (selections.length > networksMax) throw wrong(`it lists more than ${networksMax} networks`);
   const names = new Set(taken);
   const found = selections.map((selection, index): SelectedNetwork => {
     const selected = select(selection, metadata.namespace ?? 'default', `net${index + 1}`);
-    if (names.has(selected.interface)) throw wrong(`two interfaces would be called ${selected.interface}`);
+    if (names.has(selected.interface)) throw wrong(`duplicate interface name ${selected.interface}`);
     names.add(selected.interface);
     return selected;
   });
@@ -65,17 +65,17 @@ export function selectedNetworks({ metadata, spec }: Pod): SelectedNetwork[] {
   return found;
 }
 
-const wrong = (why: string) => new AgentError('Network', `the annotation ${networksAnnotation} is wrong: ${why}`);
+const wrong = (why: string) => new AgentError('Network', `invalid annotation ${networksAnnotation}: ${why}`);
 
 function readList(text: string): Selection[] {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw wrong(`not JSON: ${errorMessage(error)}`);
+    throw wrong(`invalid JSON: ${errorMessage(error)}`);
   }
   if (!Array.isArray(value) || value.some((one) => typeof one !== 'object' || one === null)) {
-    throw wrong('the JSON form is a list of objects, such as [{"name": "home"}]');
+    throw wrong('the JSON form must be a list of objects, such as [{"name": "home"}]');
   }
   return value as Selection[];
 }
@@ -95,13 +95,13 @@ function select(written: Selection, ownNamespace: string, ownInterface: string):
   const { 'infiniband-guid': infinibandGUID, 'cni-args': cniArgs, 'default-route': defaultRoute } = selection;
   for (const [what, value] of Object.entries({ name, namespace })) {
     if (typeof value !== 'string' || !objectName.test(value))
-      throw wrong(`${JSON.stringify(value ?? '')} is not the ${what} of a network`);
+      throw wrong(`${JSON.stringify(value ?? '')} is not a valid network ${what}`);
   }
   const shown = `network ${name}`;
   if (typeof wanted !== 'string' || !interfaceName.test(wanted))
-    throw wrong(`${JSON.stringify(wanted)} is not a name for an interface`);
+    throw wrong(`${JSON.stringify(wanted)} is not a valid interface name`);
   if (ips !== undefined && !isList(ips, isAddress))
-    throw wrong(`ips of ${shown} must be a list of addresses, such as ["192.168.1.50/24"]`);
+    throw wrong(`ips of ${shown} must be a list of IP addresses, such as ["192.168.1.50/24"]`);
   if (mac !== undefined && !(typeof mac === 'string' && macAddress.test(mac)))
     throw wrong(`mac of ${shown} is not a MAC address`);
   if (portMappings !== undefined && !isList(portMappings, isPortMapping)) {
@@ -112,7 +112,7 @@ function select(written: Selection, ownNamespace: string, ownInterface: string):
   if (defaultRoute !== undefined && !isList(defaultRoute, isGateway))
     throw wrong(`default-route of ${shown} must be a list of gateways`);
   if (defaultRoute && new Set(defaultRoute.map(familyOf)).size < defaultRoute.length) {
-    throw wrong(`default-route of ${shown} can have one gateway of each address family`);
+    throw wrong(`default-route of ${shown} can have only one gateway per IP family`);
   }
   const given = { ips, mac, portMappings: portMappings?.map(withProtocol), bandwidth, infinibandGUID };
   return {

@@ -61,8 +61,8 @@ export async function chooseRuntime(place: RuntimePlace): Promise<ChosenRuntime>
   const left = await presentPods(dataDir);
   if (left.some(isDrained)) {
     const [now, next] = [former || builtIn, wanted || builtIn];
-    const cure = `kubectl drain ${nodeName} --ignore-daemonsets --delete-emptydir-data, then restart Kontiki on this machine`;
-    return { ...(await open(place, former)), notice: `Pods are still run by ${now}, not yet by ${next}: ${cure}` };
+    const cure = `kubectl drain ${nodeName} --ignore-daemonsets --delete-emptydir-data, then restart Kontiki on this node`;
+    return { ...(await open(place, former)), notice: `Pods still run on ${now}; to switch to ${next}: ${cure}` };
   }
   try {
     await retire(place, former, left);
@@ -70,8 +70,8 @@ export async function chooseRuntime(place: RuntimePlace): Promise<ChosenRuntime>
     if (!isAgentError(error, 'RuntimeAway')) throw error;
     // After a drain it may be gone already, with nothing of ours.
     if (left.length > 0) {
-      const cure = `start it, then restart Kontiki; if it is gone for good, delete ${file} instead`;
-      return { ...(await open(place, former)), notice: `Containers are left in ${former}, which does not answer: ${cure}` };
+      const cure = `start it, then restart Kontiki; if it was uninstalled, delete ${file} instead`;
+      return { ...(await open(place, former)), notice: `Containers remain in the runtime at ${former}, which is unreachable: ${cure}` };
     }
   }
   await writeAtomic(file, wanted);

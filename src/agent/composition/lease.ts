@@ -24,7 +24,7 @@ export function composeLease(basis: Basis, { node }: MachineParts, { announcemen
     if (!leaseGuard) return;
     leaseGuard
       .keep()
-      .catch((error) => logger.warn({ error }, 'the process that stops pods when this agent is gone does not run; trying again'));
+      .catch((error) => logger.warn({ error }, 'failed to start the lease guard, which fences pods if the agent dies; retrying'));
     aligned.setTimer(guardLookMs, () => signal.aborted || keepLeaseGuard());
   };
   const regained = () => {

@@ -110,12 +110,12 @@ async function processorLedger({ options, cgroups }: Basis, tellPeople: MachineP
   if (options.cpuManager !== 'static') return undefined;
   const usable = cgroups.usableProcessors();
   if (usable !== undefined) return new ProcessorLedger(await readProcessors(usable), options.systemReserved.cpuMilli);
-  tellPeople('NoExclusiveCPUs', 'agent.cpuManager is static, but the kernel of this machine has no cpuset controller for it');
+  tellPeople('NoExclusiveCPUs', "agent.cpuManager is static, but this node's kernel has no cpuset cgroup controller");
   return undefined;
 }
 
 function exitWatchLost(error: unknown): string {
   const setting = exhaustedSetting(error);
-  const why = setting ? `root has used up ${setting}; raise it with sysctl` : errorMessage(error);
-  return `Containers that end are noticed late, and out-of-memory kills may be reported as plain errors: ${why}`;
+  const why = setting ? `root has reached the limit ${setting}; raise it with sysctl` : errorMessage(error);
+  return `Container exits are detected late, and OOM kills may be reported as ordinary errors: ${why}`;
 }

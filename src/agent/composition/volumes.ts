@@ -63,7 +63,7 @@ export function composeVolumes(
       onYield: ({ handle, record }) =>
         tellPeople(
           'VolumeTrashErased',
-          `The disk is short of space: erased the deleted volume ${record?.claim ?? handle} from the trash`,
+          `Low disk space: purged deleted volume ${record?.claim ?? handle} from the trash`,
         ),
     },
     clock,

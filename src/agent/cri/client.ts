@@ -33,7 +33,7 @@ export class CriClient {
       if (!isGrpcError(error, 'Unavailable', 'Unimplemented') && !(name === 'Version' && isGrpcError(error))) throw error;
       const why = String(error.fields.description);
       const fields = { name, ...about({ type: 'runtime-away', endpoint: this.endpoint }) };
-      throw new AgentError('RuntimeAway', `the container runtime at ${this.endpoint} does not answer: ${why}`, fields, error);
+      throw new AgentError('RuntimeAway', `the container runtime at ${this.endpoint} is unreachable: ${why}`, fields, error);
     }
   }
 }

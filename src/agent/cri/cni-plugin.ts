@@ -60,7 +60,7 @@ export async function connectPod(
   { podUid, netns, device }: PluginRequest,
   pod: Pod | undefined,
 ): Promise<object> {
-  if (!pod) throw new AgentError('Network', `no pod of this machine has the uid ${podUid}`, { podUid });
+  if (!pod) throw new AgentError('Network', `no pod with UID ${podUid} on this node`, { podUid });
   const paths = podPaths(dataDir, podUid);
   await mkdir(dirname(paths.netns), { recursive: true, mode: 0o700 });
   // A link does not keep the namespace when the runtime removes it.

@@ -36,8 +36,8 @@ export function containerConfig(options: CreateOptions, context: TranslationCont
   const { pod, container, spec, image } = options;
   const { process: program, linux } = spec;
   const resources = linux.resources as OciResources;
-  if (spec.hooks) throw refuse('hooks of devices need the built-in runtime');
-  if (linux.intelRdt) throw refuse('cache and memory bandwidth of devices (intelRdt) need the built-in runtime');
+  if (spec.hooks) throw refuse('device hooks require the built-in runtime');
+  if (linux.intelRdt) throw refuse('device cache and memory bandwidth allocation (intelRdt) requires the built-in runtime');
   const devices = (linux.devices ?? []) as HostDevice[];
   const privileged = container.securityContext?.privileged === true;
   return {

@@ -97,7 +97,7 @@ export class CriImages implements ImageStore {
         await this.#options.client.call('PullImage', request, { timeoutMs: pullMs, signal });
         await this.#images.refresh();
         const image = await this.find(name);
-        if (!image) throw new AgentError('ImagePull', `${name}: the container runtime has pulled it and does not have it`);
+        if (!image) throw new AgentError('ImagePull', `${name}: the container runtime reported a successful pull, but does not list the image`);
         await this.#marks.pulledBy(image.id, holdersOf(known), this.#marks.times(image.id).addedAtMs === 0);
         this.#marks.added(image.id, this.#options.clock.wallMs());
         return image;
@@ -190,7 +190,7 @@ export class CriImages implements ImageStore {
 
   #elsewhere(what: string): string {
     const { endpoint } = this.#options.client;
-    return `this machine's images belong to the container runtime at ${endpoint}: ${what} them there, with containerd by \`ctr -n k8s.io images ${what}\``;
+    return `images on this node are managed by the container runtime at ${endpoint}: ${what} them there (for containerd: \`ctr -n k8s.io images ${what}\`)`;
   }
 }
 

@@ -65,7 +65,7 @@ export class CriRuntime implements PodRuntime {
     if (spec?.hostUsers === false) return 'spec.hostUsers=false';
     if (spec?.volumes?.some(({ image }) => image)) return 'spec.volumes.image';
     if (mounts.some(({ recursiveReadOnly }) => recursiveReadOnly === 'Enabled'))
-      return 'recursiveReadOnly=Enabled of a volume mount';
+      return 'recursiveReadOnly=Enabled on a volume mount';
     return undefined;
   }
 
@@ -113,7 +113,7 @@ export class CriRuntime implements PodRuntime {
     }
     client.call('StopContainer', { containerId: id, timeout: stopSeconds }, { timeoutMs: 2 ** 31 - 1 }).then(
       () => watch.ended(id),
-      (error: unknown) => logger.debug({ error, id }, 'a container was not stopped by its signal'),
+      (error: unknown) => logger.debug({ error, id }, 'failed to stop a container with its stop signal'),
     );
   }
 

@@ -59,8 +59,8 @@ export class ImageList implements KeptRecords {
 
   /** The runtime's call for that removes the whole image. */
   removeName(name: string): Promise<void> {
-    const why = 'the container runtime removes an image only with all its names: give its id';
-    return Promise.reject(new AgentError('ImageInUse', `${name} is one of several names, and ${why}`));
+    const why = 'the container runtime can only remove an image with all its tags: specify the image ID';
+    return Promise.reject(new AgentError('ImageInUse', `${name} is one of several tags, and ${why}`));
   }
 
   async remove(id: string): Promise<void> {

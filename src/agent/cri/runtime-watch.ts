@@ -123,7 +123,7 @@ export class RuntimeWatch {
     this.#problem = problem;
     if (why === before) return;
     const { logger, client } = this.#options;
-    if (why === undefined) logger.info({ endpoint: client.endpoint }, 'the container runtime answers');
+    if (why === undefined) logger.info({ endpoint: client.endpoint }, 'the container runtime is ready');
     else logger.warn({}, why);
     this.#onChange();
   }

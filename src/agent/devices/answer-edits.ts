@@ -18,7 +18,7 @@ export async function answerEdits(answer: DeviceAnswer, onMachine: (path: string
   );
   const binds = mounts.map(async ({ hostPath = '', containerPath = hostPath, readOnly = false }) => {
     if (!hostPath.startsWith('/') || !containerPath.startsWith('/'))
-      throw new AgentError('Device', `a mount from "${hostPath}" to "${containerPath}" has no absolute paths`);
+      throw new AgentError('Device', `invalid mount from "${hostPath}" to "${containerPath}": both paths must be absolute`);
     const source = onMachine(hostPath);
     await ensure(source);
     return bindMount(source, containerPath, { readOnly });

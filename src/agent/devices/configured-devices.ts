@@ -88,7 +88,7 @@ export class ConfiguredDevices implements DeviceSource {
 
   /** Why one of the devices is not there. */
   problemOf(ids: readonly string[]): string | undefined {
-    const problems = ids.map((id) => (this.#known.has(id) ? this.#known.get(id)?.problem : `${id} is not configured any more`));
+    const problems = ids.map((id) => (this.#known.has(id) ? this.#known.get(id)?.problem : `${id} is no longer configured`));
     return problems.find((problem) => problem !== undefined);
   }
 

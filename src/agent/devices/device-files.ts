@@ -16,7 +16,7 @@ export interface DevicePath {
 export async function deviceFiles({ hostPath, containerPath, permissions }: DevicePath): Promise<DeviceNode[]> {
   const nodes = await readDeviceNodes(hostPath, containerPath || hostPath, permissions || 'rwm');
   if (nodes.length > 0) return nodes;
-  throw new AgentError('Device', `${hostPath} ${existsSync(hostPath) ? 'is no device' : 'is not there'}`);
+  throw new AgentError('Device', `${hostPath} ${existsSync(hostPath) ? 'is not a device' : 'does not exist'}`);
 }
 
 /** Tells whether a device is still the same: the kernel may give a stick that was pulled out another number. */

@@ -103,7 +103,7 @@ export class DeviceManager {
         () => this.#users?.processors() ?? [],
       );
     } catch (error) {
-      this.#options.warn('DevicePluginsUnavailable', `no device plugin can register: ${errorMessage(error)}`);
+      this.#options.warn('DevicePluginsUnavailable', `device plugin registration is unavailable: ${errorMessage(error)}`);
     }
   }
 
@@ -288,12 +288,12 @@ export class DeviceManager {
     if (given.ids.some((id) => !devices?.get(id)?.healthy))
       return { container, message: this.#complaint(podUid, container, resource), isGone: true };
     if (given.files === undefined || given.files === this.#configured.identityOf(given.ids)) return undefined;
-    return { container, message: `${resource}: ${given.ids.join(', ')} was plugged in again`, isGone: false };
+    return { container, message: `${resource}: ${given.ids.join(', ')} was reconnected`, isGone: false };
   }
 
   #complaint(podUid: string, container: string, resource: string): string {
     const { ids = [] } = this.stock.heldBy(podUid)[container]?.[resource] ?? {};
     const problem = this.#configured.has(resource) ? this.#configured.problemOf(ids) : undefined;
-    return `${resource}: ${problem ?? `${ids.join(', ') || 'no device'} does not work, and no other one is free`}`;
+    return `${resource}: ${problem ?? `${ids.join(', ') || 'the device'} is unhealthy, and no other device is available`}`;
   }
 }

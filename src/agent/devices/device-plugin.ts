@@ -65,7 +65,7 @@ export class DevicePlugin implements DeviceSource {
       return answer.containerResponses?.[0]?.deviceIDs;
     } catch (error) {
       const { resource, logger } = this.#place;
-      logger.warn({ resource, error }, 'a device plugin has not told which devices it prefers; any are taken');
+      logger.warn({ resource, error }, 'GetPreferredAllocation failed; allocating any available devices');
       return undefined;
     }
   }
@@ -76,7 +76,7 @@ export class DevicePlugin implements DeviceSource {
       timeoutMs: allocateMs,
       signal,
     });
-    if (containerResponses.length !== 1) throw this.#complaint(`${containerResponses.length} answers for one container`);
+    if (containerResponses.length !== 1) throw this.#complaint(`${containerResponses.length} responses for one container`);
     return containerResponses[0]!;
   }
 
@@ -101,7 +101,7 @@ export class DevicePlugin implements DeviceSource {
   }
 
   #complaint(what: string, cause?: unknown): AgentError {
-    return new AgentError('Device', `the device plugin of ${this.#place.resource}: ${what}`, {}, cause);
+    return new AgentError('Device', `device plugin for ${this.#place.resource}: ${what}`, {}, cause);
   }
 }
 

@@ -82,13 +82,13 @@ export class DevicePlugins {
   /** GrpcError 'InvalidArgument' when the request cannot be followed, in the words of a kubelet. */
   #asked({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
     const refuse = (why: string) => {
-      this.#options.warn('DevicePluginRefused', `a device plugin (${endpoint || 'no endpoint'}) was refused: ${why}`);
+      this.#options.warn('DevicePluginRefused', `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`);
       return new GrpcError('InvalidArgument', why);
     };
     if (version !== pluginVersion)
       throw refuse(`requested API version "${version}" is not supported by kubelet. Supported version is "${pluginVersion}"`);
     if (endpoint === '' || basename(endpoint) !== endpoint)
-      throw refuse(`the endpoint "${endpoint}" is not the name of a socket`);
+      throw refuse(`endpoint "${endpoint}" is not a valid socket name`);
     this.register(resourceName, join(this.#options.folder, endpoint), options);
     return {};
   }
@@ -124,10 +124,10 @@ export class DevicePlugins {
     while (!signal.aborted) {
       try {
         await plugin.follow((devices) => this.#told(resource, entry, devices), signal);
-        logger.info({ resource }, 'a device plugin has ended its list of devices');
+        logger.info({ resource }, 'device plugin closed its ListAndWatch stream');
       } catch (error) {
         if (signal.aborted) return;
-        logger.info({ resource, why: errorMessage(error) }, 'a device plugin does not answer');
+        logger.info({ resource, why: errorMessage(error) }, 'device plugin is unreachable');
       }
       this.#await(resource, entry);
       await delay(clock, retryMs, signal).catch(() => undefined);
@@ -145,7 +145,7 @@ export class DevicePlugins {
     if (entry.away.length > 0) return;
     const { clock, onDevices, warn } = this.#options;
     const unhealthy = () => {
-      const why = `the device plugin of ${resource} has not told its devices for ${restartMs / 1000} s`;
+      const why = `the device plugin for ${resource} has not reported its devices for ${restartMs / 1000} s`;
       warn('DevicePluginAway', `${why}; new pods that need them wait until it does`);
       onDevices(
         resource,

@@ -24,7 +24,7 @@ export class KnownDevices {
     this.#logger = logger;
     this.#writes = new GatheredWrites({
       write: () => writeReplacing(this.#file, JSON.stringify(this.#devices)),
-      onError: (error) => logger.warn({ error }, 'the known devices could not be written; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to write the device checkpoint; retrying'),
       retry: (again) => void clock.setTimer(retryMs, again),
     });
   }
@@ -34,7 +34,7 @@ export class KnownDevices {
     try {
       return text ? (JSON.parse(text) as Devices) : {};
     } catch (error) {
-      this.#logger.warn({ error }, 'the file of known devices cannot be read; plugins tell them again');
+      this.#logger.warn({ error }, 'failed to read the device checkpoint; waiting for device plugins to report their devices');
       return {};
     }
   }

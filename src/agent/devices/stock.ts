@@ -118,7 +118,7 @@ export class Stock {
     const allowed = new Set([...kept, ...reusable, ...free]);
     const wrong = ids.find((id) => !allowed.has(id));
     const holder = this.#holders.get(pod.metadata.uid!);
-    if (wrong !== undefined || !holder) throw new Error(`${resource} ${wrong} is not free for ${pod.metadata.name}`);
+    if (wrong !== undefined || !holder) throw new Error(`${resource} ${wrong} is not available for ${pod.metadata.name}`);
     holder.devices ??= {};
     holder.devices[container.name] = { ...holder.devices[container.name], [resource]: { ids: [...ids] } };
   }

@@ -106,8 +106,8 @@ export class ClusterDns {
         const { logger, warn } = this.#options;
         const message = errorMessage(error);
         if (message === this.#problem) return;
-        logger.warn({ error }, 'the cluster DNS failed; trying again');
-        warn(`Pods of this machine cannot resolve names: ${message}`);
+        logger.warn({ error }, 'cluster DNS failed; retrying');
+        warn(`Pods on this node cannot resolve DNS names: ${message}`);
         this.#problem = message;
       }
     });
@@ -132,7 +132,7 @@ export class ClusterDns {
       this.#places = places;
     };
     if (await this.#process.keep(process.execPath, [...nodeFlags, entry, options], versionOf(entry), lead)) {
-      logger.info({ addresses }, 'the cluster DNS answers');
+      logger.info({ addresses }, 'cluster DNS is serving');
     }
   }
 }

@@ -70,7 +70,7 @@ async function main(options: DnsOptions): Promise<void> {
   });
   const servers = addresses.map((address) => new DnsServer({ address, resolver, metrics, logger }));
   process.on('SIGTERM', () => {
-    stopping.abort(new Error('another follows'));
+    stopping.abort(new Error('the DNS process is stopping'));
     for (const server of servers) server.close();
     process.exit(0);
   });

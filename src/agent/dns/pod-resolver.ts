@@ -69,10 +69,10 @@ export function resolverOf(
 function withoutServers({ path, text }: ResolverFile): string {
   const servers = serversIn(text);
   const why = servers.length
-    ? `the DNS servers in the machine's ${path} cannot be reached from pods: ${servers.join(', ')}`
-    : `the machine's ${path} names no DNS server`;
-  const cure = "name a file with servers that pods can reach as agent.resolvConf in the machine's configuration";
-  return `The pod cannot resolve names: ${why}. ${fixText([cure, 'set dnsConfig.nameservers of the pod'])}`;
+    ? `the nameservers in the host's ${path} are unreachable from pods: ${servers.join(', ')}`
+    : `the host's ${path} lists no nameserver`;
+  const cure = 'set agent.resolvConf in the node configuration to a file with nameservers that pods can reach';
+  return `The pod cannot resolve DNS names: ${why}. ${fixText([cure, 'set dnsConfig.nameservers in the pod spec'])}`;
 }
 
 /** ClusterFirst does not apply to pods on the host network. */

@@ -44,7 +44,7 @@ export class DnsServer {
       this.#udp.once('error', reject);
       this.#udp.bind({ address, port }, () => {
         this.#udp.off('error', reject);
-        this.#udp.on('error', (error) => this.#options.logger.warn({ error }, 'an answer could not be sent'));
+        this.#udp.on('error', (error) => this.#options.logger.warn({ error }, 'failed to send a DNS response'));
         resolve();
       });
     });
@@ -69,7 +69,7 @@ export class DnsServer {
       metrics.answered(answer, tcp ? 'tcp' : 'udp', performance.now() - startMs);
     };
     // Sending to a client with port 0 fails immediately, which must not end the process.
-    const failed = (error: unknown) => logger.warn({ error }, 'a DNS query could not be answered');
+    const failed = (error: unknown) => logger.warn({ error }, 'failed to answer a DNS query');
     try {
       const answer = resolver.answer(query, { tcp });
       if (answer instanceof Promise) answer.then(answered).catch(failed);

@@ -52,7 +52,7 @@ export class DiskMeter {
       if (!isAgentError(error, 'CommandFailed') && !isExecutorAway(error)) throw error;
       this.#options.logger.warn(
         { folders: folders.length, error: errorMessage(error) },
-        'the disk usage of folders could not be measured',
+        'failed to measure the disk usage of directories',
       );
       return undefined;
     }

@@ -81,7 +81,7 @@ export class PressureRelief {
       clock,
       intervalMs: settings.lookIntervalMs,
       run: (signal) => this.#look(signal),
-      onError: (error) => logger.error({ error }, 'the free resources of this machine could not be measured'),
+      onError: (error) => logger.error({ error }, 'failed to measure the available resources of this node'),
     });
   }
 
@@ -118,7 +118,7 @@ export class PressureRelief {
   /** A measurement counts only if the trash had nothing to give up after it. The loop ends at the latest when the trash is empty. */
   async #measure(): Promise<Observations> {
     const { readSignals, yieldTrash, logger } = this.#options;
-    const onError = (error: unknown) => logger.warn({ error }, 'the volume trash could not free disk space');
+    const onError = (error: unknown) => logger.warn({ error }, 'failed to reclaim disk space from the volume trash');
     for (;;) {
       const seen = await readSignals();
       if (!(await yieldTrash?.().catch(onError))) return seen;
@@ -170,7 +170,7 @@ export class PressureRelief {
       await this.#gone(candidate.each, graceSeconds, signal);
       return;
     }
-    logger.warn({ signal: due.signal }, 'no pod is left that could be evicted');
+    logger.warn({ signal: due.signal }, 'no pods left to evict');
   }
 
   async #gone({ ended }: EvictablePod, graceSeconds: number, signal: AbortSignal): Promise<void> {

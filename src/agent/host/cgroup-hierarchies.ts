@@ -138,7 +138,7 @@ export async function removeCgroup(folder: string, clock: Clock): Promise<void> 
       if (errorCode(error) !== 'EBUSY') throw error;
       if (tries === busyTries) {
         const processes = (await readFile(join(folder, 'cgroup.procs'), 'utf8')).trim().split('\n').filter(Boolean);
-        throw new AgentError('Cgroup', `${folder}: processes still live in it`, { folder, processes }, error);
+        throw new AgentError('Cgroup', `${folder}: the cgroup still has processes`, { folder, processes }, error);
       }
     }
     await delay(clock, busyWaitMs);

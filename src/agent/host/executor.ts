@@ -112,7 +112,7 @@ class ExecutorClient implements WatchedExecutor {
     // A request that cannot be sent means that the process is ending; its exit settles the job.
     child.stdin.on('error', () => {});
     // Starting or killing failed; 'exit' reports the rest.
-    child.on('error', (error) => this.#logger.warn({ error }, 'executor process'));
+    child.on('error', (error) => this.#logger.warn({ error }, 'executor process error'));
     // Only after its last messages are read is it known which commands it had started.
     const read = new Promise<void>((resolve) => child.stdout.once('close', resolve));
     const exited = new Promise<void>((resolve) => {
@@ -129,7 +129,7 @@ class ExecutorClient implements WatchedExecutor {
       child.once('error', (error) => {
         // There is no 'exit' event for a process that never started.
         if (child.pid === undefined) this.#lost(child, error.message);
-        reject(new AgentError('ExecutorLost', `the executor process did not start: ${error.message}`, {}, error));
+        reject(new AgentError('ExecutorLost', `failed to start the executor process: ${error.message}`, {}, error));
       });
     });
     return spawned.then(() => this.#prepared(child));
@@ -149,7 +149,7 @@ class ExecutorClient implements WatchedExecutor {
           `${command} ${args[0] ?? ''}`.trimEnd(),
         );
         const fields = { pid: child.pid, state: describeProcess(child.pid), commands };
-        this.#logger.error(fields, `the executor process has not answered for ${watch.silentMs / 1000} s and is killed`);
+        this.#logger.error(fields, `the executor process has not responded for ${watch.silentMs / 1000} s; killing it`);
         child.kill('SIGKILL');
       },
     });
@@ -189,7 +189,7 @@ class ExecutorClient implements WatchedExecutor {
       signal?.throwIfAborted();
       const details = { command, args, exitCode: ended.exitCode, stderr: ended.stderr };
       if (ended.timedOut) {
-        const why = `did not end within ${timeoutMs} ms`;
+        const why = `timed out after ${timeoutMs} ms`;
         throw new AgentError('CommandFailed', `${command}: ${why}`, { ...details, why, timeoutMs });
       }
       return { exitCode: ended.exitCode, signal: ended.signal, stdout: ended.stdout, stderr: ended.stderr };
@@ -242,7 +242,7 @@ class ExecutorClient implements WatchedExecutor {
   #submit(job: Job): Promise<Ended | Detached> {
     if (this.#closed) throw new AgentError('ExecutorLost', 'the executor is closed');
     if (!this.#queue.push(job)) {
-      throw new AgentError('ExecutorBusy', `${this.#queue.size} commands wait already`, { command: job.request.command });
+      throw new AgentError('ExecutorBusy', `the executor queue is full: ${this.#queue.size} commands are waiting`, { command: job.request.command });
     }
     this.#pump();
     return job.answer.promise;
@@ -303,16 +303,16 @@ class ExecutorClient implements WatchedExecutor {
     this.#jobs.clear();
     for (const job of jobs) {
       if (job.pid !== undefined) killGroup(job.pid);
-      this.#settle(job, new AgentError('ExecutorLost', `the executor process ended (${why})`, { command: job.request.command }));
+      this.#settle(job, new AgentError('ExecutorLost', `the executor process exited (${why})`, { command: job.request.command }));
     }
     if (this.#closed) return;
-    this.#logger.warn({ why, commands: jobs.length }, 'executor process ended; starting another');
+    this.#logger.warn({ why, commands: jobs.length }, 'executor process exited; restarting it');
     const waitMs = Math.max(0, this.#startedMs + restartIntervalMs - performance.now());
     this.#restartTimer = setTimeout(() => this.#restart(), waitMs);
   }
 
   #restart(): void {
-    this.start().catch((error) => this.#logger.error({ error }, 'executor process did not start'));
+    this.start().catch((error) => this.#logger.error({ error }, 'failed to start the executor process'));
   }
 }
 

@@ -62,7 +62,7 @@ export async function readPlace(place: FileHandle, { name, bytesMax, onlyEnd = f
   const refuse = (why: string, cause?: unknown) => new AgentError('ContainerConfig', `file ${name} ${why}`, {}, cause);
   const found = await place.stat();
   if (!found.isFile()) throw refuse(`is ${kindOf(found)}, not a regular file`);
-  if (found.size > bytesMax && !onlyEnd) throw refuse(`has more than ${bytesMax} bytes`);
+  if (found.size > bytesMax && !onlyEnd) throw refuse(`is larger than ${bytesMax} bytes`);
   await using file = await openFile(place).catch((error: unknown) => {
     throw refuse(`cannot be opened: ${errorCode(error)}`, error);
   });
@@ -78,5 +78,5 @@ export async function readPlace(place: FileHandle, { name, bytesMax, onlyEnd = f
 function kindOf(found: Stats): string {
   if (found.isFIFO()) return 'a named pipe';
   if (found.isSocket()) return 'a socket';
-  return found.isDirectory() ? 'a folder' : 'a device';
+  return found.isDirectory() ? 'a directory' : 'a device';
 }

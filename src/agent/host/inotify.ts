@@ -25,8 +25,8 @@ export async function raiseInotifyInstances(podsMax: number, logger: Logger, fil
     const before = Number(await readFile(file, 'utf8'));
     if (before >= wanted) return;
     await writeFile(file, String(wanted));
-    logger.info({ before, now: wanted }, 'fs.inotify.max_user_instances raised');
+    logger.info({ before, now: wanted }, 'raised fs.inotify.max_user_instances');
   } catch (error) {
-    logger.warn({ wanted }, `fs.inotify.max_user_instances cannot be raised: ${errorMessage(error)}`);
+    logger.warn({ wanted }, `failed to raise fs.inotify.max_user_instances: ${errorMessage(error)}`);
   }
 }

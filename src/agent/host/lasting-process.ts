@@ -69,7 +69,7 @@ export class LastingProcess {
     if (word !== 'ready' || start === undefined) {
       if (start !== undefined) await signalProcess({ pid, start }, 'SIGKILL');
       const why = word ? `: ${line.trim()}` : '';
-      throw new AgentError('CommandFailed', `${command} did not get ready${why}`, { command, args, pid });
+      throw new AgentError('CommandFailed', `${command} did not become ready${why}`, { command, args, pid });
     }
     const said = rest.join(' ');
     await this.#write({ pid, start, key, said });

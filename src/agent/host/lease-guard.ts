@@ -58,7 +58,7 @@ export class LeaseGuard {
     await letRunFirst(pid).catch((error: unknown) => {
       // The next look tries again.
       if (errorCode(error) === 'Early') this.#isFavoured = false;
-      else this.#options.logger.debug({ error }, 'the process that stops pods without a lease may not run before others');
+      else this.#options.logger.debug({ error }, 'failed to raise the scheduling priority of the lease guard');
     });
   }
 

@@ -47,7 +47,7 @@ const numbers = {
 
 /** AgentError 'Sandbox' on an unsupported architecture. */
 export function callNumbers(): NonNullable<typeof numbers> {
-  if (!numbers) throw new AgentError('Sandbox', `system calls are not known on ${process.arch}`);
+  if (!numbers) throw new AgentError('Sandbox', `unsupported architecture ${process.arch}: no system call table`);
   return numbers;
 }
 

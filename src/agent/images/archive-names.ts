@@ -9,7 +9,7 @@ import { formatReference, parseReference, repositoryName } from './reference.ts'
 export function archivedNames(said: readonly string[][], wanted: string | undefined, refuse: Refuse): string[][] {
   if (wanted === undefined) return said.map((names) => names.map((name) => ownName(name, refuse)));
   const reference = parseReference(wanted);
-  if (reference.digest !== undefined) throw refuse(`${wanted} has a digest; --name takes a repository, or one with a tag`);
+  if (reference.digest !== undefined) throw refuse(`${wanted} contains a digest; --name takes REPOSITORY or REPOSITORY:TAG`);
   const hasTag = /:[^/]*$/.test(wanted);
   const names = said.map((own) => {
     const tags = hasTag || own.length === 0 ? [reference.tag] : own.map(tagOf);
@@ -17,13 +17,13 @@ export function archivedNames(said: readonly string[][], wanted: string | undefi
   });
   const all = names.flat();
   const twice = all.find((name, at) => all.indexOf(name) !== at);
-  if (twice) throw refuse(`it holds ${said.length} images, and more than one would be named ${twice}`);
+  if (twice) throw refuse(`it contains ${said.length} images, and more than one would be named ${twice}`);
   return names;
 }
 
 function ownName(name: string, refuse: Refuse): string {
   if (!name.startsWith(':')) return formatReference(parseReference(name));
-  throw refuse(`it names an image only by the tag ${name.slice(1)}: add --name REPOSITORY`);
+  throw refuse(`an image has the tag ${name.slice(1)} but no repository: add --name REPOSITORY`);
 }
 
 function tagOf(name: string): string {

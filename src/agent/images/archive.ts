@@ -42,7 +42,7 @@ const imagesMax = 100;
 /** An import whose xz or bzip2 archive takes longer fails. */
 const decompressMs = 30 * 60_000;
 
-const refuse = (why: string, cause?: unknown) => new AgentError('ImageImport', `not a usable image archive: ${why}`, {}, cause);
+const refuse = (why: string, cause?: unknown) => new AgentError('ImageImport', `invalid image archive: ${why}`, {}, cause);
 
 /** Returns the file itself, or, if it is compressed, `plain` after decompressing into it. */
 export async function plainArchive(file: string, plain: string, executor: Executor, signal: AbortSignal): Promise<string> {
@@ -62,7 +62,7 @@ export async function plainArchive(file: string, plain: string, executor: Execut
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof AgentError) throw error;
-    throw refuse(`it cannot be decompressed: ${errorMessage(error)}`, error);
+    throw refuse(`decompression failed: ${errorMessage(error)}`, error);
   }
   return plain;
 }
@@ -76,9 +76,9 @@ async function decompressByProgram(name: 'xz' | 'bzip2', file: string, plain: st
   });
   if (exitCode === 127) {
     const program = name === 'xz' ? 'xz-utils' : name;
-    throw refuse(`it is compressed with ${name}, and this machine lacks the program for it (apt-get install ${program})`);
+    throw refuse(`it is compressed with ${name}, but the decompressor is not installed on this node (apt-get install ${program})`);
   }
-  if (exitCode !== 0) throw refuse(`it cannot be decompressed: ${stderr.trim()}`);
+  if (exitCode !== 0) throw refuse(`decompression failed: ${stderr.trim()}`);
 }
 
 /** The images in an uncompressed archive; `name` replaces their names. AgentError 'ImageImport' | 'InvalidImageName'. */
@@ -114,7 +114,7 @@ async function index(handle: FileHandle): Promise<Map<string, Place>> {
     if (!isMetadata) metadata.complete(header);
     const offsetBytes = at + blockBytes;
     at = offsetBytes + header.sizeBytes + paddingBytes(header.sizeBytes);
-    if (offsetBytes + header.sizeBytes > fileBytes) throw refuse('it is cut off');
+    if (offsetBytes + header.sizeBytes > fileBytes) throw refuse('it is truncated');
     if (isMetadata) {
       if (header.sizeBytes > metadataBytesMax) throw refuse('a header is too large');
       metadata.add(header, await bytesAt(handle, offsetBytes, header.sizeBytes));
@@ -132,7 +132,7 @@ async function index(handle: FileHandle): Promise<Map<string, Place>> {
 
 async function bytesAt(handle: FileHandle, offsetBytes: number, lengthBytes: number): Promise<Buffer> {
   const { buffer, bytesRead } = await handle.read(Buffer.alloc(lengthBytes), 0, lengthBytes, offsetBytes);
-  if (bytesRead < lengthBytes) throw refuse('it is cut off');
+  if (bytesRead < lengthBytes) throw refuse('it is truncated');
   return buffer;
 }
 
@@ -157,7 +157,7 @@ class Archive {
 
   async images(): Promise<ArchivedImage[]> {
     const images = this.#places.has('manifest.json') ? await this.#dockerImages() : await this.#ociImages();
-    if (images.length === 0) throw refuse('it holds no image');
+    if (images.length === 0) throw refuse('it contains no image');
     return images;
   }
 
@@ -168,7 +168,7 @@ class Archive {
     for (const entry of list.slice(0, imagesMax)) {
       const { Config: config, RepoTags: tags, Layers: listed } = entry as Record<string, unknown>;
       const layers = listOf(listed);
-      if (typeof config !== 'string' || !layers) throw refuse('manifest.json names no config or no layers');
+      if (typeof config !== 'string' || !layers) throw refuse('manifest.json has no config or no layers');
       const parsed = parseConfig(await this.#read(config, configBytesMax), layers.length, refuse);
       const references = (listOf(tags) ?? []).map(String);
       images.push({ ...parsed, references, layers: layers.map((layer) => this.#place(String(layer))) });
@@ -201,7 +201,7 @@ class Archive {
 
   async #blob({ digest }: Descriptor, bytesMax: number): Promise<Buffer> {
     const bytes = await this.#read(blobName(digest), bytesMax);
-    if (digestOf(bytes) !== digest) throw refuse(`${digest} has other content`);
+    if (digestOf(bytes) !== digest) throw refuse(`digest mismatch for ${digest}`);
     return bytes;
   }
 
@@ -214,7 +214,7 @@ class Archive {
   #place(name: string): { offsetBytes: number; lengthBytes: number } {
     let place = this.#places.get(clean(name));
     for (let links = 0; place && 'link' in place && links < 10; links++) place = this.#places.get(place.link);
-    if (!place || 'link' in place) throw refuse(`it lacks ${name}`);
+    if (!place || 'link' in place) throw refuse(`${name} is missing`);
     return place;
   }
 }
@@ -236,7 +236,7 @@ function nameOf({ annotations }: Descriptor): string | undefined {
 function entriesForUs(entries: readonly Descriptor[]): Descriptor[] {
   const runnable = machinePlatforms();
   const images = entries.filter(({ platform }) => platform !== unknownPlatform);
-  return [...Map.groupBy(images, nameOf)].flatMap(([name = 'an image without a name', named]) => {
+  return [...Map.groupBy(images, nameOf)].flatMap(([name = 'an unnamed image', named]) => {
     const platforms = new Set(named.flatMap(({ platform }) => platform ?? []));
     const best = runnable.find((platform) => platforms.has(platform));
     if (!best && platforms.size > 0) throw refuse(`${name}: ${noMatch(runnable, platforms)}`);

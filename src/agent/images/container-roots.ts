@@ -141,7 +141,7 @@ export class ContainerRoots {
 
   #containerFolder(containerId: string): string {
     if (!/^[\w][\w.-]{0,127}$/.test(containerId)) {
-      throw new AgentError('ContainerConfig', `not a container id: ${JSON.stringify(containerId)}`, { containerId });
+      throw new AgentError('ContainerConfig', `invalid container ID: ${JSON.stringify(containerId)}`, { containerId });
     }
     return join(this.#folder, 'containers', containerId);
   }

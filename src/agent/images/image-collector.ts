@@ -123,7 +123,7 @@ export class ImageCollector {
   /** One failure may be temporary, so only repeated ones are reported. */
   #onError(error: unknown): void {
     const { logger, warn } = this.#options;
-    logger.warn({ error }, 'collecting images failed');
+    logger.warn({ error }, 'image garbage collection failed');
     if (this.#failed) warn('ImageGCFailed', errorMessage(error));
     this.#failed = true;
   }

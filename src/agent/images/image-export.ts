@@ -32,16 +32,16 @@ interface Entry {
 /** The caller must keep the layers until the content has been read. AgentError 'ImageExport'. */
 export async function exportImage(image: ExportedImage, signal: AbortSignal): Promise<ImageExport> {
   const refuse = (why: string) =>
-    new AgentError('ImageExport', `image ${image.id} cannot be exported: ${why}`, { image: image.id });
+    new AgentError('ImageExport', `cannot export image ${image.id}: ${why}`, { image: image.id });
   const { config, diffIds } = image;
   if (!config || digestOf(config) !== image.id) {
-    throw refuse('its config is missing or damaged; remove the image, then pull or import it again');
+    throw refuse('its config is missing or corrupt; remove the image, then pull or import it again');
   }
   const sizes = new Map<string, number>();
   for (const diffId of new Set(diffIds)) {
     const { recipe } = image.layer(diffId);
     await access(recipe).catch(() => {
-      throw refuse(`the original of layer ${diffId} was not kept; remove the image, then pull or import it again`);
+      throw refuse(`the original blob of layer ${diffId} was not kept; remove the image, then pull or import it again`);
     });
     sizes.set(diffId, await recipeTarBytes(recipe, signal));
   }
@@ -93,7 +93,7 @@ async function* checked(
     yield part;
   }
   const found = `sha256:${hash.digest('hex')}`;
-  if (found !== digest) throw refuse(`layer ${digest} came out as ${found}: its files have been changed`);
+  if (found !== digest) throw refuse(`digest mismatch for layer ${digest} (got ${found}): its files were modified`);
 }
 
 function indexOf(manifest: Buffer, names: readonly string[]): unknown {

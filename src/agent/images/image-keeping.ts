@@ -87,7 +87,7 @@ export class ImageKeeping {
     const names = records.all().flatMap(({ id }) => records.referencesOf(id));
     const near = suggestName(reference, names);
     const hint = near === undefined ? '' : `; did you mean ${near}?`;
-    return new AgentError('ImageNotFound', `image ${reference} is not on this machine${hint}`, { reference });
+    return new AgentError('ImageNotFound', `image ${reference} not found on this node${hint}`, { reference });
   }
 
   remove(reference: string, force: boolean): Promise<ImageRemoval> {
@@ -173,7 +173,7 @@ export class ImageKeeping {
         if (id !== undefined) note(id, name);
       }
     }
-    for (const id of this.#claims.keys()) if (!byImage.has(id)) note(id, 'a pull, an export or a start under way');
+    for (const id of this.#claims.keys()) if (!byImage.has(id)) note(id, 'a pull, export or container start in progress');
     return byImage;
   }
 

@@ -62,7 +62,7 @@ export class ImageMarks {
     } catch (error) {
       // Any of them may have been pinned, and be the only copy.
       this.#marks.pins = [...(present ?? [])];
-      this.#logger.warn({ error }, 'the file with image pins is damaged, so every image is pinned: see kontiki image unpin');
+      this.#logger.warn({ error }, 'the image pin file is corrupt, so all images are treated as pinned: see kontiki image unpin');
     }
     if (!present) return;
     for (const known of [this.#marks.times, this.#marks.holders ?? {}]) {

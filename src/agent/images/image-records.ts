@@ -59,7 +59,7 @@ export class ImageRecords {
         const record = JSON.parse(text) as ImageRecord;
         this.#records.set(record.id, await this.#withVolumes(record));
       } catch (error) {
-        this.#logger.warn({ file, error }, 'dropped an image record that cannot be read');
+        this.#logger.warn({ file, error }, 'dropped an unreadable image record');
         await rm(file, { force: true });
       }
     }
@@ -67,7 +67,7 @@ export class ImageRecords {
     try {
       if (text !== undefined) this.#names = JSON.parse(text) as Names;
     } catch (error) {
-      this.#logger.warn({ error }, 'dropped the names of images, which cannot be read');
+      this.#logger.warn({ error }, 'dropped the unreadable index of image names');
     }
     for (const name of await readdir(join(this.#folder, 'configs'))) {
       const id = `sha256:${name.replace(/\.json(\.new)?$/, '')}`;
@@ -90,7 +90,7 @@ export class ImageRecords {
       const { config } = JSON.parse(await readFile(this.#configFile(record.id), 'utf8')) as { config?: unknown };
       return { ...record, config: { ...runConfigOf(config), ...record.config } };
     } catch (error) {
-      this.#logger.warn({ image: record.id, error }, 'the original config of an image cannot be read');
+      this.#logger.warn({ image: record.id, error }, 'failed to read the original config of an image');
       return record;
     }
   }

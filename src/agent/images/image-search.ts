@@ -135,7 +135,7 @@ export class ImageSearch {
     const { machines, clock } = this.#options;
     if (!machines) return registry.digest(tagOrDigestOf(reference), signal);
     const late = new AbortController();
-    const why = `${reference.domain} has not answered for ${registryPatienceMs / 1_000} s`;
+    const why = `${reference.domain} did not respond within ${registryPatienceMs / 1_000} s`;
     const timer = clock.setTimer(registryPatienceMs, () => late.abort(new AgentError('ImagePull', why, { isAway: true })));
     try {
       return await registry.digest(tagOrDigestOf(reference), AbortSignal.any([signal, late.signal]));

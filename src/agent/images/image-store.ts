@@ -112,7 +112,7 @@ class Store implements OwnImageStore {
     await this.#layers.open(known);
     for (const record of this.#records.all()) {
       if (record.diffIds.every((diffId) => this.#layers.has(diffId))) continue;
-      this.#options.logger.warn({ image: record.id }, 'dropped an image that lacks layers');
+      this.#options.logger.warn({ image: record.id }, 'dropped an image with missing layers');
       await this.#records.remove(record.id);
     }
     await this.#marks.open(new Set(this.#records.all().map(({ id }) => id)));
@@ -216,7 +216,7 @@ class Store implements OwnImageStore {
 
   async mountRoot(containerId: string, image: Image, options: RootOptions = {}): Promise<string> {
     const record = this.#records.get(image.id);
-    if (!record) throw new AgentError('ImageNotFound', `image ${image.id} is not on this machine`, { image: image.id });
+    if (!record) throw new AgentError('ImageNotFound', `image ${image.id} not found on this node`, { image: image.id });
     const { id, diffIds } = record;
     const release = this.#keeping.claim(id);
     const layers = distinctLayers(diffIds).map((diffId) => this.#layers.shortPath(diffId));

@@ -100,12 +100,12 @@ export async function chooseManifest(
   let documents = 0;
   const search = async (document: JsonObject, depth: number): Promise<JsonObject | undefined> => {
     if (!isIndex(document)) return document;
-    if (depth > indexDepthMax) throw refuse(`its indexes lie more than ${indexDepthMax} deep in each other`);
+    if (depth > indexDepthMax) throw refuse(`image indexes are nested more than ${indexDepthMax} levels deep`);
     const entries = parseIndex(document, refuse);
     for (const { platform } of entries) if (platform && platform !== unknownPlatform) seen.add(platform);
     const best = runnable.map((platform) => entries.find((entry) => entry.platform === platform)).find(Boolean);
     for (const entry of best ? [best] : entries.filter(({ platform }) => !platform)) {
-      if (++documents > documentsMax) throw refuse(`its indexes lead to more than ${documentsMax} documents`);
+      if (++documents > documentsMax) throw refuse(`image indexes reference more than ${documentsMax} manifests`);
       const found = await search(await read(entry), depth + 1);
       if (found) return found;
     }
@@ -118,13 +118,13 @@ export async function chooseManifest(
 
 /** Other runtimes say `no match for platform in manifest`. */
 export function noMatch([own]: readonly Platform[], found: Iterable<Platform>): string {
-  return `no match for platform ${own}; there is ${[...found].join(', ') || 'none'}`;
+  return `no match for platform ${own}; available: ${[...found].join(', ') || 'none'}`;
 }
 
 export function parseManifest(document: JsonObject, refuse: Refuse): Manifest {
-  if (document.schemaVersion === 1) throw refuse('the manifest has the old schema 1, which is not supported');
+  if (document.schemaVersion === 1) throw refuse('manifest schema version 1 is not supported');
   const layers = listOf(document.layers);
-  if (!layers || !document.config) throw refuse('the manifest names no config or no layers');
+  if (!layers || !document.config) throw refuse('the manifest has no config or no layers');
   if (layers.length > layersMax) throw refuse(`the image has ${layers.length} layers; at most ${layersMax} are supported`);
   return {
     config: parseDescriptor(document.config, refuse),
@@ -156,12 +156,12 @@ function parseDescriptor(value: unknown, refuse: Refuse): Descriptor {
 export function parseConfig(bytes: Uint8Array, layers: number | undefined, refuse: Refuse): ParsedConfig {
   const document = parseJson(bytes, 'the image config', refuse);
   const diffIds = listOf((document.rootfs as JsonObject | undefined)?.diff_ids);
-  if (!diffIds) throw refuse('the image config names no layers');
+  if (!diffIds) throw refuse('the image config lists no layers');
   for (const diffId of diffIds) {
     if (typeof diffId !== 'string' || !digestPattern.test(diffId)) throw refuse('the image config has a malformed digest');
   }
   if (diffIds.length !== (layers ?? diffIds.length))
-    throw refuse(`the image config names ${diffIds.length} layers, the manifest ${layers}`);
+    throw refuse(`the image config lists ${diffIds.length} layers, but the manifest lists ${layers}`);
   const platform = platformOf(document);
   const runnable = machinePlatforms();
   if (platform && !runnable.includes(platform)) throw refuse(noMatch(runnable, [platform]));

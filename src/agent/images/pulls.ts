@@ -180,7 +180,7 @@ export class Pulls {
             return { file, offsetBytes: 0, lengthBytes: sent.sizeBytes, release };
           }
           const layer = known?.manifest.layers[at];
-          if (!layer) throw new AgentError('ImagePull', `${name}: no other machine can send its layer ${diffIds[at]}`);
+          if (!layer) throw new AgentError('ImagePull', `${name}: layer ${diffIds[at]} is not available from any other node`);
           await registry.download(layer, file, fetchSignal, progress.bind(undefined, 'registry'));
           origin.fromRegistry = true;
           logger.debug({ layer: layer.digest, sizeBytes: layer.sizeBytes }, 'fetched a layer');

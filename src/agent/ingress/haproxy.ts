@@ -127,7 +127,7 @@ export class Haproxy {
   async metrics(): Promise<string> {
     if (!(await this.#process.isAlive())) return '';
     const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerPatienceMs });
-    request.on('timeout', () => request.destroy(new AgentError('CommandFailed', 'haproxy does not answer', { program })));
+    request.on('timeout', () => request.destroy(new AgentError('CommandFailed', 'haproxy is not responding', { program })));
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     return readAll(response);
   }
@@ -138,7 +138,7 @@ export class Haproxy {
     const untilMs = clock.monotonicMs() + answerPatienceMs;
     // It overhears signals while it reloads, and would keep the ports for ever.
     while ((await this.#process.isAlive()) && (await this.#info()) !== '') {
-      if (clock.monotonicMs() > untilMs) throw new AgentError('CommandFailed', 'haproxy does not leave its ports', { program });
+      if (clock.monotonicMs() > untilMs) throw new AgentError('CommandFailed', 'timed out waiting for haproxy to release its ports', { program });
       await this.#process.signal('SIGUSR1');
       await delay(clock, lookMs);
     }
@@ -154,7 +154,7 @@ export class Haproxy {
       const command = text.split('\n')[0];
       this.#options.logger.warn(
         { code: 'HaproxyRejectedUpdate', command, answer: answer.trim() },
-        'haproxy refused a change and reloads its configuration',
+        'haproxy rejected a runtime API command; reloading its configuration',
       );
       this.#state = undefined;
       return false;
@@ -187,7 +187,7 @@ export class Haproxy {
     this.#leaving.clear();
     this.#lent.clear();
     await writeReplacing(this.#keyFile, key);
-    logger.info({ backends: state.backends.size - spareBackends.length }, 'haproxy serves Ingresses');
+    logger.info({ backends: state.backends.size - spareBackends.length }, 'haproxy is serving Ingresses');
   }
 
   async #reload(state: HaproxyState, key: string): Promise<void> {
@@ -202,7 +202,7 @@ export class Haproxy {
     this.#reloadTookMs = clock.monotonicMs() - this.#reloadedMs;
     this.#leaving.clear();
     this.#lent.clear();
-    logger.debug({ backends: state.backends.size - spareBackends.length }, 'haproxy has reloaded its configuration');
+    logger.debug({ backends: state.backends.size - spareBackends.length }, 'haproxy reloaded its configuration');
   }
 
   /** Resolves when the process with this configuration answers. */
@@ -213,7 +213,7 @@ export class Haproxy {
       if ((await this.#info()).includes(key)) return;
       if (clock.monotonicMs() > untilMs || !(await this.#process.isAlive())) {
         const why = alertsIn(await readFile(this.#errorFile, 'utf8'));
-        throw new AgentError('CommandFailed', `haproxy does not start: ${why || 'it does not answer'}`, { program });
+        throw new AgentError('CommandFailed', `failed to start haproxy: ${why || 'it is not responding'}`, { program });
       }
       await delay(clock, lookMs);
     }
@@ -223,7 +223,7 @@ export class Haproxy {
   async #check(): Promise<void> {
     const file = join(this.settings.folder, configFile);
     const why = await complaintAbout(file, this.#options.executor);
-    if (why !== undefined) throw new AgentError('CommandFailed', `haproxy refuses its configuration: ${why}`, { program });
+    if (why !== undefined) throw new AgentError('CommandFailed', `haproxy rejected its configuration: ${why}`, { program });
   }
 
   /** Writes the complete configuration. */
@@ -267,7 +267,7 @@ export class Haproxy {
   async #ask(command: string): Promise<string> {
     const socket = connect(this.#options.socket);
     socket.setTimeout(answerPatienceMs, () =>
-      socket.destroy(new AgentError('CommandFailed', 'haproxy does not answer', { program })),
+      socket.destroy(new AgentError('CommandFailed', 'haproxy is not responding', { program })),
     );
     socket.write(`${command}\n`);
     return readAll(socket);

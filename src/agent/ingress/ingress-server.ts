@@ -199,8 +199,8 @@ export class IngressServer {
     const why = errorMessage(error);
     if (why === this.#warned) return;
     this.#warned = why;
-    this.#options.logger.warn({ error }, 'Ingresses are not served; trying again');
-    this.#options.warn('IngressNotServed', `This machine cannot apply the current Ingresses: ${why}`);
+    this.#options.logger.warn({ error }, 'failed to apply Ingresses; retrying');
+    this.#options.warn('IngressNotServed', `This node cannot apply the current Ingresses: ${why}`);
   }
 
   async #keep(): Promise<void> {
@@ -288,7 +288,7 @@ export class IngressServer {
     this.#options.ports.tell().catch((error) => {
       this.#options.logger.warn(
         { error, taken },
-        'the ports in use on this machine could not be reported in statuses; trying again',
+        "failed to report this node's port conflicts in resource statuses; retrying",
       );
       this.#options.clock.setTimer(portPauseMs, this.#onChange);
     });
@@ -297,7 +297,7 @@ export class IngressServer {
     if (told && told !== this.#toldPorts)
       this.#options.warn(
         'PortUnavailable',
-        `This machine does not serve Ingresses and Gateways at ports that others use: ${told}`,
+        `This node cannot serve Ingresses and Gateways on ports that are already in use: ${told}`,
       );
     this.#toldPorts = told;
     return ports.filter(({ port }) => usable.includes(port));

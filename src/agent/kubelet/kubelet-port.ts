@@ -74,7 +74,7 @@ export class KubeletPort {
     server.maxConnections = connectionsMax;
     server.keepAliveTimeout = keepAliveMs;
     server.on('request', (request, response) => void this.#serve(request, response));
-    server.on('tlsClientError', (error) => this.#options.logger.debug({ error }, 'a TLS handshake at the kubelet port failed'));
+    server.on('tlsClientError', (error) => this.#options.logger.debug({ error }, 'TLS handshake failed on the kubelet port'));
     server.on('error', (error) => this.#failed(error));
     server.on('listening', () => this.#became(undefined));
     this.#server = server;
@@ -101,8 +101,8 @@ export class KubeletPort {
     const taken = errorCode(error) === 'EADDRINUSE';
     this.#became(
       taken
-        ? `port ${port} is in use by another program, so this machine's metrics cannot be read there; to find it: ss -ltnp; to use another port, set agent.kubeletPort`
-        : `port ${port} cannot be listened on at ${address}: ${errorMessage(error)}`,
+        ? `port ${port} is in use by another process, so this node's metrics cannot be scraped there; to find the process: ss -ltnp; to use another port, set agent.kubeletPort`
+        : `cannot listen on port ${port} at ${address}: ${errorMessage(error)}`,
     );
     this.#retry = clock.setTimer(retryMs, () => this.#listen());
   }
@@ -136,8 +136,8 @@ export class KubeletPort {
       this.#options.answer(request, response);
     } catch (error) {
       if (error instanceof StatusError && error.code === 401) return void tell(response, 401, 'Unauthorized');
-      this.#options.logger.warn({ error }, 'the API did not say who may use the kubelet port');
-      tell(response, 503, `the API does not say who may do this: ${errorMessage(error)}`);
+      this.#options.logger.warn({ error }, 'failed to authorize a request on the kubelet port');
+      tell(response, 503, `failed to authorize the request with the API server: ${errorMessage(error)}`);
     }
   }
 
@@ -148,7 +148,7 @@ export class KubeletPort {
       clock,
       intervalMs: certificateKeptMs,
       run: async () => void ((await this.#reviews.mayUse(user, right)) || response.destroy()),
-      onError: (error) => logger.debug({ error }, 'the API did not say whether somebody may go on reading'),
+      onError: (error) => logger.debug({ error }, 'failed to re-authorize an open request on the kubelet port'),
     });
     look.start();
     response.once('close', () => void look.stop());

@@ -57,7 +57,7 @@ export class Bus {
       const user = Buffer.from(String(process.getuid?.() ?? 0)).toString('hex');
       socket.write(`\0AUTH EXTERNAL ${user}\r\n`);
       const [said] = (await once(socket, 'data', { signal: AbortSignal.timeout(answerMsMax) })) as [Buffer];
-      if (!said.toString().startsWith('OK ')) throw new KontikiError('BusRefused', `the bus answers ${said.toString().trim()}`);
+      if (!said.toString().startsWith('OK ')) throw new KontikiError('BusRefused', `D-Bus authentication failed: ${said.toString().trim()}`);
       socket.write('BEGIN\r\n');
     } catch (error) {
       socket.destroy();
@@ -68,7 +68,7 @@ export class Bus {
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
       for (const { reject } of made.#waiting.values())
-        reject(new KontikiError('BusClosed', 'the connection to the bus has ended'));
+        reject(new KontikiError('BusClosed', 'the D-Bus connection was closed'));
       made.#waiting.clear();
       onClose();
     });
@@ -83,12 +83,12 @@ export class Bus {
 
   /** Rejects with KontikiError 'BusCall', with the name of the `error` in its fields if there was an answer. */
   async call(call: BusCall): Promise<Value[]> {
-    if (this.#socket.destroyed) throw new KontikiError('BusClosed', 'the connection to the bus has ended');
+    if (this.#socket.destroyed) throw new KontikiError('BusClosed', 'the D-Bus connection was closed');
     const answer = Promise.withResolvers<Value[]>();
     const serial = ++this.#serial;
     this.#waiting.set(serial, answer);
     this.#socket.write(encodeCall(call, serial));
-    const timer = setTimeout(() => answer.reject(new KontikiError('BusCall', `no answer to ${call.member}`)), answerMsMax);
+    const timer = setTimeout(() => answer.reject(new KontikiError('BusCall', `D-Bus call ${call.member} timed out`)), answerMsMax);
     try {
       return await answer.promise;
     } finally {

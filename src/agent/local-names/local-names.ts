@@ -64,7 +64,7 @@ export class LocalNames {
     const { services, nodes, logger, retry } = options;
     this.#writes = new GatheredWrites({
       write: () => this.#write(),
-      onError: (error) => logger.warn({ error }, 'names that end in .local could not be announced; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to announce .local names over mDNS; retrying'),
       retry,
     });
     services.addIndex(namedIndex, (service) => (wishesName(service) ? [''] : []));
@@ -125,7 +125,7 @@ export class LocalNames {
     const { executor, nodeIp } = this.#options;
     const links = await new IpTool(executor).links();
     const link = linkTo(links, entry.named.addresses[0]!) ?? linkTo(links, nodeIp);
-    if (!link) throw new Error(`no device of this machine leads to ${entry.named.addresses.join(', ')}`);
+    if (!link) throw new Error(`no network interface on this node has a route to ${entry.named.addresses.join(', ')}`);
     this.#publisher ??= await (this.#options.publisher ?? this.#choose)(() => this.#gone());
     const publication = await this.#publisher.publish(entry.named, link, (state) => this.#take(entry, state));
     // It may have been refused at once.
@@ -138,7 +138,7 @@ export class LocalNames {
     // Most machines have no such names, and do without the memory.
     const { AvahiPublisher } = await import('./avahi.ts');
     const avahi = await AvahiPublisher.find(onGone);
-    logger.info({ by: avahi ? 'avahi' : 'built-in' }, 'names that end in .local are announced');
+    logger.info({ by: avahi ? 'avahi' : 'built-in' }, 'announcing .local names over mDNS');
     return avahi ?? new (await import('./multicast.ts')).MulticastPublisher({ clock, random, logger });
   };
 
@@ -154,15 +154,15 @@ export class LocalNames {
     const { clock, events, logger } = this.#options;
     const { name, addresses, about } = entry.named;
     if (state.type === 'announced') {
-      logger.info({ name, addresses }, 'a name is announced');
+      logger.info({ name, addresses }, 'announced an mDNS name');
       if (entry.isTold)
-        events.record(about, 'Normal', 'NameAnnounced', `${name} leads here now`, undefined, { type: 'name-free', name });
+        events.record(about, 'Normal', 'NameAnnounced', `Announced ${name} over mDNS`, undefined, { type: 'name-free', name });
       entry.isTold = false;
       entry.refusals = 0;
       return;
     }
     // Nothing of it is announced, so there is nobody to tell.
-    entry.publication?.end().catch((error: unknown) => logger.debug({ error, name }, 'a refused name could not be given back'));
+    entry.publication?.end().catch((error: unknown) => logger.debug({ error, name }, 'failed to withdraw a rejected mDNS name'));
     entry.publication = undefined;
     entry.again?.cancel();
     entry.again = clock.setTimer(againMs[Math.min(entry.refusals, againMs.length - 1)]!, () => {
@@ -173,9 +173,9 @@ export class LocalNames {
     if (entry.refusals <= toldFrom) return;
     entry.isTold = true;
     const { by } = state;
-    logger.warn({ name, by }, 'another device has a name that is wanted here');
+    logger.warn({ name, by }, 'mDNS name conflict: another host uses the name');
     const finding = { type: 'name-taken', name, ...(by && { by }) } as const;
-    const message = `${name} belongs to another device in the network${by ? ` (${by})` : ''}, which keeps it`;
+    const message = `mDNS name conflict: ${name} is already used by another host on the network${by ? ` (${by})` : ''}`;
     events.record(about, 'Warning', 'NameTaken', message, undefined, finding);
   }
 

@@ -55,7 +55,7 @@ export class MulticastPublisher implements Publisher {
     const sockets = new Map<Family, Socket>();
     const send = (packet: Packet, to?: Endpoint) => {
       const message = encode(packet);
-      const onError = (error: Error | null) => error && logger.debug({ error, device: link.ifname }, 'a name could not be told');
+      const onError = (error: Error | null) => error && logger.debug({ error, device: link.ifname }, 'failed to send an mDNS message');
       if (to) return sockets.get(familyOf(to.address.split('%')[0]!))?.send(message, to.port, to.address, onError);
       for (const [family, socket] of sockets) socket.send(message, mdnsPort, placeOf(family, link), onError);
     };
@@ -66,13 +66,13 @@ export class MulticastPublisher implements Publisher {
       );
       if (!own) continue;
       const socket = await openSocket(family, own.local, link);
-      socket.on('error', (error) => logger.warn({ error, device: link.ifname }, 'names are not answered for in this network'));
+      socket.on('error', (error) => logger.warn({ error, device: link.ifname }, 'cannot answer mDNS queries on this interface'));
       socket.on('message', (message, from) => {
         if (!isFrom(link, from.address)) return;
         try {
           responder.receive(decode(message), from);
         } catch (error) {
-          logger.debug({ error, from: from.address }, 'a message about names cannot be read');
+          logger.debug({ error, from: from.address }, 'failed to parse an mDNS message');
         }
       });
       sockets.set(family, socket);

@@ -23,7 +23,7 @@ export function socketRpc(socket: Socket, handlers: Record<string, (argument: ne
     },
   };
   const rpc = new ThreadRpc(port as unknown as MessagePort, handlers);
-  socket.once('close', () => rpc.close(new KontikiError(lost, 'the other process has closed the connection')));
+  socket.once('close', () => rpc.close(new KontikiError(lost, 'the peer process closed the connection')));
   return rpc;
 }
 

@@ -13,7 +13,7 @@ export class LinkEnded extends Error {
   readonly code: string | undefined;
 
   constructor(code?: string) {
-    super(`the connection to the copy has ended${code ? `: ${code}` : ''}`);
+    super(`the connection to the replica was closed${code ? `: ${code}` : ''}`);
     this.code = code;
   }
 }
@@ -125,7 +125,7 @@ export class CopyLink {
     const waiting = this.#answers.get(answer.id);
     this.#answers.delete(answer.id);
     if (answer.type !== 'failed') waiting?.resolve(answer);
-    else waiting?.reject(Object.assign(new Error(`the copy's disk says ${answer.code}`), { code: answer.code }));
+    else waiting?.reject(Object.assign(new Error(`the replica's disk returned ${answer.code}`), { code: answer.code }));
   }
 
   #end(error: LinkEnded): void {

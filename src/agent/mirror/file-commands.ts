@@ -30,7 +30,7 @@ export function runOn(
     child.on('close', (exitCode) => {
       if (exitCode === 0) return resolve();
       const code = codes.find(([words]) => text.includes(words))?.[1];
-      const error = new AgentError('CommandFailed', `${command} ended with ${exitCode}: ${text.trim()}`, { args });
+      const error = new AgentError('CommandFailed', `${command} exited with ${exitCode}: ${text.trim()}`, { args });
       reject(code ? Object.assign(new Error(error.message), { code }) : error);
     });
   });

@@ -68,7 +68,7 @@ function start(): NonNullable<typeof running> {
     for (const { reject } of started.asked.splice(0)) reject(error);
   };
   child.on('error', end);
-  child.on('close', (exitCode) => end(new AgentError('CommandFailed', `perl ended with ${exitCode}`)));
+  child.on('close', (exitCode) => end(new AgentError('CommandFailed', `perl exited with ${exitCode}`)));
   // It has ended, which is told above.
   child.stdin.on('error', () => undefined);
   createInterface({ input: child.stdout }).on('line', (line) => {

@@ -109,7 +109,7 @@ export class Follower {
       this.#hasLostWrites = true;
       throw error;
     });
-    if (this.#hasLostWrites) throw new Error('an earlier flush has failed');
+    if (this.#hasLostWrites) throw new Error('an earlier flush failed');
     // A checkpoint that the writer had to repeat may finish after later ones.
     if (!history || checkpointOf(history) < this.#checkpoint) return;
     this.#checkpoint = checkpointOf(history);
@@ -180,7 +180,7 @@ export class Follower {
       case 'common':
         return copy.regions.setState({ common: message.mark });
       case 'hello':
-        throw new Error('the writer has greeted twice');
+        throw new Error('duplicate handshake from the writer');
     }
   }
 }

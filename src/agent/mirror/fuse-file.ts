@@ -79,7 +79,7 @@ export class FuseFile {
     } catch (error) {
       const errno = fuse.errnoOf(error);
       if (errno !== constants.errno.ENOSYS)
-        this.#logger.warn({ path: this.#path, operation, error }, 'a volume refuses a request');
+        this.#logger.warn({ path: this.#path, operation, error }, 'a FUSE request to a replicated volume failed');
       this.#send(fuse.answer(unique, [], errno));
     }
   }
@@ -134,7 +134,7 @@ export class FuseFile {
         return [];
       }
       default:
-        throw Object.assign(new Error(`operation ${operation} is unknown`), { code: 'ENOSYS' });
+        throw Object.assign(new Error(`unknown FUSE operation ${operation}`), { code: 'ENOSYS' });
     }
   }
 }

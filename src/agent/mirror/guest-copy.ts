@@ -83,6 +83,6 @@ export class GuestCopy implements VolumeCopy {
 
   async #checkRoom(bytes: number): Promise<void> {
     if ((await this.#copy.free()) - bytes >= this.#disk.keepFree) return;
-    throw Object.assign(new Error('the disk has no room left for copies of volumes'), { code: 'ENOSPC' });
+    throw Object.assign(new Error('the disk has no free space for volume replicas'), { code: 'ENOSPC' });
   }
 }

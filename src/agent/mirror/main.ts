@@ -56,7 +56,7 @@ class Volumes implements ProcessCalls {
 
   async serve({ file, copies }: { file: string; copies: Copies }): Promise<void> {
     const volume = await this.#volume(file);
-    if (!volume) throw new Error(`this machine has no copy of ${file}`);
+    if (!volume) throw new Error(`this node has no replica of ${file}`);
     await volume.serve(copies);
   }
 
@@ -67,7 +67,7 @@ class Volumes implements ProcessCalls {
   async follow({ file, copies }: { file: string; copies: Copies }): Promise<void> {
     (await this.#open.get(file))?.follow(copies);
     // The agent must not wait for a disk that hangs or fails: it has that volume's pods to replace.
-    this.#checkFile(file).catch((error) => this.logger.warn({ file, error }, 'the file of a replica could not be checked'));
+    this.#checkFile(file).catch((error) => this.logger.warn({ file, error }, "failed to check a replica's file"));
   }
 
   async scrub({ file, slice }: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice> {
@@ -172,7 +172,7 @@ class Volumes implements ProcessCalls {
             const address = hostPort(way.host, way.port);
             if (stopped.aborted || this.#unreachable.has(other)) throw error;
             this.#unreachable.set(other, address);
-            this.logger.warn({ node: other, address, error }, 'cannot connect to the replication port of a node');
+            this.logger.warn({ node: other, address, error }, "cannot connect to a node's replication port");
             throw error;
           }
         },
@@ -188,7 +188,7 @@ async function main(options: ProcessOptions): Promise<void> {
   const { logger } = volumes;
   const secure = new SecureServer(options.secret, ({ file }, channel) => {
     const followed = volumes.accept(file, channel as Channel<FromCopy, ToCopy>);
-    followed.catch((error) => logger.warn({ file, error }, 'a copy could not follow its writer'));
+    followed.catch((error) => logger.warn({ file, error }, 'replication from the writer failed'));
   });
   volumes.port = await secure.listen(options.address, options.port);
   const names = [
@@ -210,7 +210,7 @@ async function main(options: ProcessOptions): Promise<void> {
   await new Promise<void>((resolve, reject) => local.once('error', reject).listen(options.socket, resolve));
   await chmod(options.socket, 0o600);
   process.on('SIGTERM', async () => {
-    if ((await volumes.served()).length > 0) return logger.warn({}, 'pods use volumes of this process, so it goes on');
+    if ((await volumes.served()).length > 0) return logger.warn({}, 'not stopping the replication process: pods still use its volumes');
     // A thread may wait for the kernel, and would keep the process.
     process.kill(process.pid, 'SIGKILL');
   });

@@ -112,8 +112,8 @@ export class MirrorProcess {
     let seconds = 0;
     const timer = setInterval(() => {
       if (++seconds !== answerTimeoutSeconds) return;
-      this.#options.logger.error({ seconds }, 'the process with the replicas of volumes does not answer; it is killed');
-      this.#process.signal('SIGKILL').catch((error) => this.#options.logger.error({ error }, 'it could not be killed'));
+      this.#options.logger.error({ seconds }, 'the replication process is not responding; killing it');
+      this.#process.signal('SIGKILL').catch((error) => this.#options.logger.error({ error }, 'failed to kill the replication process'));
     }, 1_000);
     try {
       const served = await this.call('served', undefined);
@@ -155,7 +155,7 @@ export class MirrorProcess {
   async #end(): Promise<void> {
     await this.#process.signal('SIGTERM');
     for (let left = endLooksMax; await this.#process.isAlive(); left--) {
-      if (left === 0) throw new AgentError('CommandFailed', 'the earlier process with mirrored volumes does not end');
+      if (left === 0) throw new AgentError('CommandFailed', 'timed out waiting for the previous replication process to exit');
       await delay(systemClock, endLookMs);
     }
   }

@@ -79,9 +79,9 @@ export class MirroredVolume {
       const { file, folder, copy, machine, connect } = this.#options;
       const { line } = copy.regions.state;
       if (this.#served?.writer.copies.term === copies.term) return;
-      if (this.#served) throw new AgentError('Volume', `an earlier term of ${file} has not ended on this machine`);
+      if (this.#served) throw new AgentError('Volume', `the previous writer term of ${file} is still active on this node`);
       if (line > copies.line || !isUsable(copy.regions.state))
-        throw new AgentError('Volume', `the disk of ${machine} has lost its copy of ${file}`);
+        throw new AgentError('Volume', `the replica of ${file} is missing from the disk of ${machine}`);
       // People go on with this copy, as the latest writes were lost.
       if (line < copies.line) await copy.regions.setState({ line: copies.line });
       await this.#follower.end(copies.term);
@@ -154,7 +154,7 @@ export class MirroredVolume {
       await unlink(join(this.#options.folder, this.#options.file));
       this.#served = undefined;
       if (!writer.isStopped)
-        await writer.close().catch((error) => this.#options.logger.warn({ error }, 'a term has not ended in peace'));
+        await writer.close().catch((error) => this.#options.logger.warn({ error }, "failed to close the volume's writer cleanly"));
       return true;
     });
   }
@@ -169,8 +169,8 @@ export class MirroredVolume {
   /** The leader finds another machine for the copy, and the agent removes this one. */
   async #giveUp(error: Error): Promise<void> {
     const { change, machine, file, logger } = this.#options;
-    logger.warn({ file, error }, 'this machine gives up its copy of a volume');
-    await change({ type: 'drop', machine }).catch((error) => logger.warn({ file, error }, 'a copy could not be given up'));
+    logger.warn({ file, error }, "dropping this node's replica of a volume");
+    await change({ type: 'drop', machine }).catch((error) => logger.warn({ file, error }, 'failed to drop a replica'));
   }
 
   /** Tries again and again: whoever only looks at the file keeps it in place, too, and nothing tells when that is over. */
@@ -184,7 +184,7 @@ export class MirroredVolume {
         if (!isKept && (await this.rest())) return;
       }
     } catch (error) {
-      logger.warn({ error }, 'a volume could not be taken from its place');
+      logger.warn({ error }, 'failed to unmount an idle replicated volume');
     }
   }
 }
@@ -193,7 +193,7 @@ export class MirroredVolume {
 async function makePlace(path: string): Promise<void> {
   const file = await open(path, 'a', 0o600);
   try {
-    if ((await file.stat()).size > 0) throw new AgentError('Volume', `there is another volume at ${path}`);
+    if ((await file.stat()).size > 0) throw new AgentError('Volume', `another volume exists at ${path}`);
   } finally {
     await file.close();
   }

@@ -82,7 +82,7 @@ export class Mirrors {
       void this.#reconcile(volume).catch((error) => {
         // A volume that waits says so in the events of its pods.
         const level = signal.aborted || isAgentError(error, 'Volume') ? 'debug' : 'warn';
-        logger[level]({ volume: volume.metadata.name, error }, 'a replicated volume could not be reconciled');
+        logger[level]({ volume: volume.metadata.name, error }, 'failed to reconcile a replicated volume');
       });
     // LocalVolumes decides what becomes of the replicas of a deleted volume.
     volumes.onChange(({ type, object }) => type === 'deleted' || reconcile(object));
@@ -98,7 +98,7 @@ export class Mirrors {
       await delay(clock, resyncMs, signal).catch(() => undefined);
       if (signal.aborted) break;
       volumes.list().forEach(reconcile);
-      await this.#report().catch((error) => logger.debug({ error }, 'the status of replicas could not be reported'));
+      await this.#report().catch((error) => logger.debug({ error }, 'failed to report replica status'));
     }
     await scrubbed;
   }
@@ -199,7 +199,7 @@ export class Mirrors {
 
   #volumeOf(file: string): PersistentVolume {
     const found = this.#volumes?.list().find((volume) => localVolumeOf(volume) && fileOf(volume) === file);
-    if (!found) throw new AgentError('Volume', `no volume of the cluster has the file ${file}`);
+    if (!found) throw new AgentError('Volume', `no PV uses the file ${file}`);
     return found;
   }
 
@@ -213,7 +213,7 @@ export class Mirrors {
       await file?.close();
       await delay(clock, openRetryMs, signal);
     }
-    throw new AgentError('Volume', 'the volume is not in its place on this node, though it was put there');
+    throw new AgentError('Volume', 'the replicated volume is not mounted on this node, although the mount succeeded');
   }
 
   async #reconcile(volume: PersistentVolume): Promise<void> {

@@ -52,7 +52,7 @@ async function* valuesOf<T>(socket: Socket, bytesMax: number): AsyncGenerator<T>
       needed = lengthBytes;
       if (all.length < needed) break;
       const length = all.readUInt32LE();
-      if (length > bytesMax) throw new AgentError('CorruptState', `a message of ${length} bytes`);
+      if (length > bytesMax) throw new AgentError('CorruptState', `message too large: ${length} bytes`);
       needed += length;
       if (all.length < needed) break;
       yield packr.unpack(all.subarray(lengthBytes, needed)) as T;

@@ -75,8 +75,8 @@ export class Replicas {
       await mkdir(process.places, { recursive: true, mode: 0o700 });
       await rename(path, target);
       await Promise.all([sync(process.places), sync(process.folder)]);
-      logger.warn({ volume: volume.metadata.name, file: target }, 'a replica is kept as an orphan');
-      const fix = 'kontiki volume import makes a PVC of it, kontiki volume purge deletes it';
+      logger.warn({ volume: volume.metadata.name, file: target }, 'kept an orphaned replica');
+      const fix = 'run kontiki volume import to create a PVC from it, or kontiki volume purge to delete it';
       warn(volume, 'ReplicaOrphaned', `The replica on ${nodeName} ${why}. It is kept as ${target}: ${fix}`);
     });
   }
@@ -86,8 +86,8 @@ export class Replicas {
     const { nodeName } = this.#options;
     const file = fileOf(volume);
     const state = await this.stateOf(file);
-    if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost the file with its state');
-    if (state && isGivenUp(nodeName, state, copiesOf(volume)!)) await this.orphan(volume, 'was given up for another one');
+    if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost its state file');
+    if (state && isGivenUp(nodeName, state, copiesOf(volume)!)) await this.orphan(volume, 'was abandoned in favor of another replica');
   }
 
   /** Deals with a replica that the volume's record does not name. */
@@ -101,7 +101,7 @@ export class Replicas {
     const volume = await ifFound(records.latest(name));
     const copies = volume && copiesOf(volume);
     if (!volume || volume.metadata.deletionTimestamp || (copies && holdersOf(copies).includes(nodeName))) return;
-    const unnamed = 'is not in the record of the volume, and may have data that the others lack';
+    const unnamed = "is not among the volume's recorded replicas, and may have data that the others lack";
     if (!own || !copies) return this.orphan(volume, unnamed);
     if (differingReplicas(volume).includes(nodeName))
       return this.orphan(volume, 'differs from the others, and may be the intact one');

@@ -55,7 +55,7 @@ export class Scrubber {
         // The process of an earlier release cannot scrub, and stays until the volume's pods have stopped.
         logger[errorCode(error) === 'UnknownMethod' ? 'debug' : 'warn'](
           { volume: volume.metadata.name, error },
-          'the scrub of a volume was interrupted; it resumes later',
+          'volume scrub interrupted; it will resume later',
         );
         this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
       }

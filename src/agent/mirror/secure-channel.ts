@@ -51,7 +51,7 @@ export async function openChannel<Sent, Received>(
   };
   const onAbort = () => give(signal.reason as Error);
   signal.addEventListener('abort', onAbort, { once: true });
-  const timer = setTimeout(() => give(new Error(`${host} does not answer`)), connectMsMax);
+  const timer = setTimeout(() => give(new Error(`connection to ${host} timed out`)), connectMsMax);
   tcp.on('error', give);
   socket.on('error', give).once('secureConnect', () => ready.resolve());
   try {

@@ -56,12 +56,12 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
       warn(
         volume,
         'ReplicaOutdated',
-        `The only replica, on ${nodeName}, is older than it was: its disk was put back. Later writes are lost`,
+        `The only replica, on ${nodeName}, is outdated: its disk was restored to an earlier state. Later writes are lost`,
       );
     }
     return process.call('serve', { file, copies });
   }
-  throw new AgentError('Volume', 'the record of the replicas keeps changing');
+  throw new AgentError('Volume', "too many conflicts while updating the volume's replica record");
 }
 
 /** A volume that was just created, mirrored or imported is a plain file, which becomes its first replica. */
@@ -78,7 +78,7 @@ async function adoptNewFile(
   if (await hasPlainFile(process, file)) {
     await replicas.orphan(volume, 'was replaced by an imported file');
     if (!(await takeFile(localVolumeOf(volume)!.handle)))
-      throw new AgentError('Volume', 'pods still use the volume as they did before it was mirrored');
+      throw new AgentError('Volume', 'pods that started before the volume was replicated are still using it');
   } else if (state || !copies.equal || copies.current.length > 1 || !(await replicas.hasData(file))) return;
   // Also reached when the node failed between the two steps, or the only replica has lost its state after a clean end.
   await process.call('adopt', { file, line: copies.line, term: copies.term });
@@ -103,9 +103,9 @@ function refusal(obstacle: Obstacle, { spec }: PersistentVolume, self: string): 
       case 'behind':
         return `the replica on ${self} is out of sync; the latest writes are on ${listed(obstacle.current)}`;
       case 'lost':
-        return `the disk of ${self} has lost its replica of the volume; ${why}`;
+        return `the volume's replica is missing from the disk of ${self}; ${why}`;
       case 'unverified':
-        return `the cluster was restored, and ${listed(obstacle.nodes)} may have newer data of the volume; ${why}`;
+        return `the cluster was restored, and ${listed(obstacle.nodes)} may have newer data for the volume; ${why}`;
       case 'conflict':
         return `the replicas on ${listed(obstacle.nodes)} have diverged; ${why}`;
     }

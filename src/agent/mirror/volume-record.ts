@@ -37,7 +37,7 @@ export class VolumeRecords {
 
   async read(name: string): Promise<Copies> {
     const copies = copiesOf(await this.latest(name));
-    if (!copies) throw new AgentError('Volume', `the volume ${name} is not mirrored`);
+    if (!copies) throw new AgentError('Volume', `volume ${name} is not replicated`);
     return copies;
   }
 
@@ -83,7 +83,7 @@ export class VolumeRecords {
       try {
         found.set(node, await askState(node, name, AbortSignal.any([signal, AbortSignal.timeout(surveyTimeoutMs)])));
       } catch (error) {
-        logger.debug({ volume: name, node, error }, 'a node did not report its replica');
+        logger.debug({ volume: name, node, error }, 'failed to get replica state from a node');
       }
     };
     await Promise.all(others.map(ask));

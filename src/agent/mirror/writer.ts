@@ -223,7 +223,7 @@ export class Writer {
   #onHang(): void {
     const links = this.#copies.current.flatMap((machine) => this.#links.get(machine) ?? []);
     if (links.some((link) => link.isOpen && link.owedMs < holdMs))
-      this.fail(new Error(`the disk has not answered for ${diskTimeoutSeconds} s`));
+      this.fail(new Error(`the disk has not responded for ${diskTimeoutSeconds} s`));
   }
 
   /**
@@ -232,7 +232,7 @@ export class Writer {
    */
   fail(error: unknown): void {
     if (this.#stopping.signal.aborted) return;
-    this.#options.logger.error({ error }, "this machine's disk has failed; it does not write the volume any more");
+    this.#options.logger.error({ error }, "this node's disk has failed; it no longer writes to the volume");
     this.#hasFailed = true;
     this.stop();
     // The agent repeats what was lost on the way.
@@ -256,7 +256,7 @@ export class Writer {
   /** Another machine may write from now on: everything that waits fails, and nothing more is written. */
   stop(): void {
     if (this.#stopping.signal.aborted) return;
-    const over = new TermOver('this machine may no longer write to the volume');
+    const over = new TermOver('this node may no longer write to the volume');
     this.#stopping.abort(over);
     this.#look?.timer.cancel();
     for (const link of this.#links.values()) link.close();
@@ -363,7 +363,7 @@ export class Writer {
     // While this disk hangs, nothing is acknowledged anyway, and the volume may soon need the others.
     const isHanging = this.#copy.busySeconds > 1 && this.#copy.busySeconds <= diskTimeoutSeconds + 1;
     if (late.length > 0 && !isHanging)
-      void this.#strike(late).catch((error) => logger.debug({ error }, 'a copy could not be struck off'));
+      void this.#strike(late).catch((error) => logger.debug({ error }, 'failed to remove a replica from the in-sync set'));
     // The next check tries again.
     if (this.#marks.isOlderThan(this.#options.markEveryMs ?? markEveryMs)) void this.#marks.begin().catch(() => undefined);
   }
@@ -375,7 +375,7 @@ export class Writer {
       // One that is being compared has got new writes while it lacks older ones.
       const mixed = late.filter((machine) => this.#links.get(machine)?.isOpen);
       await this.#change({ type: 'strike', term: this.#term, machines: late, mixed, at: this.#now() });
-      this.#options.logger.warn({ machines: late }, 'copies of a volume do not answer; it goes on without them');
+      this.#options.logger.warn({ machines: late }, 'replicas are not responding; continuing without them');
     });
   }
 
@@ -401,7 +401,7 @@ export class Writer {
         if (await this.#supply(machine)) waitMs = retryMs.first;
       } catch (error) {
         if (signal.aborted) return;
-        logger.debug({ machine, error }, 'a copy cannot be brought up to date yet');
+        logger.debug({ machine, error }, 'failed to resync a replica; retrying');
       }
       this.#progress.delete(machine);
       await delay(clock, waitMs, signal).catch(() => undefined);
@@ -460,7 +460,7 @@ export class Writer {
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
       await this.#joined(machine);
       this.#wholeMs.set(machine, this.#options.clock.monotonicMs());
-      this.#options.logger.info({ machine }, 'a copy of a volume has everything');
+      this.#options.logger.info({ machine }, 'replica is in sync');
     } finally {
       this.#joining.delete(machine);
       this.#flushes.answer();

@@ -43,7 +43,7 @@ export class AddressAnnouncer {
     const links = await this.#ip.links();
     const byDevice = Map.groupBy(added, (ip) => linkTo(links, ip) ?? linkTo(links, this.#options.nodeIp));
     for (const [device, ips] of byDevice) {
-      if (!device) throw new Error(`no device of this machine leads to ${ips.join(', ')}`);
+      if (!device) throw new Error(`no network interface on this node has a route to ${ips.join(', ')}`);
       await this.#announce(device, ips);
       for (const ip of ips) this.#announced.set(ip, device.ifname);
     }

@@ -94,7 +94,7 @@ export class AddressBook {
     const { previous } = this.#state;
     const address = nextAddress(range, taken, typeof previous === 'string' ? (parseAddress(previous) ?? 0) : previous);
     if (address === undefined) {
-      throw new AgentError('Network', `all addresses of ${range.cidr} are taken by ${taken.size} pods`, { podCidr: range.cidr });
+      throw new AgentError('Network', `no free IP address in pod CIDR ${range.cidr}: all are allocated to ${taken.size} pods`, { podCidr: range.cidr });
     }
     const ip = formatAddress(address);
     this.#state.previous = typeof address === 'bigint' ? ip : address;
@@ -123,7 +123,7 @@ export class AddressBook {
     try {
       return JSON.parse(text) as State;
     } catch (error) {
-      this.#logger.error({ file: this.#file, error }, 'the address book cannot be read; pods get new addresses');
+      this.#logger.error({ file: this.#file, error }, 'failed to read the IP allocation file; pods get new IP addresses');
       return undefined;
     }
   }

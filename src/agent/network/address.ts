@@ -18,7 +18,7 @@ const tried = 2 ** 20;
 
 /** AgentError 'Network' unless it is a range with zero host bits. */
 export function parseRange(cidr: string): PodRange {
-  const refuse = () => new AgentError('Network', `not a range for pods: ${JSON.stringify(cidr)}`, { cidr });
+  const refuse = () => new AgentError('Network', `invalid pod CIDR: ${JSON.stringify(cidr)}`, { cidr });
   const [address = '', bits = ''] = cidr.split('/');
   const prefixBits = Number(bits);
   const first = parseAddress(address);

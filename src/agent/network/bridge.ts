@@ -55,7 +55,7 @@ export class Bridge {
   /** AgentError 'Network' when it is gone. */
   async find(): Promise<void> {
     const bridge = await this.#ip.link(bridgeName);
-    if (!bridge) throw new AgentError('Network', `the bridge ${bridgeName} has gone`);
+    if (!bridge) throw new AgentError('Network', `bridge ${bridgeName} no longer exists`);
     this.index = bridge.ifindex;
   }
 }

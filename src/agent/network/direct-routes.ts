@@ -107,7 +107,7 @@ export class DirectRoutes {
     for (const { podCidr, nodeIp, device } of added) this.#applied.set(podCidr, device ?? nodeIp);
     this.#logger.info(
       { machines: added.map(({ nodeName }) => nodeName) },
-      'pods of these machines are reached without the tunnel',
+      'using direct routes instead of the tunnel for pods on these nodes',
     );
     return [...new Set(added.flatMap(({ device = near }) => device ?? []))];
   }

@@ -190,7 +190,7 @@ export class FamilyNetwork {
     await this.#table.accept();
     this.#logger.warn(
       { family: this.family },
-      'another program had deleted or replaced the nftables table of Kontiki; it was restored',
+      'restored the Kontiki nftables table, which another process had deleted or replaced',
     );
     this.#udpLeads = undefined;
     await this.#forgetStaleFlows();
@@ -288,7 +288,7 @@ export class FamilyNetwork {
     if (!present.has(filter)) {
       await this.#executor.run('modprobe', ['br_netfilter']);
       if (!(await this.#sysctls.set(filtered)).has(filter))
-        this.#logger.warn({}, 'the kernel lacks br_netfilter: services between pods of one node may fail');
+        this.#logger.warn({}, 'the kernel lacks br_netfilter: Service traffic between pods on the same node may fail');
     }
     return present.has(pathMtu);
   }
@@ -306,7 +306,7 @@ export class FamilyNetwork {
     if ((await this.#sysctls.set(wanted)).has(forwarding)) return false;
     throw new AgentError(
       'Network',
-      'the cluster has IPv6 addresses for pods, but the kernel of this machine has IPv6 switched off',
+      "the cluster has an IPv6 pod CIDR, but IPv6 is disabled in this node's kernel",
     );
   }
 

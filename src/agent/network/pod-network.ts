@@ -109,7 +109,7 @@ class NodePodNetwork implements PodNetwork {
       const started = ranges.map((range) => this.#of(familyOf(range.cidr)));
       // The rules that guard the tunnel are in the table of the family that carries it.
       if (!started.some(({ family }) => family === familyOf(nodeIp))) {
-        const message = `machines with IPv4 pods alone need an IPv4 nodeIp, and those with IPv6 pods alone an IPv6 one: ${nodeIp}`;
+        const message = `in a single-stack cluster, nodeIp must be of the same IP family as the pod CIDR: ${nodeIp}`;
         throw new AgentError('Network', message, { nodeIp, podCidr });
       }
       if (!this.#connects) await this.#refuseOwnPods();
@@ -166,7 +166,7 @@ class NodePodNetwork implements PodNetwork {
         await this.#connect(podUid, netnsFile, used, ips);
       } catch (error) {
         // An attempt that was interrupted before the address was stored may have left devices.
-        this.#logger.debug({ podUid, error }, 'connecting a pod failed; trying once more from the start');
+        this.#logger.debug({ podUid, error }, "failed to set up a pod's network; retrying from scratch");
         await this.#disconnect(podUid, netnsFile);
         // Somebody else may have recreated the bridge.
         await this.#bridge.find();
@@ -222,7 +222,7 @@ class NodePodNetwork implements PodNetwork {
       const orphans = devices.flatMap(({ ifname }) => (wanted.has(ifname) ? [] : [ifname]));
       await this.#ip.deleteLinks(orphans);
       if (gone.length + orphans.length > 0)
-        this.#logger.info({ pods: gone, devices: orphans }, 'removed network devices and addresses without a pod');
+        this.#logger.info({ pods: gone, devices: orphans }, 'removed orphaned network interfaces and IP allocations');
       for (const { ifname, mtu } of devices) {
         const netnsFile = wanted.get(ifname);
         if (netnsFile) await this.#renew(ifname, netnsFile, mtu === this.#mtu);
@@ -336,8 +336,8 @@ class NodePodNetwork implements PodNetwork {
   async #refuseOwnPods(): Promise<void> {
     const { length } = podDevices(await this.#ip.links());
     if (length === 0) return;
-    const message = `${length} pods of this machine run in Kontiki's own network, but agent.network is cni`;
-    throw new AgentError('Network', `${message}: restart the machine, or set agent.network to builtin again`, { pods: length });
+    const message = `${length} pods on this node use the built-in network, but agent.network is cni`;
+    throw new AgentError('Network', `${message}: reboot the node, or set agent.network back to builtin`, { pods: length });
   }
 
   /**
@@ -350,7 +350,7 @@ class NodePodNetwork implements PodNetwork {
       await this.#ip.batch([`link set dev ${device} mtu ${this.#mtu}`]);
       await this.#ip.batch([`link set dev eth0 mtu ${this.#mtu}`], netnsFile);
     } catch (error) {
-      this.#logger.warn({ device, error }, 'the network settings of a pod could not be changed');
+      this.#logger.warn({ device, error }, "failed to update a pod's network settings");
     }
   }
 

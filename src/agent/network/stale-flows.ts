@@ -59,17 +59,17 @@ export async function forgetStaleFlows(
   const { exitCode, stdout, stderr } = await executor.run('sh', ['-c', listing, 'sh', kind]);
   if (exitCode === 127) {
     const message =
-      "conntrack is missing (Debian's package of that name): UDP clients that never pause may not reach new pods through host ports and services";
+      'conntrack is not installed (Debian package conntrack): long-lived UDP flows to host ports and Services may not reach new pods';
     if (leads.length > 0) logger.warn({}, message);
     return;
   }
   if (!stderr.includes(counted))
-    logger.warn({ stderr }, 'UDP flows cannot be listed: clients that never pause may not reach new pods');
+    logger.warn({ stderr }, 'failed to list conntrack entries: long-lived UDP flows may not reach new pods');
   for (const flow of staleFlows(parseFlows(stdout), leads, machine)) {
     const way = ['-d', flow.address, '--dport', flow.port, '-r', flow.answeredBy, '--reply-port-src', flow.answeringPort];
     // The exit code is also 1 when the flows have ended by themselves.
     const { stderr } = await executor.run('conntrack', ['-D', '-f', kind, '-p', 'udp', ...way.map(String)]);
-    if (!stderr.includes(counted)) logger.warn({ flow, stderr }, 'stale UDP flows cannot be deleted');
+    if (!stderr.includes(counted)) logger.warn({ flow, stderr }, 'failed to delete stale UDP conntrack entries');
   }
 }
 

@@ -89,7 +89,7 @@ export class Tunnel {
     const wanted = new Map<string, string>();
     for (const { nodeName, nodeIp, podCidr } of peers) {
       if (parseAddress(nodeIp) === undefined)
-        this.#logger.warn({ nodeName, nodeIp }, 'a node without usable address is left out');
+        this.#logger.warn({ nodeName, nodeIp }, 'skipping a node without a usable IP address');
       else wanted.set(parseRange(podCidr).cidr, nodeIp);
     }
     const applied = this.#applied ?? (await this.#readApplied());

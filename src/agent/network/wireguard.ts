@@ -59,7 +59,7 @@ export class WireGuard {
   async start(mtu: number, ranges: readonly PodRange[]): Promise<void> {
     const { exitCode } = await this.#executor.run('wg', ['--version']);
     if (exitCode !== 0) {
-      throw new AgentError('Network', "agent.podRoutes is wireguard, which needs Debian's package wireguard-tools");
+      throw new AgentError('Network', 'agent.podRoutes is wireguard, which requires the Debian package wireguard-tools');
     }
     if (!(await this.#ip.link(this.device))) await this.#create();
     const publicKey = await this.#ownKey();
@@ -105,9 +105,9 @@ export class WireGuard {
     if (exitCode === 0) return;
     try {
       await this.#process.keep('sh', ['-c', program, 'sh', this.device], String(Date.now()));
-      this.#logger.info({}, 'the kernel has no WireGuard; wireguard-go is used instead');
+      this.#logger.info({}, 'the kernel has no WireGuard support; using wireguard-go');
     } catch (error) {
-      const message = "agent.podRoutes is wireguard, but this kernel has none: install Debian's package wireguard-go";
+      const message = 'agent.podRoutes is wireguard, but this kernel has no WireGuard support: install the Debian package wireguard-go';
       throw new AgentError('Network', message, {}, error);
     }
   }

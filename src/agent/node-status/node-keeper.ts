@@ -142,32 +142,32 @@ export class NodeKeeper {
       clock,
       intervalMs: lookIntervalMs,
       run: () => this.#waker.wake(),
-      onError: (error) => logger.error({ error }, 'node look'),
+      onError: (error) => logger.error({ error }, 'periodic node status check failed'),
     });
     this.#look.start();
     this.#repair = new RepeatingTask({
       clock,
       intervalMs: repairIntervalMs,
       run: () => (this.#networkUp ? this.#options.network.repair() : undefined),
-      onError: (error) => logger.warn({ error }, 'the pod network could not be checked'),
+      onError: (error) => logger.warn({ error }, 'failed to check the pod network'),
     });
     this.#repair.start();
     const signal = this.#stop.signal;
     this.#loops = [
       this.#own.start(signal),
       this.#all.start(signal),
-      this.#loop('node status', signal, async () => {
+      this.#loop('update the node status', signal, async () => {
         const isConnected = this.#networkUp;
         await this.#keepNode(facts);
         if (isConnected) this.#connectedTold.resolve();
       }),
-      this.#loop('pod network', signal, () => this.#keepNetwork(facts)),
+      this.#loop('set up the pod network', signal, () => this.#keepNetwork(facts)),
     ];
   }
 
   /** The network and the Node remain. */
   async stop(): Promise<void> {
-    this.#stop.abort(new Error('the agent stops'));
+    this.#stop.abort(new Error('the agent is stopping'));
     await this.#look?.stop();
     await this.#repair?.stop();
     await Promise.all(this.#loops);
@@ -189,7 +189,7 @@ export class NodeKeeper {
         await this.#waker.sleep(seen, clock.wallMs() + lookIntervalMs, signal);
       } catch (error) {
         if (signal.aborted) return;
-        logger.warn({ error }, `${what}: trying again`);
+        logger.warn({ error }, `failed to ${what}; retrying`);
         await this.#waker.sleep(this.#waker.count, clock.wallMs() + retryMs, signal);
         retryMs = Math.min(retryMs * 2, retryMsMax);
       }
@@ -307,7 +307,7 @@ export class NodeKeeper {
         await network.start(podCidr, options.nodeIp);
         await onNetworkStarted();
       } catch (error) {
-        this.#networkError = new Error(`the pod network did not start: ${errorMessage(error)}`, { cause: error });
+        this.#networkError = new Error(`failed to start the pod network: ${errorMessage(error)}`, { cause: error });
         throw error;
       }
       this.#podCidr = podCidr;
@@ -326,7 +326,7 @@ export class NodeKeeper {
     if (podCidr !== this.#podCidr) {
       await network.start(podCidr, options.nodeIp);
       this.#podCidr = podCidr;
-      logger.info({ podCidr }, 'the pod network has a second address family');
+      logger.info({ podCidr }, 'the pod network is now dual-stack');
     }
   }
 }

@@ -94,7 +94,7 @@ export class Objects {
     const find = <T extends KubeObject>(resource: Resource<T>, within: string | undefined, selector: string) => {
       const informer = this.#entries.get(keyOf(resource, within, selector))?.informer;
       if (informer?.isSynced === false)
-        throw new AgentError('Volume', `${resource.resource} with ${selector} have not been read yet`);
+        throw new AgentError('Volume', `the cache of ${resource.resource} with ${selector} has not synced yet`);
       return (informer?.list() ?? []) as T[];
     };
     return {
@@ -181,7 +181,7 @@ export class Objects {
   #endUnused(key: string): void {
     const entry = this.#entries.get(key);
     if (!entry || entry.listeners.size > 0) return;
-    entry.abort.abort(new Error('nobody needs it any more'));
+    entry.abort.abort(new Error('the watch is no longer needed'));
     this.#entries.delete(key);
   }
 }

@@ -147,7 +147,7 @@ const leaseLost = 'LeaseLost';
 export const leaseLostExit = (exit: RunExit): RunExit => ({
   ...exit,
   reason: leaseLost,
-  message: 'Stopped: this machine was out of contact with the quorum of the cluster, and another one might have started the pod',
+  message: 'Fenced: this node lost contact with the control-plane quorum, and another node may have started the pod',
 });
 
 /** Why containers wait or have ended while all are being restarted. */

@@ -217,7 +217,7 @@ export class ContainerRuns {
         if (begun || pullPolicyOf(container.image ?? '', container.imagePullPolicy) === 'Always') return;
         if (!this.waits.isDue(name)) return;
         await mount(container, attempt).catch((error: unknown) =>
-          logger.debug({ error, container: name }, 'root not mounted yet'),
+          logger.debug({ error, container: name }, "failed to pre-mount a container's root file system"),
         );
       }),
     );
@@ -417,7 +417,7 @@ export class ContainerRuns {
       ...(graceSeconds === undefined ? {} : { graceSeconds: Number(graceSeconds) }),
     }).catch((error: unknown) => {
       if (!this.#options.signal.aborted)
-        parts.logger.warn({ error, container: container.name }, 'a container could not be stopped for its restart');
+        parts.logger.warn({ error, container: container.name }, 'failed to stop a container for its restart');
     });
   }
 

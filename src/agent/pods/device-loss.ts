@@ -18,6 +18,6 @@ export async function loseDevice(
   try {
     await worker.evict({ reason: 'Evicted', message, disruption: true });
   } catch (error) {
-    logger.warn({ error, pod: pod().metadata.name }, 'a pod that has lost its device could not be evicted');
+    logger.warn({ error, pod: pod().metadata.name }, 'failed to evict a pod that lost its device');
   }
 }

@@ -40,12 +40,12 @@ export class Evictor {
     this.#counting = new AbortController();
     const signal = AbortSignal.any([this.#counting.signal, this.#options.signal]);
     this.#watch(signal).catch((error: unknown) => {
-      if (!signal.aborted) this.#options.logger.error({ error, uid }, 'measuring disk usage of a pod failed');
+      if (!signal.aborted) this.#options.logger.error({ error, uid }, "failed to measure a pod's disk usage");
     });
   }
 
   end(): void {
-    this.#counting?.abort(new Error('the pod ended'));
+    this.#counting?.abort(new Error('the pod terminated'));
   }
 
   async #watch(signal: AbortSignal): Promise<void> {

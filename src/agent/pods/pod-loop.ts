@@ -42,7 +42,7 @@ export async function repeatSteps({
     } catch (error) {
       if (signal.aborted) return;
       if (isCancelled(error)) continue;
-      logger.warn({ error }, 'pod step failed, trying again');
+      logger.warn({ error }, 'failed to sync pod; retrying');
       await waker.sleep(waker.count, clock.wallMs() + retryMs, signal);
       retryMs = Math.min(retryMs * 2, errorRetryMsMax);
     }

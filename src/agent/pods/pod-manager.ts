@@ -80,7 +80,7 @@ export class PodManager {
 
   /** Ends all workers; containers keep running. */
   async stop(): Promise<void> {
-    this.#stop.abort(new Error('the agent stops'));
+    this.#stop.abort(new Error('the agent is stopping'));
     await this.#static.stop();
     await Promise.all([...this.#workers.values()].map((worker) => worker.shutDown()));
     await Promise.all(this.#running);
@@ -167,7 +167,7 @@ export class PodManager {
         if (!isAgentError(error, 'CorruptState')) throw error;
         logger.error(
           { error, uid },
-          'the record of a pod cannot be read; the pod is stopped, and starts again if it is still wanted',
+          "failed to read a pod's state file; stopping the pod, which restarts if it is still assigned to this node",
         );
         unusable.push(uid);
       }
@@ -195,12 +195,12 @@ export class PodManager {
     const { logger, clock, executor, options } = this.#parts;
     const isLeft = () => !this.#stop.signal.aborted && !this.#workers.has(uid);
     const retry = (error: unknown) => {
-      logger.warn({ error, uid }, 'the remains of a pod could not be removed, trying again');
+      logger.warn({ error, uid }, 'failed to clean up an orphaned pod; retrying');
       clock.setTimer(leftoverRetryMs, () => {
         if (isLeft()) void this.#removeLeftover(uid);
       });
     };
-    logger.info({ uid }, 'removing what is left of a pod');
+    logger.info({ uid }, 'cleaning up an orphaned pod');
     try {
       await releaseLeftover(this.#parts, uid, options.dataDir);
     } catch (error) {

@@ -275,7 +275,7 @@ export class PodSetup {
         await credentials.ensure(pod, signal);
       } catch (error) {
         if (!isAgentError(error, 'Volume')) throw error;
-        this.#parts.logger.warn({ error, pod: pod.metadata.name }, 'a token or certificate of a pod is not there yet');
+        this.#parts.logger.warn({ error, pod: pod.metadata.name }, "a pod's token or certificate is not available yet");
       }
     }
     await this.volumes.refresh(pod);
@@ -285,7 +285,7 @@ export class PodSetup {
       await this.volumes.republish(pod, signal);
     } catch (error) {
       signal.throwIfAborted();
-      logger.warn({ error, pod: pod.metadata.name }, 'a storage driver could not renew its volume yet');
+      logger.warn({ error, pod: pod.metadata.name }, 'failed to republish a CSI volume; retrying');
     }
   }
 

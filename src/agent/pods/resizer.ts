@@ -150,7 +150,7 @@ export class PodResizer {
       this.#failure = undefined;
     } catch (error) {
       this.#failure = errorMessage(error);
-      parts.logger.warn({ error, pod: context.pod().metadata.name }, 'a resize could not be applied yet, trying again');
+      parts.logger.warn({ error, pod: context.pod().metadata.name }, 'failed to resize a pod; retrying');
     }
   }
 

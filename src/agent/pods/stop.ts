@@ -96,8 +96,8 @@ export class ContainerStopper {
     await this.#ended(container, run, () => giveUpAtMs, options.signal);
     if ((run.state as ContainerRun['state']) === 'exited') return;
     options.signal.throwIfAborted();
-    logger.warn({ pod: pod.metadata.name, container: container.name, pid: run.pid }, 'a container did not end after SIGKILL');
-    throw new Error(`container ${container.name} does not end`);
+    logger.warn({ pod: pod.metadata.name, container: container.name, pid: run.pid }, 'container did not exit after SIGKILL');
+    throw new Error(`container ${container.name} did not exit`);
   }
 
   async #preStop(pod: Pod, container: Container, run: ContainerRun, options: StopOptions): Promise<void> {
@@ -111,7 +111,7 @@ export class ContainerStopper {
     });
     hook.catch(() => undefined);
     await this.#inTime(hook, options);
-    abort.abort(new Error('the grace period is over'));
+    abort.abort(new Error('the grace period expired'));
     const failure = await hook.catch(() => undefined);
     if (failure) {
       // The event omits the hook's output, which may be secret.

@@ -57,7 +57,7 @@ export class SwitchOff {
     await this.#closed();
     const running = manager.all().filter(({ record }) => !record.ended);
     const [critical, ordinary] = [true, false].map((is) => running.filter(({ pod }) => isCritical(pod()) === is));
-    logger.info({ pods: running.length }, 'the machine shuts down: stopping its pods');
+    logger.info({ pods: running.length }, 'the node is shutting down; stopping its pods');
     await this.#endAll(ordinary!, totalMs - criticalMs);
     await this.#endAll(critical!, criticalMs);
   }
@@ -82,7 +82,7 @@ export class SwitchOff {
     await Promise.race([Promise.all(ends), over]);
     done.abort();
     if (left.size > 0) {
-      logger.warn({ pods: [...left].map(({ pod }) => pod().metadata.name) }, 'these pods did not stop in time');
+      logger.warn({ pods: [...left].map(({ pod }) => pod().metadata.name) }, 'pods did not stop within the shutdown grace period');
     }
   }
 
@@ -124,7 +124,7 @@ export class SwitchOff {
       await client.delete(pods, name, { namespace, gracePeriodSeconds, preconditions: { uid: uid! }, signal });
       return true;
     } catch (error) {
-      logger.warn({ error, pod: `${namespace}/${name}` }, 'a pod could not be moved to another machine');
+      logger.warn({ error, pod: `${namespace}/${name}` }, 'failed to delete a pod for rescheduling during node shutdown');
       return false;
     }
   }

@@ -57,7 +57,7 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   await letGoOfVolumes(parts);
   await parts.driverVolumes.release(uid);
   for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(executor, dir);
-  const reason = { type: 'retention', setting: 'an emptyDir lasts until its pod has ended' } as const;
+  const reason = { type: 'retention', setting: 'an emptyDir is deleted when its pod terminates' } as const;
   await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(executor, paths.volumes));
   await cgroups.removePod(uid);
   parts.leaseGuard?.release(uid);

@@ -25,12 +25,12 @@ export async function loseVolume(
     // Nothing is mounted after a reboot, and the pod mounts it when it starts. Beside a replica that is out of sync, that may take hours.
     if (!isMounted && !(failure === 'behind' && isReplaceable(pod()))) continue;
     const message = {
-      disk: `The disk of this machine has failed under the volume "${volume.name}"`,
-      process: `The volume "${volume.name}" was interrupted on this machine`,
-      behind: `The replica of the volume "${volume.name}" on this node is out of sync`,
+      disk: `The disk that backs volume "${volume.name}" on this node has failed`,
+      process: `I/O to volume "${volume.name}" was interrupted on this node`,
+      behind: `The replica of volume "${volume.name}" on this node is out of sync`,
     }[failure];
     await evict({ reason: 'Evicted', message, graceSeconds: 0, disruption: true }).catch((error) =>
-      logger.warn({ error, pod: pod().metadata.name }, 'a pod whose volume was interrupted could not be evicted'),
+      logger.warn({ error, pod: pod().metadata.name }, 'failed to evict a pod whose volume was interrupted'),
     );
   }
 }

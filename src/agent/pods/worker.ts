@@ -211,7 +211,7 @@ export class PodWorker implements PodContext, EvictablePod {
       ...(graceSeconds === undefined ? {} : { graceSeconds }),
       ...(disruption ? { disruption } : {}),
     };
-    this.#startAnew('the pod is evicted');
+    this.#startAnew('the pod was evicted');
     await this.save();
     this.publish();
     this.waker.wake();
@@ -220,14 +220,14 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** The lease was lost or obtained. */
   leaseChanged(): void {
-    if (this.#parts.gate.over && this.#setup.needsLease) this.#startAnew('the lease of this machine is over');
+    if (this.#parts.gate.over && this.#setup.needsLease) this.#startAnew("this node's lease expired");
     this.waker.wake();
   }
 
   /** Stops the containers until the machine has started again. */
   rest(graceSeconds: number): void {
     this.#restSeconds = graceSeconds;
-    this.#startAnew('the machine is switched off');
+    this.#startAnew('the node is shutting down');
     this.waker.wake();
   }
 
@@ -280,7 +280,7 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** Ends the worker; containers keep running. */
   async shutDown(): Promise<void> {
-    const reason = new Error('the agent stops');
+    const reason = new Error('the agent is stopping');
     this.#stop.abort(reason);
     this.#work.end(reason);
     this.#runs.probes.stopAll();
@@ -337,7 +337,7 @@ export class PodWorker implements PodContext, EvictablePod {
     });
     if (blocked(this.#pod.spec!)) withoutStarts(plan, { reason: 'Blocked' });
     if (!gate.held && this.#setup.needsLease) {
-      withoutStarts(plan, { reason: 'LeaseLost', message: 'this machine is out of contact with the quorum of the cluster' });
+      withoutStarts(plan, { reason: 'LeaseLost', message: 'this node has lost contact with the control-plane quorum' });
     }
     if (this.#parts.switchedOff()) withoutStarts(plan, { reason: 'NodeShutdown', message: 'node is shutting down' });
     const objectsChanged = this.#objectsChanged;

@@ -78,7 +78,7 @@ export class PeerPods {
   #end(namespace: string | undefined): void {
     const followed = this.#followed.get(namespace);
     followed?.lingers?.cancel();
-    followed?.stop.abort(new Error('no policy needs these pods'));
+    followed?.stop.abort(new Error('no NetworkPolicy selects these pods'));
     this.#followed.delete(namespace);
   }
 }

@@ -60,7 +60,7 @@ export class PolicyEnforcer {
     this.#peers = new PeerPods({ ...options, onChange: (change) => this.#peerChanged(change) });
     this.#writes = new GatheredWrites({
       write: async () => network.setPolicies(await this.#isolations()),
-      onError: (error) => options.signal.aborted || logger.warn({ error }, 'network policies could not be written; trying again'),
+      onError: (error) => options.signal.aborted || logger.warn({ error }, 'failed to apply NetworkPolicy rules; retrying'),
       retry,
     });
     this.#policies.onChange(({ object }) => this.#ownNamespaces().has(object.metadata.namespace) && this.refresh());
@@ -85,7 +85,7 @@ export class PolicyEnforcer {
       await this.#policies.synced(signal);
     } catch (error) {
       if (!isReason(error, 'Forbidden')) throw error;
-      logger.warn({}, 'network policies are not enforced: the machine that serves this one has an older release');
+      logger.warn({}, 'NetworkPolicies are not enforced: the control-plane node that serves this node runs an older release');
     }
     this.#live = true;
     await this.#writes.written();
@@ -114,7 +114,7 @@ export class PolicyEnforcer {
       const known = new Map(this.#policies.list(namespace).map(({ metadata }) => [metadata.name, metadata.resourceVersion]));
       if (items.some(({ metadata }) => known.get(metadata.name) !== metadata.resourceVersion)) await this.#policies.renew(signal);
     } catch (error) {
-      logger.debug({ error }, 'whether there are newer network policies is unknown');
+      logger.debug({ error }, 'failed to check for newer NetworkPolicies');
     }
   }
 

@@ -63,7 +63,7 @@ export class MachinePorts {
     const { clock, logger, services } = options;
     services.addIndex(serviceIndex, (service) => servicePorts(service).map(portKey));
     const onError = (error: unknown) =>
-      logger.warn({ error }, 'the ports in use on this machine could not be reported; trying again');
+      logger.warn({ error }, 'failed to report the ports in use on this node; retrying');
     this.#task = new RepeatingTask({ clock, intervalMs: lookMs, run: () => this.look(), onError });
   }
 
@@ -99,7 +99,7 @@ export class MachinePorts {
     const ofPods = new Set(this.#hostPorts().flatMap((one) => (one.onHost ? [] : portText(one))));
     const hidden = programs.filter((port) => ofPods.has(port));
     for (const port of hidden.filter((one) => !this.#hidden.includes(one))) {
-      const message = `A program of this machine listens at port ${port}, but a pod has this host port and gets its clients`;
+      const message = `A host process listens on port ${port}, but a pod uses it as a hostPort and receives its traffic`;
       this.#options.warn('PortOfPod', message);
     }
     this.#hidden = hidden;

@@ -112,7 +112,7 @@ export class ContainerRuntime implements PodRuntime {
     const start = await processStart(answer.pid);
     if (start === undefined) {
       await this.abandon(podUid, id);
-      throw new AgentError('ContainerStart', 'the container ended before it was started', { id });
+      throw new AgentError('ContainerStart', 'the container exited before it was started', { id });
     }
     if (seccomp) await this.#filters.learn(seccomp, join(home.root, id, 'seccomp.bpf'));
     return {
@@ -186,7 +186,7 @@ export class ContainerRuntime implements PodRuntime {
     const home = this.installed.home('runc');
     if ((await this.installed.homeOf(id)) !== home) {
       const advice = 'give its pod a RuntimeClass with the handler runc';
-      throw new AgentError('CommandFailed', `only runc can write a container to the disk: ${advice}`, { id });
+      throw new AgentError('CommandFailed', `only runc can checkpoint a container: ${advice}`, { id });
     }
     const { command, args } = lineOf(home, []);
     const trouble = await writeContainer(this.#options.executor, [command, ...args], options);

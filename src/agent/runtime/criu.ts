@@ -50,7 +50,7 @@ export async function writeContainer(
     if (isAgentError(error, 'CommandFailed') && error.fields.timeoutMs) return undefined;
     throw error;
   });
-  if (!ended) return `it did not end within ${timeoutMs / 1000} s`;
+  if (!ended) return `timed out after ${timeoutMs / 1000} s`;
   if (ended.exitCode === 0) return undefined;
   const log = (await readFile(join(folder, 'checkpoint/dump.log'), 'utf8').catch(ignoring('ENOENT'))) ?? '';
   return criuTrouble(log) || ended.stderr;

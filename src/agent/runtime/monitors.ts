@@ -80,7 +80,7 @@ export function parseSyncLine(line: string): { pid: number; message: string } {
   try {
     answer = JSON.parse(line) as typeof answer;
   } catch {
-    return { pid: -1, message: line.trim() || 'the monitor ended without an answer' };
+    return { pid: -1, message: line.trim() || 'the container monitor (conmon) exited without a response' };
   }
   const pid = typeof answer.data === 'number' ? answer.data : -1;
   const message = typeof answer.message === 'string' ? runtimeMessage(answer.message) : 'the runtime gave no reason';

@@ -64,7 +64,7 @@ export const pauseSupported = process.arch in machines;
 /** A static executable. AgentError 'Sandbox' for another processor. */
 export function pauseProgram(architecture: NodeJS.Architecture): Buffer {
   const machine = machines[architecture];
-  if (!machine) throw new AgentError('Sandbox', `there is no pause program for ${architecture}`);
+  if (!machine) throw new AgentError('Sandbox', `no pause binary for architecture ${architecture}`);
   const action = Buffer.alloc(actionBytes);
   action[0] = 1; // sa_handler: SIG_IGN
   return executable(architecture, Buffer.concat([machine.code(), action]));

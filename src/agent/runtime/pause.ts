@@ -63,13 +63,13 @@ export async function startPause(options: PauseOptions): Promise<ProcessIdentity
     if (ended.exitCode !== 0) throw new Error((await readFile(errors, 'utf8')).trim());
     const pid = Number(await readFile(pidFile, 'utf8'));
     const start = await processStart(pid);
-    if (start === undefined) throw new Error('it ended at once');
+    if (start === undefined) throw new Error('it exited immediately');
     await writeFile(namespaceFile, '');
     await executor.check('mount', ['--bind', `/proc/${pid}/ns/pid`, namespaceFile]);
     return { pid, start };
   } catch (error) {
     await runtime.abandon(podUid, id);
-    throw new AgentError('Sandbox', `the pause process of the pod: ${errorMessage(error)}`, { id }, error);
+    throw new AgentError('Sandbox', `failed to start the pod's pause process: ${errorMessage(error)}`, { id }, error);
   }
 }
 

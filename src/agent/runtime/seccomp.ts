@@ -70,7 +70,7 @@ const processors: Partial<Record<NodeJS.Architecture, { own: string; compat: str
 
 function namesOf(processor: NodeJS.Architecture) {
   const names = processors[processor];
-  if (!names) throw invalid(`filters are not known on ${processor}`);
+  if (!names) throw invalid(`not supported on architecture ${processor}`);
   return names;
 }
 
@@ -147,12 +147,12 @@ export class SeccompProfiles {
     const { supported, compat, folder, defaultFile } = this.#options;
     const type = wanted?.type ?? 'RuntimeDefault';
     if (type === 'Unconfined') return undefined;
-    if (!supported) throw invalid('this kernel has no system call filters; only Unconfined is possible');
+    if (!supported) throw invalid('this kernel has no seccomp support; only Unconfined can be used');
     if (type === 'Localhost') {
       const name = wanted?.localhostProfile ?? '';
       const inside = normalize(name);
       if (!name || isAbsolute(name) || inside.startsWith('..'))
-        throw invalid(`"${name}" is not a path below the folder of profiles`);
+        throw invalid(`"${name}" is not a path inside the seccomp profile directory`);
       return translateProfile(await readProfile(join(folder, inside)), { capabilities, compat });
     }
     if (type !== 'RuntimeDefault') throw invalid(`unknown type "${type}"`);
@@ -172,7 +172,7 @@ async function readProfile(file: string): Promise<SeccompProfile> {
   try {
     return JSON.parse((await readRegular(file, bytesMax)).toString('utf8')) as SeccompProfile;
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') throw invalid(`${file} is not there`, error);
+    if (errorCode(error) === 'ENOENT') throw invalid(`${file} does not exist`, error);
     throw invalid(`${file}: ${errorMessage(error)}`, error);
   }
 }

@@ -43,7 +43,7 @@ export class HealthChecks {
       await once(server, 'listening');
       this.#servers.set(port, server);
     } catch (error) {
-      this.#logger.warn({ error, port }, 'the health check of a service cannot be answered');
+      this.#logger.warn({ error, port }, "failed to serve a Service's healthCheckNodePort");
     }
   }
 

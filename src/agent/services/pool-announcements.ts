@@ -46,7 +46,7 @@ export class PoolAnnouncements {
     const { services, slices, nodes, logger, retry } = options;
     this.#writes = new GatheredWrites({
       write: () => this.#write(),
-      onError: (error) => logger.warn({ error }, 'load balancer addresses could not be announced; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to announce load balancer IP addresses; retrying'),
       retry,
     });
     services.addIndex(balancedIndex, (service) => (isBalanced(service) ? ['', keyOf(service)] : []));

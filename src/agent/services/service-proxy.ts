@@ -68,7 +68,7 @@ export class ServiceProxy {
         await network.setServices(frontends, this.#ranges);
         await this.#healthServers.set([...this.#healthChecks.values()]);
       },
-      onError: (error) => logger.warn({ error }, 'services could not be written; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to sync Service rules; retrying'),
       retry,
     });
     slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);

@@ -107,7 +107,7 @@ export class DiskStats {
       }
       this.#counts = counts;
     } catch (error) {
-      if (!signal.aborted) logger.warn({ error, folders: folders.length }, 'the disk usage of pods could not be measured');
+      if (!signal.aborted) logger.warn({ error, folders: folders.length }, 'failed to measure the disk usage of pods');
     } finally {
       this.#endedMs = clock.monotonicMs();
       this.#tookMs = this.#endedMs - beganMs;

@@ -128,7 +128,7 @@ export class UsageStats {
   }
 
   stop(): void {
-    this.#stop.abort(new Error('the agent stops'));
+    this.#stop.abort(new Error('the agent is stopping'));
   }
 
   async #take(): Promise<Taken> {

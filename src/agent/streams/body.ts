@@ -7,7 +7,7 @@ export async function bodyOf(request: IncomingMessage, bytesMax: number): Promis
   let size = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > bytesMax) throw failure(413, 'RequestEntityTooLarge', `a call may have ${bytesMax} bytes`);
+    if (size > bytesMax) throw failure(413, 'RequestEntityTooLarge', `the request body exceeds ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -78,7 +78,7 @@ async function relay(connection: SpdyConnection, flags: StreamFlags, socket: Fra
   await outputs.catch(() => undefined);
   // The runtime leaves the kind out.
   if (last) return { ...(JSON.parse(last) as Status), kind: 'Status', apiVersion: 'v1' };
-  return failureStatus('the container runtime has broken off the session');
+  return failureStatus('the container runtime closed the session unexpectedly');
 }
 
 function passOn({ channel, payload }: Frame, stdin: SpdyStream | undefined, resize: SpdyStream | undefined): boolean {
@@ -102,7 +102,7 @@ function upgraded(url: string): Promise<Duplex> {
       response.resume();
       reject(new Error(`the container runtime refused the session with HTTP ${response.statusCode}`));
     });
-    asked.on('timeout', () => asked.destroy(new Error('the container runtime does not answer')));
+    asked.on('timeout', () => asked.destroy(new Error('the container runtime is not responding')));
     asked.on('error', reject);
     asked.end();
   });

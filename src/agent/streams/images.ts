@@ -27,7 +27,7 @@ export async function serveImages(
 ): Promise<unknown> {
   const name = () => {
     const given = query.get('name');
-    if (!given) throw badRequest('the name of an image is missing');
+    if (!given) throw badRequest('an image name is required');
     return given;
   };
   const changed = <T>(result: T): T => {
@@ -56,7 +56,7 @@ export async function serveImages(
       );
       return undefined;
     default:
-      throw failure(404, 'NotFound', `the agent has no ${request.method} /images/${action ?? ''}`);
+      throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} /images/${action ?? ''}`);
   }
 }
 

@@ -42,7 +42,7 @@ export function parseLogQuery(query: URLSearchParams, nowMs: number): LogQuery {
 function whole(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name);
   if (text === null || text === '') return undefined;
-  if (!/^\d{1,15}$/.test(text)) throw badRequest(`${name}: "${text}" is not a whole number`);
+  if (!/^\d{1,15}$/.test(text)) throw badRequest(`${name}: "${text}" is not a non-negative integer`);
   return Number(text);
 }
 

@@ -99,7 +99,7 @@ export class StreamsServer {
 
   /** Ends every session. */
   async close(): Promise<void> {
-    this.#stop.abort(new Error('the agent stops'));
+    this.#stop.abort(new Error('the agent is stopping'));
     for (const socket of this.#sessions) socket.destroy();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#server.closeAllConnections();
@@ -109,13 +109,13 @@ export class StreamsServer {
   /** Any request of somebody who may use the socket, or has been checked. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
-    response.on('close', () => gone.abort(new Error('the client went away')));
+    response.on('close', () => gone.abort(new Error('the client disconnected')));
     const signal = AbortSignal.any([gone.signal, this.#stop.signal]);
     try {
       await this.#route(request, response, signal);
     } catch (error) {
       if (response.headersSent && !signal.aborted)
-        this.#options.logger.warn({ error, url: request.url }, 'an answer was cut off');
+        this.#options.logger.warn({ error, url: request.url }, 'response aborted');
       if (signal.aborted || response.headersSent) return void response.destroy();
       const status = statusOf(error);
       if (status.code >= 500) this.#options.logger.warn({ error, url: request.url }, 'request failed');
@@ -162,7 +162,7 @@ export class StreamsServer {
       await serveSystemLogs(names, response, signal);
     } else {
       const answer = request.method === 'GET' ? await answerNodePath(this.#options, url.pathname, url.searchParams) : undefined;
-      if (!answer) throw failure(404, 'NotFound', `the agent has no ${request.method} ${url.pathname}`);
+      if (!answer) throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
       await sendPacked(request, response, answer);
     }
   }
@@ -173,7 +173,7 @@ export class StreamsServer {
     this.#sessions.add(socket);
     socket.once('close', () => this.#sessions.delete(socket));
     try {
-      if (this.#sessions.size > sessionsMax) throw failure(429, 'TooManyRequests', 'too many sessions on this machine');
+      if (this.#sessions.size > sessionsMax) throw failure(429, 'TooManyRequests', 'too many streaming sessions on this node');
       await this.#session(request, socket, head);
     } catch (error) {
       const status = statusOf(error);
@@ -206,13 +206,13 @@ export class StreamsServer {
     } else if (what === 'portforward') {
       const [namespace = '', pod = ''] = names;
       const port = Number(query.get('port'));
-      if (!Number.isInteger(port) || port < 1 || port > 65_535) throw badRequest(`"${query.get('port')}" is not a port`);
+      if (!Number.isInteger(port) || port < 1 || port > 65_535) throw badRequest(`"${query.get('port')}" is not a valid port`);
       const worker = findPod(manager, { namespace, pod });
       if (worker.record.status?.phase !== 'Running')
         throw badRequest(`unable to forward port because pod is not running. Current status=${worker.record.status?.phase}`);
       const { podIP } = worker.record.status;
       const toPod = query.get('to') === 'pod';
-      if (toPod && !podIP) throw failure(503, 'ServiceUnavailable', 'the pod has no address yet');
+      if (toPod && !podIP) throw failure(503, 'ServiceUnavailable', 'the pod has no IP address yet');
       const hosts = toPod && podIP ? [podIP] : loopbacks;
       const tellsEnds = request.headers[toldEndsHeader] === toldEnds;
       const open = () => {
@@ -221,7 +221,7 @@ export class StreamsServer {
         return tellsEnds ? withToldEnds(socket) : socket;
       };
       await servePortForward(worker, { port, hosts, socket, open });
-    } else throw failure(404, 'NotFound', `the agent has no ${request.method} ${url.pathname}`);
+    } else throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
   }
 }
 
@@ -246,7 +246,7 @@ function refuse(socket: Duplex, error: StatusError): void {
 
 function statusOf(error: unknown): StatusError {
   if (error instanceof StatusError) return error;
-  if (errorCode(error) === 'ENOENT') return internalError('the container has gone');
+  if (errorCode(error) === 'ENOENT') return internalError('the container no longer exists');
   return internalError(errorMessage(error));
 }
 

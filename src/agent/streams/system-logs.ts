@@ -15,7 +15,7 @@ export async function serveSystemLogs(
   folder = '/var/log',
 ): Promise<void> {
   const path = names.filter((name) => name !== '').join('/');
-  const missing = () => failure(404, 'NotFound', `${folder} has no file ${JSON.stringify(path)}`);
+  const missing = () => failure(404, 'NotFound', `file ${JSON.stringify(path)} not found in ${folder}`);
   const [root, file] = await Promise.all([realpath(folder), realpath(join(folder, path))]).catch((error: unknown) => {
     if (['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ERR_INVALID_ARG_VALUE'].includes(errorCode(error) ?? '')) throw missing();
     throw error;

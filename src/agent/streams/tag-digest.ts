@@ -21,7 +21,7 @@ export async function tagDigest(
   request: IncomingMessage,
   signal: AbortSignal,
 ): Promise<KeptTag> {
-  if (cri) throw failure(404, 'NotFound', 'the container runtime of this machine cannot ask registries');
+  if (cri) throw failure(404, 'NotFound', "this node's container runtime cannot resolve tags at a registry");
   const { image, secrets } = JSON.parse(String(await bodyOf(request, bodyBytesMax))) as TaggedImage;
   return { digest: await images.tagDigest(image, pullCredentials(secrets, parseReference(image)), signal) };
 }

@@ -63,6 +63,6 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
   }
   await using file = await moves.open(name);
   const answer = request.method === 'GET' ? volumeAnswer(file, what, query, signal) : undefined;
-  if (!answer) throw failure(404, 'NotFound', `the agent has no ${route} of a volume`);
+  if (!answer) throw failure(404, 'NotFound', `unknown volume endpoint: ${route}`);
   await send(Readable.from(answer, { objectMode: false }));
 }

@@ -60,7 +60,7 @@ export class UsageHistory {
       clock,
       intervalMs: () => msToNextMinute(clock.wallMs()),
       run: () => this.keep(),
-      onError: (error) => logger.warn({ error }, 'the usage of this minute could not be kept'),
+      onError: (error) => logger.warn({ error }, 'failed to record a usage sample'),
     });
   }
 

@@ -117,7 +117,7 @@ function userOf({ spec }: Pod): number | undefined {
 
 function tokenFiles(volume: string, path: string, pod: Pod, mode: number, sources: VolumeSources): VolumeFiles {
   const token = sources.token(volume, path);
-  if (token === undefined) throw new AgentError('Volume', 'failed to fetch token: there is none yet');
+  if (token === undefined) throw new AgentError('Volume', 'failed to fetch token: not issued yet');
   return new Map([[safePath(path), ownFile(token, pod, mode)]]);
 }
 
@@ -155,7 +155,7 @@ function trustBundleFiles(source: TrustBundleSource, mode: number, sources: Volu
     .trustBundles(source)
     .filter(({ metadata }) => name || labelSelectorMatches(labelSelector, metadata.labels));
   if (bundles.length === 0 && !optional) {
-    const wanted = name ? `"${name}"` : `of signer "${signerName}" that its labelSelector selects`;
+    const wanted = name ? `"${name}"` : `with signer "${signerName}" matching the labelSelector`;
     throw new AgentError('Volume', `clustertrustbundle ${wanted} not found`);
   }
   const all = certificatesIn(bundles.map(({ spec }) => spec.trustBundle).join('\n'));

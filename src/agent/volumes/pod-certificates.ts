@@ -119,9 +119,9 @@ export class PodCertificates {
     } catch (error) {
       signal.throwIfAborted();
       state.refreshAtMs = clock.monotonicMs() + retryMs;
-      const message = `failed to ask ${source.signerName} for a certificate: ${errorMessage(error)}`;
+      const message = `failed to request a certificate from ${source.signerName}: ${errorMessage(error)}`;
       if (!state.current) throw new AgentError('Volume', message, {}, error);
-      logger.warn({ error, signer: source.signerName }, 'the certificate of a pod could not be renewed yet');
+      logger.warn({ error, signer: source.signerName }, 'failed to renew a pod certificate; retrying');
     }
   }
 
@@ -174,7 +174,7 @@ export class PodCertificates {
       const what = type === 'Denied' ? 'denied' : 'failed';
       const refusal = `PodCertificateRequest was permanently ${what}: reason=${JSON.stringify(reason)} message=${JSON.stringify(message)}`;
       if (!state.current) state.refusal = refusal;
-      else logger.warn({ signer: signerName, refusal }, 'a signer did not renew the certificate of a pod');
+      else logger.warn({ signer: signerName, refusal }, 'the signer did not renew a pod certificate');
       state.refreshAtMs = clock.monotonicMs() + refusedMs;
     }
   }

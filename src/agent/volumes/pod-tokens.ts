@@ -92,7 +92,7 @@ export class PodTokens {
         const token = known?.token ?? (await this.#written(volume, source.path));
         this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs: nowMs + retryMs });
         if (token === undefined) throw new AgentError('Volume', `failed to fetch token: ${errorMessage(error)}`, {}, error);
-        this.#options.logger.warn({ error, volume }, 'a service account token could not be renewed yet');
+        this.#options.logger.warn({ error, volume }, 'failed to renew a service account token; retrying');
       }
     }
   }

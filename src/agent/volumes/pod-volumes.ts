@@ -122,7 +122,7 @@ export class PodVolumes {
       const { volumeName = '', path = '' } = valueFrom?.fileKeyRef ?? {};
       if (!volumeName) continue;
       const volume = pod.spec?.volumes?.find(({ name }) => name === volumeName);
-      if (!volume?.emptyDir) throw new AgentError('ContainerConfig', `volume "${volumeName}" is no emptyDir of the pod`);
+      if (!volume?.emptyDir) throw new AgentError('ContainerConfig', `volume "${volumeName}" is not an emptyDir volume of the pod`);
       files.set(join(volumeName, path), await readInVolume(await this.#files(this.#place(volume, pod)), path));
     }
     return (volume, path) => files.get(join(volume, path));
@@ -167,7 +167,7 @@ export class PodVolumes {
     const type = this.#typeOf(place.volume);
     if (!mapping || type?.isImage || mounted.has(target)) return;
     if (isDevice(place.pod, place.volume.name))
-      throw new AgentError('Volume', 'a pod with its own user ids (hostUsers: false) cannot have raw devices');
+      throw new AgentError('Volume', 'a pod in a user namespace (hostUsers: false) cannot use raw block volumes');
     const source = await this.#files(place);
     await mkdir(dirname(target), { recursive: true, mode: 0o700 });
     if ((await stat(source)).isDirectory()) await mkdir(target, { recursive: true });

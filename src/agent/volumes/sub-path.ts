@@ -82,7 +82,7 @@ async function resolved(root: string, path: string, origin: string | undefined):
     }
     const within = relative(root, real);
     if (within === '..' || within.startsWith('../'))
-      throw new AgentError('ContainerConfig', `subPath "${path}" leads out of its volume`);
+      throw new AgentError('ContainerConfig', `subPath "${path}" resolves outside its volume`);
   }
   return relative(root, real);
 }

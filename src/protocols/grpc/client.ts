@@ -37,7 +37,7 @@ export async function call<Asked extends Shape, Answered extends Shape>(
 export async function callRaw(socket: string, name: string, request: Buffer, options: CallOptions): Promise<Buffer> {
   const answers: Buffer[] = [];
   await exchange(socket, name, request, { ...options, onAnswer: (answer) => answers.push(answer) });
-  if (answers.length !== 1) throw new GrpcError('Internal', `${answers.length} answers to ${name} instead of one`);
+  if (answers.length !== 1) throw new GrpcError('Internal', `expected one response to ${name}, got ${answers.length}`);
   return answers[0]!;
 }
 
@@ -57,7 +57,7 @@ function read<S extends Shape>(name: string, shape: S, bytes: Buffer): MessageOf
   try {
     return decode(shape, bytes);
   } catch (error) {
-    throw new GrpcError('Internal', `the answer to ${name} cannot be read: ${errorMessage(error)}`);
+    throw new GrpcError('Internal', `failed to decode the response to ${name}: ${errorMessage(error)}`);
   }
 }
 
@@ -85,7 +85,7 @@ function exchange(socket: string, name: string, request: Buffer, { timeoutMs, si
     const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     session.on('error', (error) => fail(new GrpcError('Unavailable', `connection error: ${errorMessage(error)}`)));
-    session.on('close', () => fail(new GrpcError('Unavailable', 'the server has closed the connection')));
+    session.on('close', () => fail(new GrpcError('Unavailable', 'the server closed the connection')));
     const stream = session.request({
       ':method': 'POST',
       ':path': `/${name}`,
@@ -111,7 +111,7 @@ function exchange(socket: string, name: string, request: Buffer, { timeoutMs, si
     // When the connection fails, its own error says more.
     stream.on('error', (error) => fail(new GrpcError('Unavailable', errorMessage(error.cause ?? error))));
     stream.on('close', () => {
-      const failure = failureIn(headers) ?? (frames.isCut ? new GrpcError('Internal', 'the answer is cut off') : undefined);
+      const failure = failureIn(headers) ?? (frames.isCut ? new GrpcError('Internal', 'the response is truncated') : undefined);
       if (failure) fail(failure);
       else end(resolve);
     });
@@ -132,6 +132,6 @@ function connectTo(socket: string): Socket {
 function failureIn(headers: IncomingHttpHeaders): GrpcError | undefined {
   const status = headers['grpc-status'];
   if (status === '0') return undefined;
-  if (status === undefined) return new GrpcError('Unavailable', 'the call has ended without an answer');
+  if (status === undefined) return new GrpcError('Unavailable', 'the stream ended without a status');
   return new GrpcError(grpcErrorCode(Number(status)), unescaped(String(headers['grpc-message'] ?? '')));
 }

@@ -23,9 +23,9 @@ export class Frames {
     while (this.#size >= prefixBytes) {
       const first = this.#chunks[0]!.length >= prefixBytes ? this.#chunks[0]! : this.#joined();
       const length = first.readUInt32BE(1);
-      if (first[0] !== 0) throw new GrpcError('Internal', 'a message is compressed, or no gRPC at all');
+      if (first[0] !== 0) throw new GrpcError('Internal', 'the message is compressed or is not gRPC');
       if (length > messageBytesMax)
-        throw new GrpcError('ResourceExhausted', `a message of ${length} bytes is longer than ${messageBytesMax}`);
+        throw new GrpcError('ResourceExhausted', `message of ${length} bytes exceeds the limit of ${messageBytesMax}`);
       const end = prefixBytes + length;
       if (this.#size < end) return;
       const all = this.#joined();

@@ -71,7 +71,7 @@ function takeRequests(sessions: Set<ServerHttp2Session>, methods: (name: string)
 
 async function answer(stream: ServerHttp2Stream, name: string, methods: (name: string) => Served | undefined): Promise<void> {
   const gone = new AbortController();
-  stream.on('close', () => gone.abort(new GrpcError('Canceled', 'the client has gone')));
+  stream.on('close', () => gone.abort(new GrpcError('Canceled', 'the client disconnected')));
   let trailers: Record<string, string> = { 'grpc-status': '0' };
   stream.on('wantTrailers', () => stream.sendTrailers(trailers));
   const begin = () => {
@@ -101,6 +101,6 @@ async function requestIn(stream: ServerHttp2Stream): Promise<Buffer> {
   const frames = new Frames();
   const requests: Buffer[] = [];
   for await (const chunk of stream) requests.push(...frames.add(chunk as Buffer));
-  if (requests.length !== 1 || frames.isCut) throw new GrpcError('Internal', 'the request is not one whole message');
+  if (requests.length !== 1 || frames.isCut) throw new GrpcError('Internal', 'the request must be exactly one complete message');
   return requests[0]!;
 }

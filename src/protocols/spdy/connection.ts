@@ -100,7 +100,7 @@ export class SpdyConnection implements SpdyCarrier {
     let rest = data;
     do {
       if (rest.length > 0) await this.#room(stream);
-      if (!this.#socket.writable) throw new StreamError('ClientGone', 'the connection to the client is over');
+      if (!this.#socket.writable) throw new StreamError('ClientGone', 'the client connection is closed');
       const allowed = this.#windowed ? Math.max(0, this.#windowOf(stream)) : sendBytesMax;
       const bytes = Math.min(rest.length, sendBytesMax, allowed);
       const part = rest.subarray(0, bytes);
@@ -143,7 +143,7 @@ export class SpdyConnection implements SpdyCarrier {
   /** Resolves when the stream may send. Rejects when it is over. */
   async #room(stream: SpdyStream): Promise<void> {
     while (this.#windowed && this.#windowOf(stream) <= 0) {
-      if (stream.destroyed || this.#socket.destroyed) throw new StreamError('ClientGone', 'the stream is over');
+      if (stream.destroyed || this.#socket.destroyed) throw new StreamError('ClientGone', 'the stream is closed');
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     }
   }
@@ -248,7 +248,7 @@ export class SpdyConnection implements SpdyCarrier {
     if (id === 0) this.#sendWindowBytes += bytes;
     else if (stream) stream.sendWindowBytes += bytes;
     if (Math.max(this.#sendWindowBytes, stream?.sendWindowBytes ?? 0) > windowBytesMax) {
-      throw new StreamError('SpdyProtocol', 'a window is larger than the protocol allows');
+      throw new StreamError('SpdyProtocol', 'the flow-control window exceeds the protocol maximum');
     }
     this.#wakeSenders();
   }

@@ -104,7 +104,7 @@ export class SpdyFrameReader {
       return headBytes;
     }
     const spoken = (first >>> 16) & 0x7fff;
-    if (spoken !== version) throw new StreamError('SpdyProtocol', `a control frame is of version ${spoken}, not ${version}`);
+    if (spoken !== version) throw new StreamError('SpdyProtocol', `a control frame has version ${spoken}, expected ${version}`);
     if (length > controlBytesMax) throw new StreamError('SpdyProtocol', `a control frame of ${length} bytes is too long`);
     if (bytes.length < headBytes + length) return 0;
     const payload = bytes.subarray(headBytes, headBytes + length);

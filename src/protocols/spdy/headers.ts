@@ -93,7 +93,7 @@ export class HeaderDecompressor {
       if (this.#bytes <= blockBytesMax) this.#chunks.push(chunk);
       else this.#fail(`a header block is larger than ${blockBytesMax} bytes`);
     });
-    this.#inflate.on('error', (error) => this.#fail(`a header block cannot be decompressed: ${error.message}`));
+    this.#inflate.on('error', (error) => this.#fail(`failed to decompress a header block: ${error.message}`));
   }
 
   async decompress(block: Buffer): Promise<SpdyHeaders> {
@@ -126,18 +126,18 @@ export class HeaderDecompressor {
 function parsePairs(block: Buffer): SpdyHeaders {
   let offset = 0;
   const number = (): number => {
-    if (offset + 4 > block.length) throw new StreamError('SpdyProtocol', 'a header block ends early');
+    if (offset + 4 > block.length) throw new StreamError('SpdyProtocol', 'a header block is truncated');
     offset += 4;
     return block.readUInt32BE(offset - 4);
   };
   const text = (): string => {
     const length = number();
-    if (offset + length > block.length) throw new StreamError('SpdyProtocol', 'a header block ends early');
+    if (offset + length > block.length) throw new StreamError('SpdyProtocol', 'a header block is truncated');
     offset += length;
     return block.toString('utf8', offset - length, offset);
   };
   const count = number();
-  if (count > pairsMax) throw new StreamError('SpdyProtocol', `a header block of ${count} pairs is above ${pairsMax}`);
+  if (count > pairsMax) throw new StreamError('SpdyProtocol', `a header block of ${count} pairs exceeds the limit of ${pairsMax}`);
   const headers: SpdyHeaders = {};
   for (let i = 0; i < count; i++) headers[text().toLowerCase()] = text();
   return headers;

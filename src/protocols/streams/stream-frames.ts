@@ -52,7 +52,7 @@ export class FrameDecoder {
     const frames: Frame[] = [];
     while (buffer.length >= 5) {
       const length = buffer.readUInt32BE(1);
-      if (length > frameBytesMax) throw new RangeError(`stream frame of ${length} bytes is above ${frameBytesMax}`);
+      if (length > frameBytesMax) throw new RangeError(`stream frame of ${length} bytes exceeds the limit of ${frameBytesMax}`);
       if (buffer.length < 5 + length) break;
       frames.push({ channel: buffer[0] as number, payload: buffer.subarray(5, 5 + length) });
       buffer = buffer.subarray(5 + length);

@@ -20,7 +20,7 @@ export class ConnectionResetError extends KontikiError<'ECONNRESET'> {
 
 export class BrokenStreamError extends KontikiError<'StreamBroken'> {
   constructor() {
-    super('StreamBroken', 'the connection broke before its end');
+    super('StreamBroken', 'the connection closed unexpectedly');
   }
 }
 

@@ -48,7 +48,7 @@ export function attachmentsOf(
     if (own.length === 0) return [];
     const refusal = (reason: string, message: string) => [{ parentRef, listeners: [], refused: { reason, message } }];
     const meant = own.filter(({ spec }) => (!sectionName || spec.name === sectionName) && (!port || spec.port === port));
-    if (meant.length === 0) return refusal('NoMatchingParent', `The ${parentKind} ${name} has no such listener`);
+    if (meant.length === 0) return refusal('NoMatchingParent', `${parentKind} ${name} has no matching listener`);
     const allowing = meant.filter(({ kinds, spec, owner }) => {
       const from = spec.allowedRoutes?.namespaces ?? { from: 'Same' };
       return kinds.includes(kind) && allowsNamespace(view, from, owner.metadata.namespace, namespace);
@@ -56,7 +56,7 @@ export function attachmentsOf(
     if (allowing.length === 0) {
       return refusal(
         'NotAllowedByListeners',
-        `No listener of the ${parentKind} ${name} accepts a ${kind} of the namespace ${namespace}`,
+        `No listener of ${parentKind} ${name} allows a ${kind} from namespace ${namespace}`,
       );
     }
     const listeners = allowing.flatMap((held) => {
@@ -64,6 +64,6 @@ export function attachmentsOf(
       return hostnames.length > 0 ? [{ held, hostnames }] : [];
     });
     if (listeners.length > 0) return [{ parentRef, listeners }];
-    return refusal('NoMatchingListenerHostname', `No listener of the ${parentKind} ${name} has one of the route's hostnames`);
+    return refusal('NoMatchingListenerHostname', `No listener of ${parentKind} ${name} matches the route's hostnames`);
   });
 }

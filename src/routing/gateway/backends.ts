@@ -20,20 +20,20 @@ export function serviceOf(
   policies: readonly PolicyUse[],
 ): FoundService | Verdict {
   const verdict = (reason: string, message: string) => ({ reason, message });
-  if (group !== '' || kind !== 'Service') return verdict('InvalidKind', `Only Services can be backends, not the ${kind} ${name}`);
+  if (group !== '' || kind !== 'Service') return verdict('InvalidKind', `Only Services are supported as backends, not ${kind} ${name}`);
   if (!isPermitted(view, from, { group, kind, namespace, name })) {
     return verdict(
       'RefNotPermitted',
-      `No ReferenceGrant in ${namespace} lets a ${from.kind} of ${from.namespace} use the Service ${name}`,
+      `No ReferenceGrant in ${namespace} allows a ${from.kind} in ${from.namespace} to reference Service ${name}`,
     );
   }
   const found = view.service(namespace, name);
-  if (!found) return verdict('BackendNotFound', `The Service ${namespace}/${name} does not exist`);
+  if (!found) return verdict('BackendNotFound', `Service ${namespace}/${name} does not exist`);
   if (found.spec?.type === 'ExternalName') {
-    return verdict('BackendNotFound', `The Service ${namespace}/${name} is of type ExternalName, which routes cannot use`);
+    return verdict('BackendNotFound', `Service ${namespace}/${name} is of type ExternalName, which routes cannot use`);
   }
   const served = found.spec?.ports?.find((one) => one.port === port);
-  if (!served) return verdict('BackendNotFound', `The Service ${namespace}/${name} has no port ${port}`);
+  if (!served) return verdict('BackendNotFound', `Service ${namespace}/${name} has no port ${port}`);
   const trust = trustFor(policies, namespace, name, served.name);
   if (trust && 'reason' in trust) return trust;
   const h2 = served.appProtocol === 'kubernetes.io/h2c' || from.kind === 'GRPCRoute';

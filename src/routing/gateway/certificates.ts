@@ -25,11 +25,11 @@ export function certificateFor(
   const named = `${kind} ${namespace}/${name}`;
   const invalid = (why: string) => ({
     reason: 'InvalidCertificateRef',
-    message: `The ${named} has no usable certificate: ${why}`,
+    message: `${named} has no usable certificate: ${why}`,
   });
   if (group !== '' || kind !== 'Secret') return invalid('certificates must be in Secrets');
   if (!isPermitted(view, from, to)) {
-    const message = `No ReferenceGrant in ${namespace} lets a ${from.kind} of ${from.namespace} use the ${named}`;
+    const message = `No ReferenceGrant in ${namespace} allows a ${from.kind} in ${from.namespace} to reference ${named}`;
     return { reason: 'RefNotPermitted', message };
   }
   const secret = view.secret(namespace, name);

@@ -35,18 +35,18 @@ export function clientAuthorities(view: GatewayView, gateway: Gateway, check: Cl
     if (group !== '' || kind !== 'ConfigMap') {
       return {
         reason: 'InvalidCACertificateKind',
-        message: `Certificates of authorities must be in ConfigMaps, not in the ${kind} ${name}`,
+        message: `CA certificates must be in ConfigMaps, not in ${kind} ${name}`,
       };
     }
     if (!isPermitted(view, { kind: 'Gateway', namespace: own }, to)) {
       return {
         reason: 'RefNotPermitted',
-        message: `No ReferenceGrant in ${namespace} lets a Gateway of ${own} use the ConfigMap ${name}`,
+        message: `No ReferenceGrant in ${namespace} allows a Gateway in ${own} to reference ConfigMap ${name}`,
       };
     }
     const authorities = authoritiesIn(view.configMap(namespace, name));
     if (!authorities) {
-      const message = `The ConfigMap ${namespace}/${name} has no certificate under ca.crt`;
+      const message = `ConfigMap ${namespace}/${name} has no certificate in ca.crt`;
       return { reason: 'InvalidCACertificateRef', message };
     }
     found.push(authorities);

@@ -25,7 +25,7 @@ export function filtered(filters: readonly Filter[], prefix: string, port: numbe
     else if (redirect) treatment.answer = redirectOf(redirect, port);
     // Whoever knows the backends adds mirrors and sign-ins.
     else if (!urlRewrite && !filter.requestMirror && !isGuard(filter))
-      return { problem: `the filter ${filter.type} is not supported` };
+      return { problem: `filter ${filter.type} is not supported` };
   }
   return result;
 }

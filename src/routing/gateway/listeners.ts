@@ -82,7 +82,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
   const base = { owner, ownerKind, gateway, spec, kinds: [], certificates: [] } as const;
   const possible = ownOf(kindsByProtocol, spec.protocol);
   if (!possible) {
-    const message = `The protocol ${spec.protocol} is not served: HTTP, HTTPS, TLS, TCP and UDP are`;
+    const message = `Protocol ${spec.protocol} is not supported: use HTTP, HTTPS, TLS, TCP or UDP`;
     return { ...base, kinds: [], certificates: [], refused: { reason: 'UnsupportedProtocol', message } };
   }
   const wished = spec.allowedRoutes?.kinds ?? [];
@@ -91,7 +91,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
   const odd = wished.filter((one) => !isOurs(one) || !possible.includes(one.kind as RouteKindName));
   const kindsWrong = odd.length > 0 && {
     reason: 'InvalidRouteKinds',
-    message: `A listener for ${spec.protocol} takes no routes of the kind ${odd.map(({ kind }) => kind).join(', ')}`,
+    message: `A listener with protocol ${spec.protocol} does not support route kind ${odd.map(({ kind }) => kind).join(', ')}`,
   };
   const taken = view.taken?.(spec, gateway);
   const found = certificatesOf(view, ownerKind, owner, spec);
@@ -130,7 +130,7 @@ function certificatesOf(
   const found = (tls?.certificateRefs ?? []).map((one) => certificateFor(view, { kind, namespace: own }, one));
   const wrong = found.find((one) => 'reason' in one);
   if (wrong) return wrong;
-  if (found.length === 0) return { reason: 'InvalidCertificateRef', message: 'The listener names no certificate' };
+  if (found.length === 0) return { reason: 'InvalidCertificateRef', message: 'The listener has no certificateRefs' };
   return { certificates: found.flatMap((one) => ('reason' in one ? [] : { ...one, hosts: [hostname ?? '*'], port })) };
 }
 
@@ -159,11 +159,11 @@ class Claims {
     const others = beside.filter((one) => ownOf(families, one.spec.protocol) && portKey(one.spec) === portKey(spec));
     const owner = this.#families.get(portKey(spec));
     if ((owner && owner !== family) || others.some((one) => ownOf(families, one.spec.protocol) !== family)) {
-      const message = `Another listener uses the port ${spec.port} for a protocol that excludes ${spec.protocol}`;
+      const message = `Another listener uses port ${spec.port} with a protocol that conflicts with ${spec.protocol}`;
       return { conflict: { reason: 'ProtocolConflict', message } };
     }
     if (!this.#hostnames.has(hostKey(gateway, spec))) return {};
-    const message = `An earlier listener of the Gateway has this hostname at the port ${spec.port}`;
+    const message = `An earlier listener of the Gateway uses this hostname on port ${spec.port}`;
     return { conflict: { reason: 'HostnameConflict', message } };
   }
 }

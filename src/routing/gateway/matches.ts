@@ -22,7 +22,7 @@ export function matchOf({ path = {}, headers = [], queryParams = [], method }: R
     .find((one) => one !== undefined);
   if (wrong) return { problem: wrong };
   const odd = [...headers, ...queryParams].find(({ name }) => !/^[\w.-]+$/.test(name));
-  if (odd) return { problem: `the name ${odd.name} cannot be matched` };
+  if (odd) return { problem: `cannot match on the name ${odd.name}` };
   const called = calls
     ? calledPath(calls)
     : isRegular(path)

@@ -101,7 +101,7 @@ export class GatewayObjects {
       const signal = AbortSignal.any([this.#signal, this.#routes.signal]);
       this.#ended.push(...withGateways.map((resource) => this.#follow(resource, signal)));
     } else if (!this.hasGateways && this.#routes && !this.#isTold) {
-      this.#routes.abort(new Error('there is no Gateway any more'));
+      this.#routes.abort(new Error('no Gateways remain'));
       this.#routes = undefined;
     }
   }

@@ -35,16 +35,16 @@ function trustIn(view: GatewayView, { metadata, spec: { validation } }: BackendT
   if (wellKnownCACertificates) {
     return wellKnownCACertificates === 'System'
       ? { trust: { host } }
-      : refused(`There are no authorities called ${wellKnownCACertificates}`);
+      : refused(`Unknown wellKnownCACertificates value ${wellKnownCACertificates}`);
   }
-  const none = { reason: 'NoValidCACertificate', message: 'The policy names no certificate of an authority that can be used' };
+  const none = { reason: 'NoValidCACertificate', message: 'The policy references no valid CA certificate' };
   const wrongKind = caCertificateRefs.find(({ group, kind }) => group !== '' || kind !== 'ConfigMap');
   if (wrongKind) {
-    return { refused: none, unresolved: { reason: 'InvalidKind', message: 'Certificates of authorities must be in ConfigMaps' } };
+    return { refused: none, unresolved: { reason: 'InvalidKind', message: 'CA certificates must be in ConfigMaps' } };
   }
   const found = caCertificateRefs.map(({ name }) => authoritiesIn(view.configMap(metadata.namespace ?? '', name)));
   if (found.length > 0 && found.every((one) => one)) return { trust: { host, authorities: found.join('') } };
-  const message = `A ConfigMap that the policy names has no certificate under ca.crt`;
+  const message = 'A ConfigMap that the policy references has no certificate in ca.crt';
   return { refused: none, unresolved: { reason: 'InvalidCACertificateRef', message } };
 }
 
@@ -64,6 +64,6 @@ export function trustFor(
     );
   const use = (portName && at(portName)) || at(undefined);
   if (!use || use.trust) return use?.trust;
-  const message = `The BackendTLSPolicy ${use.policy.metadata.name} of the Service ${namespace}/${service} cannot be applied`;
+  const message = `BackendTLSPolicy ${use.policy.metadata.name} for Service ${namespace}/${service} cannot be applied`;
   return { reason: 'BackendNotFound', message };
 }

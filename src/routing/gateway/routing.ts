@@ -93,13 +93,13 @@ function candidatesOf(
   backends: Backends,
 ): Candidate[] | { problem: string } {
   // No configuration of a server can hold it.
-  if (JSON.stringify(rule).includes('\\u0000')) return { problem: 'its texts cannot hold the character NUL' };
+  if (JSON.stringify(rule).includes('\\u0000')) return { problem: 'its strings must not contain NUL characters' };
   const found: Candidate[] = [];
   for (const written of rule.matches?.length ? rule.matches : [{}]) {
     const match = matchOf(written);
     if ('problem' in match) return match;
     if (match.when.some(({ what }) => what === 'path') && replacesPrefix(rule)) {
-      return { problem: 'replacePrefixMatch needs matches of the type PathPrefix' };
+      return { problem: 'replacePrefixMatch requires matches of type PathPrefix' };
     }
     const { exact, path } = match;
     for (const { host, ...place } of places) {

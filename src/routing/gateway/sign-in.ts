@@ -18,14 +18,14 @@ export function signInBy(view: GatewayView, namespace: string, filters: readonly
   if (!guard) return undefined;
   const { group = '', kind, name = '' } = guard.extensionRef ?? {};
   const invalid = (message: string) => ({ reason: 'InvalidKind', message });
-  if (others.length > 0) return invalid('Only one filter can ask another server who gets in');
+  if (others.length > 0) return invalid('Only one external auth filter is allowed');
   if (group !== traefikGroups[0] || kind !== 'Middleware')
-    return invalid(`The filter ${kind ?? guard.type} is not supported, only the Middleware of ${traefikGroups[0]}`);
-  const of = `The Middleware ${namespace}/${name}`;
+    return invalid(`Filter ${kind ?? guard.type} is not supported; only a ${traefikGroups[0]} Middleware is`);
+  const of = `Middleware ${namespace}/${name}`;
   const found = view.middlewares?.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace);
   if (!found) return { reason: 'BackendNotFound', message: `${of} does not exist` };
   const { forwardAuth: fields, ...more } = found.spec ?? {};
-  if (!fields || Object.keys(more).length > 0) return invalid(`${of} cannot be a filter: only forwardAuth is supported`);
+  if (!fields || Object.keys(more).length > 0) return invalid(`${of} cannot be used as a filter: only forwardAuth is supported`);
   const draft = draftFor(namespace);
   const problem = forwardAuth(fieldsIn(fields), draft, namespace);
   if (problem || !draft.signIn) return invalid(`${of} ${problem}`);

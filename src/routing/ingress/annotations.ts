@@ -35,7 +35,7 @@ function mayGuard({ harmless }: Dialect, name: string, value: string): boolean {
 function followTraefik(draft: Draft, traefik: TraefikView): void {
   const found = (kind: string, id: string, all: Parameters<typeof referenceOf>[1]) => {
     const reference = referenceOf(id, all);
-    if (!reference) draft.refusals.push(`the ${kind} ${id}@kubernetescrd does not exist, or several have this name`);
+    if (!reference) draft.refusals.push(`${kind} ${id}@kubernetescrd does not exist, or the name is ambiguous`);
     return reference ?? [];
   };
   applyMiddlewares(

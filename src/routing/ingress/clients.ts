@@ -19,15 +19,15 @@ export class HostClients {
     const authorities = certificatesIn(Buffer.from(secret?.data?.['ca.crt'] ?? '', 'base64').toString());
     if (!authorities) {
       const cause = { type: 'visitors', secrets: [`${metadata.namespace}/${secretName}`] } as const;
-      return { ...refused(`the Secret ${secretName} has no certificate of an authority under ca.crt`), cause };
+      return { ...refused(`Secret ${secretName} has no CA certificate in ca.crt`), cause };
     }
     const shown = (spec?.tls ?? []).flatMap(({ hosts = [] }) => hosts);
     const hosts = (spec?.rules ?? []).map(({ host }) => host || '*');
     if (hosts.length === 0) hosts.push('*');
     const bare = hosts.find((host) => !shown.some((name) => isWithin(host, name)));
-    if (bare) return refused(`certificates of clients are asked for only at hosts that its tls names, unlike ${bare}`);
+    if (bare) return refused(`client certificates can be required only for hosts listed in spec.tls, and ${bare} is not listed`);
     const taken = hosts.find((host) => (this.#authorities.get(host) ?? authorities) !== authorities);
-    if (taken) return refused(`an older Ingress demands certificates of other authorities at ${taken}`);
+    if (taken) return refused(`an older Ingress requires client certificates from a different CA for ${taken}`);
     for (const host of hosts) this.#authorities.set(host, authorities);
     return undefined;
   }

@@ -111,7 +111,7 @@ class Table implements IngressRouting {
         const owner = this.#add(ingress, route, backend, found.rewrite);
         if (!owner || owner === ingress) continue;
         const { namespace, name } = owner.metadata;
-        const message = `The path ${path || '/'} of ${host || 'all hosts'} is served by the older Ingress ${namespace}/${name}`;
+        const message = `Path ${path || '/'} of ${host || 'all hosts'} is served by the older Ingress ${namespace}/${name}`;
         this.problems.push({ ingress, reason: 'PathTaken', message });
       }
     }
@@ -138,8 +138,8 @@ class Table implements IngressRouting {
         const routes = this.routes.filter(sameKey);
         const main = this.backends.find(({ name }) => name === routes.at(-1)?.backend);
         if (!main || !backend.service || routes.length > 1) {
-          const why = main ? 'another canary has it' : 'no other Ingress has it';
-          const message = `As a canary this Ingress gets no requests for the path ${path} of ${host === '*' ? 'all hosts' : host}: ${why}`;
+          const why = main ? 'it already has another canary' : 'no primary Ingress serves it';
+          const message = `This canary Ingress gets no requests for path ${path} of ${host === '*' ? 'all hosts' : host}: ${why}`;
           this.problems.push({ ingress, reason: 'CanaryWithoutRequests', message });
           continue;
         }
@@ -159,7 +159,7 @@ class Table implements IngressRouting {
       const secret = this.#findSecret(namespace, secretName);
       const found = secret ? certificateIn(secret) : { why: 'it does not exist' };
       if ('why' in found) {
-        const message = `The Secret ${secretName} has no usable certificate: ${found.why}. Clients get a self-signed one`;
+        const message = `Secret ${secretName} has no usable certificate: ${found.why}. Clients get a self-signed one`;
         const cause = { type: 'certificate', secret: `${namespace}/${secretName}` } as const;
         this.problems.push({ ingress, reason: 'CertificateMissing', message, cause });
         continue;
@@ -187,7 +187,7 @@ class Table implements IngressRouting {
     rewrite?: Rewrite,
   ): Ingress | undefined {
     if (!service) {
-      const message = 'Only services can be backends, no other resources';
+      const message = 'Only Service backends are supported, not resource backends';
       this.problems.push({ ingress, reason: 'BackendNotSupported', message });
       return undefined;
     }
@@ -201,9 +201,9 @@ class Table implements IngressRouting {
     for (const port of free) this.#owners.set(keyAt(port), ingress);
     const ofService = wishes.closing.slice(alone.closing.length);
     const refusals = wishes.refusals.filter((one) => !alone.refusals.includes(one));
-    if (ofService.length > 0) refusals.push(`these annotations of it are not supported: ${ofService.join(', ')}`);
+    if (ofService.length > 0) refusals.push(`these Service annotations are not supported: ${ofService.join(', ')}`);
     if (refusals.length > 0) {
-      const message = `All requests to the Service ${service.name} are refused: ${refusals.join('; ')}`;
+      const message = `All requests to Service ${service.name} are refused: ${refusals.join('; ')}`;
       this.problems.push({ ingress, reason: 'AccessClosed', message });
     }
     const { login } = wishes;
@@ -259,7 +259,7 @@ class Table implements IngressRouting {
     const missing = [login && !list.users.size ? 'basic-auth' : [], key && !list.keys?.size ? 'key-auth' : []].flat();
     const secrets = secretsOfConsumers(wish);
     for (const kind of missing) {
-      const message = `Nobody can log in: no KongConsumer ${wish.groups ? 'of these groups ' : ''}has a valid Secret with the label konghq.com/credential: ${kind}`;
+      const message = `No client can authenticate: no KongConsumer ${wish.groups ? 'in these groups ' : ''}has a valid Secret with the label konghq.com/credential: ${kind}`;
       this.#tellOnce({ ingress, reason: 'UsersMissing', message, cause: { type: 'visitors', secrets } });
     }
   }

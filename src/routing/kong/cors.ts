@@ -19,7 +19,7 @@ function patternOf(origin: string): string {
 export function corsOf(config: Fields): Cors | string {
   const credentials = config.credentials === true;
   const origins = textsIn(config.origins);
-  if (!areOrigins(origins)) return 'has too many or too long origins';
+  if (!areOrigins(origins)) return 'has too many origins, or one that is too long';
   const any = origins.length === 0 || origins.includes('*');
   // Browsers do not take the asterisk together with credentials, so each is told its own origin.
   const expressions = any ? [] : origins.filter((one) => !isPlain(one));
@@ -28,7 +28,7 @@ export function corsOf(config: Fields): Cors | string {
   const originPatterns = any && credentials ? ['^.+$'] : expressions.map(patternOf);
   const lists = [config.methods, config.headers, config.exposed_headers].map(textsIn);
   if (lists.some((list) => list.length > 100 || !list.every((one) => /^[\w*-]+$/.test(one))))
-    return 'has methods or headers that are no names, or too many';
+    return 'has invalid or too many methods or headers';
   const [methods, headers, exposed] = lists.map((list) => list.join(','));
   return {
     origins: any ? (credentials ? [] : ['*']) : origins.filter(isPlain),

@@ -10,7 +10,7 @@ import { transform } from './transformations.ts';
 type Setting = (config: Fields, draft: Draft) => string | undefined;
 
 const harmless: Setting = () => undefined;
-const anonymously = 'lets clients in without credentials (anonymous), which is not supported';
+const anonymously = 'allows anonymous access, which is not supported';
 const realmIn = (realm: unknown, usual: string) => /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? usual;
 const groupsIn = (value: unknown) => (Array.isArray(value) ? { groups: textsIn(value) } : {});
 
@@ -22,7 +22,7 @@ export const settings: Record<string, Setting | undefined> = {
   'ip-restriction': ({ allow, deny, whitelist, blacklist }, draft) => {
     const [known, others] = [textsIn(allow ?? whitelist), textsIn(deny ?? blacklist)];
     if (known.length + others.length === 0 || ![...known, ...others].every(isRange))
-      return 'has no allow or deny that is a list of addresses and ranges';
+      return 'requires allow or deny to be a list of IP addresses or CIDRs';
     if (known.length > 0) admit(draft, known);
     if (others.length > 0) refuse(draft, others);
     return undefined;
@@ -40,10 +40,10 @@ export const settings: Record<string, Setting | undefined> = {
   },
   'key-auth': ({ anonymous, key_names, key_in_header, key_in_query, key_in_body, hide_credentials, run_on_preflight }, draft) => {
     if (anonymous) return anonymously;
-    if (key_in_body === true) return 'looks for keys in bodies, which is not supported';
+    if (key_in_body === true) return 'sets key_in_body, which is not supported';
     const names = Array.isArray(key_names) ? textsIn(key_names) : ['apikey'];
     if (names.length === 0 || names.length > 10 || !names.every((one) => /^[\w-]+$/.test(one)))
-      return 'has key_names that are not names of headers';
+      return 'has key_names that are not valid header names';
     draft.treatment.key = {
       list: '',
       names,
@@ -55,7 +55,7 @@ export const settings: Record<string, Setting | undefined> = {
   },
   acl: ({ allow, deny, whitelist, blacklist }, draft) => {
     const [known, others] = [groupsIn(allow ?? whitelist), groupsIn(deny ?? blacklist)];
-    if (!known.groups && !others.groups) return 'names no groups';
+    if (!known.groups && !others.groups) return 'lists no groups';
     Object.assign(draft.consumers!, known, others.groups ? { denied: others.groups } : {});
     return undefined;
   },
@@ -77,7 +77,7 @@ export const settings: Record<string, Setting | undefined> = {
   redirect: ({ status_code, location, keep_incoming_path }, { treatment }) => {
     const status = wholeIn(status_code) ?? 301;
     const to = textIn(location) ?? '';
-    if (![301, 302, 303, 307, 308].includes(status)) return 'has a status_code other than 301, 302, 303, 307 and 308';
+    if (![301, 302, 303, 307, 308].includes(status)) return 'has a status_code other than 301, 302, 303, 307 or 308';
     const [, start] = /^(https?:\/\/[\w.:[\]-]+)(\/[^\s$"'\\\p{Cc}]{0,2000})?$/u.exec(to) ?? [];
     if (!start) return 'has a location that is not a URL';
     treatment.answer = keep_incoming_path === true ? { status, location: start, keepsPath: true } : { status, location: to };

@@ -16,8 +16,8 @@ export function transform(config: Fields, draft: Draft, of: 'request' | 'respons
   const steps = ['remove', 'rename', 'replace', 'add', 'append'];
   const others = steps.flatMap((step) => Object.entries(fieldsIn(config[step])).filter(([part]) => part !== 'headers'));
   const unknown = others.find(([, value]) => (Array.isArray(value) ? value.length > 0 : value))?.[0];
-  if (unknown) return `changes more than headers: ${unknown}`;
-  if (textIn(config.http_method)) return 'changes the method';
+  if (unknown) return `can only transform headers, not ${unknown}`;
+  if (textIn(config.http_method)) return 'sets http_method, which is not supported';
   const changes: HeaderChange[] = [];
   const linesOf = (step: string) => textsIn(fieldsIn(config[step]).headers).map(parted);
   const set = (name: string, value: string, when: HeaderChange['when'] & string) =>
@@ -31,14 +31,14 @@ export function transform(config: Fields, draft: Draft, of: 'request' | 'respons
   for (const [name, value] of linesOf('replace')) {
     if (of === 'response' || name.toLowerCase() !== 'host') set(name, value, 'present');
     else if (/^[\w.-]+(:\d+)?$/.test(value)) draft.treatment.host = value;
-    else return 'has a host that is not a name';
+    else return 'has an invalid host';
   }
   for (const [name, value] of linesOf('add')) set(name, value, 'missing');
   for (const [name, value] of linesOf('append')) changes.push({ verb: 'add', name, value });
   const odd = changes.find(
     ({ name, from, value }) => !isName(name) || (from !== undefined && !isName(from)) || /\$\(|\0/.test(value),
   );
-  if (odd) return `cannot set the name or value of ${odd.name}`;
+  if (odd) return `has an invalid name or value for header ${odd.name}`;
   changeHeaders(draft, of, changes);
   return undefined;
 }

@@ -52,8 +52,8 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
     const own = level.filter(({ plugin = '', disabled }) => !disabled && !known.has(plugin));
     for (const one of own) {
       const { plugin = '' } = one;
-      const what = `the ${one.metadata.namespace ? `KongPlugin ${one.metadata.namespace}/` : 'KongClusterPlugin '}${one.metadata.name}`;
-      const problem = known.has(plugin) ? 'is the second one of its kind' : problemOf(one, draft);
+      const what = `${one.metadata.namespace ? `KongPlugin ${one.metadata.namespace}/` : 'KongClusterPlugin '}${one.metadata.name}`;
+      const problem = known.has(plugin) ? 'is configured more than once' : problemOf(one, draft);
       if (problem) draft.refusals.push(`${what} cannot be applied: ${plugin} ${problem}`);
       known.add(plugin);
     }
@@ -66,7 +66,7 @@ function nameList(draft: Draft, consumers: ConsumersWish, className = ''): void 
   const { login, key } = draft.treatment;
   const { groups, denied } = consumers;
   if (!login && !key) {
-    if (groups || denied) draft.refusals.push('the plugin acl needs basic-auth or key-auth, which tell who somebody is');
+    if (groups || denied) draft.refusals.push('the acl plugin requires basic-auth or key-auth to identify the consumer');
     draft.consumers = undefined;
     return;
   }
@@ -77,7 +77,7 @@ function nameList(draft: Draft, consumers: ConsumersWish, className = ''): void 
 
 function needed(name: string, draft: Draft, view: KongView): KongPlugin[] {
   const plugin = found(name, draft.namespace, view);
-  if (!plugin) draft.refusals.push(`the KongPlugin ${name} does not exist`);
+  if (!plugin) draft.refusals.push(`KongPlugin ${name} does not exist`);
   return plugin ? [plugin] : [];
 }
 
@@ -88,6 +88,6 @@ const found = (name: string, namespace: string | undefined, { plugins, clusterPl
 function problemOf({ plugin = '', config, configFrom, configPatches }: KongPlugin, draft: Draft): string | undefined {
   const setting = Object.hasOwn(settings, plugin) ? settings[plugin] : undefined;
   if (!setting) return 'is not supported';
-  if (configFrom || configPatches?.length) return 'takes its settings from a Secret, which is not supported';
+  if (configFrom || configPatches?.length) return 'reads its configuration from a Secret, which is not supported';
   return setting(fieldsIn(config), draft);
 }

@@ -13,17 +13,17 @@ const isName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
 export function forwardAuth(fields: Fields, draft: Draft, namespace: string): string | undefined {
   const { insecureSkipVerify, caSecret, certSecret } = fieldsIn(fields.tls);
   const address = addressIn(textIn(fields.address) ?? '');
-  if (!address) return 'has no address such as http://authelia.auth.svc/api/authz/forward-auth';
-  if (draft.signIn) return 'asks a second server';
-  if (fields.forwardBody === true) return 'sends the bodies of requests, which is not supported';
-  if (textIn(caSecret) || textIn(certSecret)) return 'has certificates of its own, which is not supported';
+  if (!address) return 'requires an address such as http://authelia.auth.svc/api/authz/forward-auth';
+  if (draft.signIn) return 'adds a second auth server, but only one is supported';
+  if (fields.forwardBody === true) return 'sets forwardBody, which is not supported';
+  if (textIn(caSecret) || textIn(certSecret)) return 'sets caSecret or certSecret, which is not supported';
   const [told, shown] = [textsIn(fields.authResponseHeaders), textsIn(fields.authRequestHeaders)];
-  if (![...told, ...shown].every(isName)) return 'names headers that cannot be';
+  if (![...told, ...shown].every(isName)) return 'lists invalid header names';
   const toldPattern = textIn(fields.authResponseHeadersRegex);
   const problem = toldPattern && problemIn(toldPattern);
-  if (problem) return `has an authResponseHeadersRegex that cannot be used: ${problem}`;
+  if (problem) return `has an invalid authResponseHeadersRegex: ${problem}`;
   const page = textIn(fields.authSigninURL);
-  if (page && !/^(https?:\/\/|\/)[^\s\p{Cc}]{0,2000}$/u.test(page)) return 'has an authSigninURL that is not an address';
+  if (page && !/^(https?:\/\/|\/)[^\s\p{Cc}]{0,2000}$/u.test(page)) return 'has an authSigninURL that is not a URL';
   const cookies = textsIn(fields.addAuthCookiesToResponse);
   draft.signIn = {
     namespace,

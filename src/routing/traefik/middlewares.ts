@@ -24,9 +24,9 @@ const harmless: Setting = () => undefined;
 const allowList: Setting = ({ sourceRange, ipStrategy }, draft) => {
   const { depth, excludedIPs } = fieldsIn(ipStrategy);
   // Anybody can write the header that it looks at.
-  if (wholeIn(depth) || textsIn(excludedIPs).length > 0) return 'reads addresses from headers, which is not supported';
+  if (wholeIn(depth) || textsIn(excludedIPs).length > 0) return 'reads the client IP address from headers (ipStrategy), which is not supported';
   const ranges = textsIn(sourceRange).map((one) => one.trim());
-  if (ranges.length === 0 || !ranges.every(isRange)) return 'has a sourceRange that is not a list of addresses and ranges';
+  if (ranges.length === 0 || !ranges.every(isRange)) return 'has a sourceRange that is not a list of IP addresses or CIDRs';
   admit(draft, ranges);
   return undefined;
 };
@@ -36,10 +36,10 @@ const settings: Record<string, Setting | undefined> = {
     const name = textIn(secret);
     const { namespace = '' } = metadata;
     const { login } = draft;
-    if (!name || !/^[\w.-]+$/.test(name)) return 'names no Secret';
-    if (login.wanted && (login.secret !== name || login.namespace !== namespace)) return 'asks for a second password';
+    if (!name || !/^[\w.-]+$/.test(name)) return 'references no Secret';
+    if (login.wanted && (login.secret !== name || login.namespace !== namespace)) return 'adds a second basic auth Secret, but only one is supported';
     const header = textIn(headerField);
-    if (header && !/^[\w-]+$/.test(header)) return 'has a headerField that is not the name of a header';
+    if (header && !/^[\w-]+$/.test(header)) return 'has a headerField that is not a valid header name';
     const shown = /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? 'traefik';
     Object.assign(login, {
       namespace,
@@ -85,11 +85,11 @@ const settings: Record<string, Setting | undefined> = {
     if (host) draft.treatment.host = host;
     const hosts = textsIn(fields.allowedHosts);
     if (hosts.length > 50 || !hosts.every((one) => /^[\w.-]+$/.test(one)))
-      return 'has allowedHosts that are not hosts, or too many';
+      return 'has invalid or too many allowedHosts';
     if (hosts.length > 0) draft.treatment.hosts = hosts.map((one) => one.toLowerCase());
     if (fields.sslRedirect === true) draft.toTls = true;
     const cors = corsOf(fields);
-    if (cors && !areOrigins([...cors.origins, ...(cors.originPatterns ?? [])])) return 'has too many or too long origins';
+    if (cors && !areOrigins([...cors.origins, ...(cors.originPatterns ?? [])])) return 'has too many origins, or one that is too long';
     if (cors) draft.treatment.cors = cors;
     return cors?.originPatterns?.map(e.problemIn).find(Boolean);
   },
@@ -153,11 +153,11 @@ const settings: Record<string, Setting | undefined> = {
 /** Sets what the middleware says, and why nobody may come in if it cannot be done. */
 export function apply(reference: Required<Reference>, find: FindMiddleware, draft: Draft, depth = 0): void {
   const { namespace, name } = reference;
-  const refuse = (why: string) => draft.refusals.push(`the Middleware ${namespace}/${name} ${why}`);
+  const refuse = (why: string) => draft.refusals.push(`Middleware ${namespace}/${name} ${why}`);
   const found = find(namespace, name);
   const said = Object.entries(found?.spec ?? {});
   if (!found || said.length === 0) return void refuse(found ? 'is empty' : 'does not exist');
-  if (depth > depthMax) return void refuse('is an endless chain');
+  if (depth > depthMax) return void refuse('is a chain that loops or is nested too deeply');
   for (const [key, value] of said) {
     if (key === 'chain') {
       const links = fieldsIn(value).middlewares;
@@ -168,7 +168,7 @@ export function apply(reference: Required<Reference>, find: FindMiddleware, draf
       continue;
     }
     const setting = Object.hasOwn(settings, key) ? settings[key] : undefined;
-    const problem = setting ? setting(fieldsIn(value), draft, found) : 'is not known';
+    const problem = setting ? setting(fieldsIn(value), draft, found) : 'is not a known middleware type';
     if (problem) refuse(`cannot be applied: ${key} ${problem}`);
   }
 }

@@ -54,7 +54,7 @@ export class TraefikObjects {
       const signal = AbortSignal.any([this.#signal, this.#followed.signal]);
       this.#ended.push(...others.map((one) => one.start(signal)));
     } else if (!needed && this.#followed) {
-      this.#followed.abort(new Error('nothing refers to them any more'));
+      this.#followed.abort(new Error('no longer referenced'));
       this.#followed = undefined;
     }
     return !needed || others.every((one) => one.isKnown);

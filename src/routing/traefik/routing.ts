@@ -57,7 +57,7 @@ function wishesOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: Traef
 function ownOnly(references: readonly Reference[], kind: string, draft: Draft): Required<Reference>[] {
   return references.flatMap(({ name, namespace = draft.namespace }) => {
     if (namespace === draft.namespace) return { name, namespace };
-    draft.refusals.push(`the ${kind} ${namespace}/${name} belongs to another namespace`);
+    draft.refusals.push(`${kind} ${namespace}/${name} is in another namespace`);
     return [];
   });
 }
@@ -94,7 +94,7 @@ class Table implements TraefikRouting {
     const { match = '', priority } = rule;
     const alternatives = alternativesOf(match);
     if (!alternatives) {
-      tell('RuleNotSupported', `The rule ${match} is not supported and not served`);
+      tell('RuleNotSupported', `Rule ${match} is not supported and is not served`);
       return [];
     }
     const { entryPoints = [], tls } = route.spec ?? {};
@@ -102,14 +102,14 @@ class Table implements TraefikRouting {
     if (ports.length === 0) {
       tell(
         'EntryPointMissing',
-        `The rule ${match} is not served: the only entry points are web and websecure, and only websecure has TLS`,
+        `Rule ${match} is not served: the only entry points are web and websecure, and only websecure has TLS`,
       );
       return [];
     }
     const wishes = wishesOf(route, rule, this.#view);
     const unknown = [...new Set(alternatives.flatMap((one) => one.unknown))];
     if (unknown.length > 0) {
-      wishes.refusals.push(`the rule ${match} has an unsupported part: ${unknown.join(', ')}`);
+      wishes.refusals.push(`rule ${match} has an unsupported part: ${unknown.join(', ')}`);
       wishes.treatment.sources = [];
     }
     if (wishes.refusals.length > 0) tell('AccessClosed', `All requests are refused: ${wishes.refusals.join('; ')}`);
@@ -158,7 +158,7 @@ class Table implements TraefikRouting {
       const { weight = 1 } = service;
       const found = this.#find(route, service);
       if ('why' in found) {
-        tell('BackendMissing', `${found.why}. Its clients get status 503`, found.cause);
+        tell('BackendMissing', `${found.why}. Requests to it get status 503`, found.cause);
         return { weight, backend: nobody() };
       }
       return { weight, backend: this.#backend(route, service.name, found.port, { ...treatment, ...found.treatment }) };
@@ -172,23 +172,23 @@ class Table implements TraefikRouting {
     service: RoutedService,
   ): { port: number; treatment: Treatment } | { why: string; cause?: Cause } {
     const { name, namespace = metadata.namespace, kind = 'Service', port, scheme, sticky } = service;
-    if (kind !== 'Service') return { why: `The ${kind} ${name} is not supported` };
-    if (namespace !== metadata.namespace) return { why: `The service ${namespace}/${name} belongs to another namespace` };
+    if (kind !== 'Service') return { why: `${kind} ${name} is not supported` };
+    if (namespace !== metadata.namespace) return { why: `Service ${namespace}/${name} is in another namespace` };
     const found = this.#findService(namespace ?? '', name);
-    if (!found) return { why: `The service ${name} does not exist`, cause: { type: 'service', name } };
+    if (!found) return { why: `Service ${name} does not exist`, cause: { type: 'service', name } };
     if (found.spec?.type === 'ExternalName')
-      return { why: `The service ${name} is of type ExternalName, which routes cannot use` };
+      return { why: `Service ${name} is of type ExternalName, which routes cannot use` };
     const ports = found.spec?.ports ?? [];
     const led =
       ports.find((one) => one.name === port || one.port === Number(port)) ??
       (port === undefined && ports.length === 1 ? ports[0] : undefined);
     if (!led) {
       const cause: Cause = { type: 'port', service: name, ports: ports.map((one) => one.port) };
-      return { why: `The service ${name} has no port ${port}`, cause };
+      return { why: `Service ${name} has no port ${port}`, cause };
     }
     const spoken = scheme ?? (led.port === 443 || led.name?.startsWith('https') ? 'https' : 'http');
     const protocol = protocolOf(spoken);
-    if (!protocol) return { why: `The scheme ${spoken} of the service ${name} is not supported` };
+    if (!protocol) return { why: `Scheme ${spoken} of Service ${name} is not supported` };
     const cookie = sticky?.cookie && (/^[\w-]+$/.exec(sticky.cookie.name ?? '')?.[0] ?? 'INGRESSCOOKIE');
     return { port: led.port, treatment: { ...(protocol === 'http' ? {} : { protocol }), ...(cookie ? { cookie } : {}) } };
   }
@@ -208,7 +208,7 @@ class Table implements TraefikRouting {
     if ('pem' in found)
       this.certificates.push({ name: `${namespace}_${secretName}`, pem: found.pem, hosts: hosts.length > 0 ? hosts : ['*'] });
     else {
-      const message = `The Secret ${secretName} has no usable certificate: ${found.why}. Clients get a self-signed one`;
+      const message = `Secret ${secretName} has no usable certificate: ${found.why}. Clients get a self-signed one`;
       const cause: Cause = { type: 'certificate', secret: `${namespace}/${secretName}` };
       this.problems.push({ route, reason: 'CertificateMissing', message, cause });
     }

@@ -167,7 +167,7 @@ const readers: Record<string, Reader | undefined> = {
     isTemplate(value) ? pathExpression(`^${expressionFor(value, '[^/]+')}`) : { condition: { what: 'path-start', value } },
   pathregexp: pathExpression,
   method: (value) => ({ condition: { what: 'method', value: value.toUpperCase() } }),
-  clientip: (value) => (isRange(value) ? { condition: { what: 'source', value } } : { unknown: `the address ${value}` }),
+  clientip: (value) => (isRange(value) ? { condition: { what: 'source', value } } : { unknown: `the IP address ${value}` }),
   header: named('header', false),
   headers: named('header', false),
   headerregexp: named('header', true),

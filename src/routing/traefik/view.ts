@@ -35,9 +35,9 @@ export function applyMiddlewares(
 /** Clients' certificates are not checked here, so that nobody may come in where they are demanded. */
 export function applyOptions({ namespace, name }: Required<Reference>, { options }: Pick<TraefikView, 'options'>, draft: Draft) {
   const found = findIn(options)(namespace, name);
-  const of = `the TLSOption ${namespace}/${name}`;
+  const of = `TLSOption ${namespace}/${name}`;
   if (!found) draft.refusals.push(`${of} does not exist`);
-  else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which are not checked here`);
+  else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which is not supported`);
 }
 
 /**

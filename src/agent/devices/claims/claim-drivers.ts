@@ -80,7 +80,7 @@ export class ClaimDrivers {
   }
 
   stop(): void {
-    this.#stop.abort(new Error('the agent stops'));
+    this.#stop.abort(new Error('the agent is stopping'));
     for (const timer of this.#removals.values()) timer.cancel();
   }
 
@@ -95,7 +95,7 @@ export class ClaimDrivers {
     this.#plugins.set(driver, [...(this.#plugins.get(driver) ?? []), plugin]);
     this.#removals.get(driver)?.cancel();
     this.#removals.delete(driver);
-    this.#options.logger.info({ driver }, 'driver of resource claims registered');
+    this.#options.logger.info({ driver }, 'DRA driver registered');
     const health = healthServices.find((name) => services.includes(name));
     if (health) void this.#followHealth(driver, plugin, health);
     this.onRegistered();
@@ -133,7 +133,7 @@ export class ClaimDrivers {
           },
         );
       } catch (error) {
-        if (!signal.aborted) logger.debug({ driver, error }, 'a driver does not tell of the health of its devices');
+        if (!signal.aborted) logger.debug({ driver, error }, 'DRA driver does not report device health');
       }
       await delay(clock, retryMs, signal).catch(() => undefined);
     }
@@ -175,14 +175,14 @@ export class ClaimDrivers {
     );
     const given: Record<string, { error?: string; devices?: PreparedDevice[] }> = answer.claims ?? {};
     for (const { uid, name: claim } of claims) {
-      const error = given[uid] ? given[uid].error : 'the driver has not answered for it';
+      const error = given[uid] ? given[uid].error : 'the driver returned no result for this claim';
       if (error) throw complain(`ResourceClaim ${claim}: ${error}`);
     }
     return given;
   }
 
   #forget(driver: string, plugin: Plugin): void {
-    plugin.end.abort(new Error('the driver is gone'));
+    plugin.end.abort(new Error('the driver was unregistered'));
     const left = this.#plugins.get(driver)?.filter((each) => each !== plugin) ?? [];
     if (left.length > 0) return void this.#plugins.set(driver, left);
     this.#plugins.delete(driver);
@@ -202,14 +202,14 @@ export class ClaimDrivers {
         const { items } = await client.list(resourceSlices, { fieldSelector: `spec.nodeName=${nodeName}`, signal });
         for (const { metadata, spec } of items) {
           if (this.#plugins.has(spec.driver)) continue;
-          logger.info({ driver: spec.driver, slice: metadata.name }, 'devices of a driver that is gone are no longer offered');
+          logger.info({ driver: spec.driver, slice: metadata.name }, 'removed the ResourceSlice of an unregistered DRA driver');
           await client.delete(resourceSlices, metadata.name, { signal }).catch((error: unknown) => {
             if (!isReason(error, 'NotFound')) throw error;
           });
         }
         return;
       } catch (error) {
-        if (!signal.aborted) logger.debug({ error }, 'the devices of drivers that are gone could not be removed yet');
+        if (!signal.aborted) logger.debug({ error }, 'failed to remove the ResourceSlices of unregistered DRA drivers; retrying');
         await delay(clock, retryMs, signal).catch(() => undefined);
       }
     }

@@ -105,7 +105,7 @@ export class ClaimedDevices {
       failures = 0;
     };
     const onError = (error: unknown) =>
-      logger[failures++ === 0 ? 'info' : 'debug']({ error }, 'devices of a former pod could not be given back yet');
+      logger[failures++ === 0 ? 'info' : 'debug']({ error }, 'failed to unprepare the devices of a terminated pod; retrying');
     this.#cleaning = new RepeatingTask({ clock, intervalMs: () => (failures === 0 ? cleanMs : cleanAgainMs), run, onError });
     this.#cleaning.start();
   }

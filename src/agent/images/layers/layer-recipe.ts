@@ -135,7 +135,7 @@ export async function* rebuildLayer(recipe: string, folder: string, signal: Abor
 }
 
 async function* parts(recipe: string, signal: AbortSignal): AsyncGenerator<Part> {
-  const broken = (cause?: unknown) => new AgentError('ImageExport', 'the record of a layer is damaged', { recipe }, cause);
+  const broken = (cause?: unknown) => new AgentError('ImageExport', 'layer metadata is corrupt', { recipe }, cause);
   const gunzip = createGunzip({ chunkSize: chunkBytes });
   const fed = pipeline(createReadStream(recipe), gunzip, { signal });
   // The reader below gets the same error.
@@ -170,7 +170,7 @@ async function* fileBody(
   from: number,
 ): AsyncGenerator<Buffer> {
   const changed = (cause?: unknown) =>
-    new AgentError('ImageExport', `the file ${path} of a layer has changed`, { folder, path }, cause);
+    new AgentError('ImageExport', `layer file ${path} was modified`, { folder, path }, cause);
   const name = Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]);
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   await using handle = await open(name, flags).catch((error) => {

@@ -63,7 +63,7 @@ export async function* rewriteLayer(
       for await (const _ of reader.body()) await tap?.settle();
       continue;
     }
-    if (path === '' && header.type !== '5') throw new TarError(`${header.path}: the root of a layer is a folder`);
+    if (path === '' && header.type !== '5') throw new TarError(`${header.path}: the root of a layer must be a directory`);
     const safe = safeHeader(header, path, links);
     // A hard link to a symbolic link becomes a copy of that link.
     const target = header.type === '2' ? header.linkPath : header.type === '1' ? links.get(safe.linkPath.slice(2)) : undefined;
@@ -96,7 +96,7 @@ function noteWhiteout(path: string, name: string, summary: LayerSummary): void {
   // Other names with a double prefix are AUFS metadata.
   if (name.startsWith(whiteoutPrefix + whiteoutPrefix)) return;
   const hidden = name.slice(whiteoutPrefix.length);
-  if (hidden === '' || hidden === '.' || hidden === '..') throw new TarError(`${path}: not the name of a whiteout`);
+  if (hidden === '' || hidden === '.' || hidden === '..') throw new TarError(`${path}: invalid whiteout name`);
   summary.whiteouts.push(folder ? `${folder}/${hidden}` : hidden);
 }
 
@@ -107,7 +107,7 @@ function safeHeader(header: TarHeader, path: string, links: ReadonlyMap<string, 
   for (const name of attributes.keys()) if (name.startsWith('user.overlay.')) attributes.delete(name);
   // A symbolic link may have any target, since it is followed only inside the container. A hard link is created immediately.
   const linkPath = header.type === '1' ? `./${resolvePath(header.linkPath, links)}` : header.linkPath;
-  if (header.type === '1' && linkPath === './') throw new TarError(`${header.path}: a hard link to the root`);
+  if (header.type === '1' && linkPath === './') throw new TarError(`${header.path}: hard link to the root directory`);
   return { ...header, attributes, linkPath, path: header.type === '5' ? `./${path}/`.replace('.//', './') : `./${path}` };
 }
 
@@ -117,7 +117,7 @@ function safeHeader(header: TarHeader, path: string, links: ReadonlyMap<string, 
  */
 export function resolvePath(path: string, links: ReadonlyMap<string, string>): string {
   if (path.length > pathLengthMax) throw new TarError('a path is too long');
-  if (path.includes('\0')) throw new TarError('a path has a zero byte');
+  if (path.includes('\0')) throw new TarError('a path contains a NUL byte');
   const todo = path.split('/').filter((part) => part !== '' && part !== '.');
   const done: string[] = [];
   let followed = 0;

@@ -186,11 +186,11 @@ export class LayerStore {
       const ended = await this.#executor.run(process.execPath, args, { timeoutMs: unpackTimeoutMs, signal });
       if (ended.exitCode !== 0) {
         const why = ended.stderr.trim().slice(-2_000) || `exit code ${ended.exitCode}, signal ${ended.signal}`;
-        throw new AgentError('ImagePull', `layer ${diffId} cannot be unpacked: ${why}`, { diffId });
+        throw new AgentError('ImagePull', `failed to unpack layer ${diffId}: ${why}`, { diffId });
       }
       const result = JSON.parse(ended.stdout) as UnpackResult;
       if (result.diffId !== diffId) {
-        throw new AgentError('ImagePull', `layer ${diffId} has other content: ${result.diffId}`, {
+        throw new AgentError('ImagePull', `digest mismatch for layer ${diffId}: got ${result.diffId}`, {
           diffId,
           found: result.diffId,
         });
@@ -216,7 +216,7 @@ export class LayerStore {
     if (present === content) return;
     // Left by a crash or, once in 2^64, used by another layer, which then gets an error.
     if (present !== undefined && this.has(`sha256:${present.slice('../layers/'.length)}`)) {
-      throw new AgentError('ImagePull', `layers ${present} and ${content} share a short name`, { link });
+      throw new AgentError('ImagePull', `layers ${present} and ${content} have the same short ID`, { link });
     }
     await rm(link, { force: true });
     await symlink(content, link);

@@ -36,7 +36,7 @@ export class TarError extends Error {}
  */
 export function decodeHeader(block: Buffer): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
-  if (!checksums(block).includes(numberAt(block, 148, 8))) throw new TarError('a header has a wrong checksum');
+  if (!checksums(block).includes(numberAt(block, 148, 8))) throw new TarError('header checksum mismatch');
   const type = String.fromCharCode(block[156]!).replace('\0', '0').replace('7', '0');
   const isPosix = block.toString('latin1', 257, 263) === 'ustar\0';
   const prefix = isPosix ? text(block, 345, 155) : '';

@@ -62,7 +62,7 @@ export class TarReader {
       this.#begin(header.sizeBytes);
       const sparse = await readSparseFile(header, block, metadata.records, (of) => this.#block(of));
       if (sparse) {
-        if (sparse.storedBytes !== this.#bodyBytes) throw new TarError('a sparse file is not as long as its map says');
+        if (sparse.storedBytes !== this.#bodyBytes) throw new TarError('the size of a sparse file does not match its map');
         Object.assign(header, { type: '0', sparse: sparse.records, sizeBytes: this.#bodyBytes });
       }
       if (header.type === '5') {

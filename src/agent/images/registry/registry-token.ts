@@ -45,10 +45,10 @@ const answerBytesMax = 1024 * 1024;
 export async function requestToken(request: TokenRequest): Promise<{ token: string } | { why: string }> {
   const { parameters, scope, basic, insecure, nowMs, signal } = request;
   const url = URL.parse(parameters.realm ?? '');
-  if (!url) return { why: 'the registry asks for a token but names no service for it' };
+  if (!url) return { why: 'the registry requires a token, but its challenge has no valid realm' };
   // Never send a password unencrypted because a registry asks for it.
   if (url.protocol !== 'https:' && !(insecure && url.protocol === 'http:')) {
-    return { why: `the registry names a token service without TLS (${url.origin})` };
+    return { why: `the registry's token service does not use TLS (${url.origin})` };
   }
   if (parameters.service) url.searchParams.set('service', parameters.service);
   url.searchParams.set('scope', parameters.scope ?? scope);
@@ -57,21 +57,21 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
     const { status } = response;
     const reason = await reasonOf(response);
     if (status === 429 || status >= 500) {
-      throw new Passing(`the token service answered with status ${status}${reason}`, {
+      throw new Passing(`the token service returned status ${status}${reason}`, {
         retryAfterMs: retryAfterMs(response, nowMs),
       });
     }
-    const why = basic ? 'the token service refused the credentials' : 'the token service wants credentials (imagePullSecrets)';
+    const why = basic ? 'the token service rejected the credentials' : 'the token service requires credentials (imagePullSecrets)';
     return { why: `${why}${reason}` };
   }
   const parts: Uint8Array[] = [];
   let received = 0;
   for await (const part of bodyOf(response)) {
     received += part.length;
-    if (received > answerBytesMax) return { why: 'the token service answered with too much' };
+    if (received > answerBytesMax) return { why: 'the token service response is too large' };
     parts.push(part);
   }
-  return tokenOf(Buffer.concat(parts).toString()) ?? { why: 'the token service answered without a token' };
+  return tokenOf(Buffer.concat(parts).toString()) ?? { why: 'the token service response contains no token' };
 }
 
 function tokenOf(text: string): { token: string } | undefined {

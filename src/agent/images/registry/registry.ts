@@ -87,7 +87,7 @@ export class Registry {
         parts.push(Buffer.from(part));
       });
       const bytes = Buffer.concat(parts);
-      if (digestOf(bytes) !== digest) throw new Passing(`blob ${digest} arrived with other content`);
+      if (digestOf(bytes) !== digest) throw new Passing(`digest mismatch for blob ${digest}`);
       return bytes;
     });
   }
@@ -105,7 +105,7 @@ export class Registry {
         await handle.writeFile(part);
       });
       const digest = `sha256:${hash.digest('hex')}`;
-      if (digest !== blob.digest) throw new Passing(`blob ${blob.digest} arrived with other content (${digest})`);
+      if (digest !== blob.digest) throw new Passing(`digest mismatch for blob ${blob.digest}: got ${digest}`);
     });
   }
 
@@ -147,7 +147,7 @@ export class Registry {
       for await (const part of bodyOf(response)) {
         alive();
         received += part.length;
-        if (received > bytesMax) throw this.#refuse(`${path} is longer than the ${bytesMax} bytes it may have`);
+        if (received > bytesMax) throw this.#refuse(`${path} exceeds the limit of ${bytesMax} bytes`);
         await take(part);
       }
     });
@@ -190,11 +190,11 @@ export class Registry {
     const { status } = response;
     const reason = await reasonOf(response);
     if (status === 401 || status === 403) {
-      const denied = 'access denied: the repository may not exist, or needs other credentials (imagePullSecrets)';
+      const denied = 'access denied: the repository may not exist, or may require other credentials (imagePullSecrets)';
       throw this.#refuseImage(`${denied}${reason}`);
     }
     if (status === 404) throw this.#refuseImage(`not found${reason}`);
-    const answered = `${this.#base} answered with status ${status}${reason}`;
+    const answered = `${this.#base} returned status ${status}${reason}`;
     if (status === 429 || status >= 500) {
       const waitMs = retryAfterMs(response, this.#options.clock.wallMs());
       throw new Passing(answered, { retryAfterMs: waitMs, namesServer: true });
@@ -238,7 +238,7 @@ export class Registry {
 
 class Stalled extends Error {
   constructor() {
-    super(`no data for ${stallMs} ms`);
+    super(`no data received for ${stallMs} ms`);
   }
 }
 

@@ -72,23 +72,23 @@ export class ImageDoor {
     const gone = new AbortController();
     socket.once('close', () => {
       this.#sockets.delete(socket);
-      gone.abort(new Error('the asker has gone'));
+      gone.abort(new Error('the peer disconnected'));
     });
     // Whoever reads or writes gets the same error.
     socket.on('error', () => undefined);
     const timer = clock.setTimer(questionMs, () => socket.destroy());
     try {
-      const source = new ByteSource(socket, () => new Error('the question was cut off'));
+      const source = new ByteSource(socket, () => new Error('the request is truncated'));
       const asker = JSON.parse(String(await source.line(questionBytesMax))) as Asker;
       const question = questionOf(String(await source.line(questionBytesMax)));
       timer.cancel();
-      if (!question) throw new Error(`${asker.from} asks what nobody understands`);
+      if (!question) throw new Error(`invalid request from ${asker.from}`);
       await this.#answer(question, asker, socket, gone.signal);
       // Whoever has asked may leave its side open.
       socket.destroySoon();
     } catch (error) {
       timer.cancel();
-      if (!gone.signal.aborted) logger.debug({ error: errorMessage(error) }, 'a question about images was not answered');
+      if (!gone.signal.aborted) logger.debug({ error: errorMessage(error) }, 'failed to serve an image request from another node');
       socket.destroy();
     }
   }

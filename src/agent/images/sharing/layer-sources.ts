@@ -113,7 +113,7 @@ export class LayerSources {
         if (part.digest() === diffId) return { sizeBytes: part.bytes, machines };
         this.#options.logger.warn(
           { layer: diffId, machines },
-          'other machines have sent a layer with other content, which is dropped',
+          'discarded a layer from other nodes: digest mismatch',
         );
         if (part.from.length === 1) this.#wrong.add(machine.id);
         else {
@@ -147,7 +147,7 @@ export class LayerSources {
     const { id, nodeName } = machine;
     this.#busy.set(id, (this.#busy.get(id) ?? 0) + 1);
     const stalled = new AbortController();
-    const giveUpAfter = (ms: number) => clock.setTimer(ms, () => stalled.abort(new Error(`too little came within ${ms} ms`)));
+    const giveUpAfter = (ms: number) => clock.setTimer(ms, () => stalled.abort(new Error(`transfer stalled: too little data within ${ms} ms`)));
     let timer = giveUpAfter(turnMs);
     const both = AbortSignal.any([signal, stalled.signal]);
     try {
@@ -171,7 +171,7 @@ export class LayerSources {
       part.from.push(machine);
       const sink = new Writable({
         write: (bytes: Buffer, _encoding, done) => {
-          if (part.bytes + bytes.length > sizeBytes) return done(new Error('it is longer than it should be'));
+          if (part.bytes + bytes.length > sizeBytes) return done(new Error('the layer exceeds its declared size'));
           part.add(bytes).then(() => done(), done);
         },
       });
@@ -180,11 +180,11 @@ export class LayerSources {
     } catch (error) {
       signal.throwIfAborted();
       await part.written();
-      logger.info({ layer: diffId, machine: nodeName, error: errorMessage(error) }, 'a machine has not sent a layer to its end');
+      logger.info({ layer: diffId, machine: nodeName, error: errorMessage(error) }, 'layer transfer from another node failed');
       return false;
     } finally {
       timer.cancel();
-      stalled.abort(new Error('the layer is over'));
+      stalled.abort(new Error('the layer transfer has ended'));
       this.#busy.set(id, (this.#busy.get(id) ?? 1) - 1);
     }
   }

@@ -40,7 +40,7 @@ async function knownOf(documents: readonly string[]): Promise<NonNullable<Offer[
   const [digest = ''] = byDigest.keys();
   const read = (wanted: string) => {
     const text = byDigest.get(wanted);
-    if (text === undefined) throw refuse(`the document ${wanted} is missing`);
+    if (text === undefined) throw refuse(`document ${wanted} is missing`);
     return parseJson(Buffer.from(text), 'a document', refuse);
   };
   const manifest = await chooseManifest(read(digest), async (entry) => read(entry.digest), refuse);

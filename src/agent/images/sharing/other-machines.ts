@@ -66,7 +66,7 @@ export class OtherMachines {
       return await this.#options.readTag(name, AbortSignal.any([signal, AbortSignal.timeout(tagMs)]));
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.logger.debug({ image: name, error: errorMessage(error) }, 'the cluster does not tell what a tag means');
+      this.#options.logger.debug({ image: name, error: errorMessage(error) }, 'failed to look up the digest of a tag in the cluster');
       return undefined;
     }
   }
@@ -89,7 +89,7 @@ export class OtherMachines {
       return new Set(await this.#options.readImageNodes(name, AbortSignal.any([signal, AbortSignal.timeout(waitMs)])));
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.logger.debug({ image: name, error: errorMessage(error) }, 'the cluster does not tell who has an image');
+      this.#options.logger.debug({ image: name, error: errorMessage(error) }, 'failed to look up which nodes have an image');
       return new Set();
     }
   }
@@ -148,7 +148,7 @@ export class OtherMachines {
     } catch (error) {
       signal.throwIfAborted();
       // The daemon is just starting, or ending.
-      this.#options.logger.debug({ error: errorMessage(error) }, 'nobody tells which other machines there are');
+      this.#options.logger.debug({ error: errorMessage(error) }, 'failed to list the other nodes');
       return { own: '', others: [] };
     }
   }
@@ -158,7 +158,7 @@ export class OtherMachines {
     // Whoever reads gets the same error.
     socket.on('error', () => undefined);
     socket.write(text);
-    return new ByteSource(socket, () => new Error('the answer was cut off'));
+    return new ByteSource(socket, () => new Error('the response is truncated'));
   }
 
   /** What each machine answers in time. */
@@ -170,14 +170,14 @@ export class OtherMachines {
   ): Promise<[Machine, T][]> {
     const { clock, logger } = this.#options;
     const over = new AbortController();
-    const timer = clock.setTimer(waitMs, () => over.abort(new Error('no answer in time')));
+    const timer = clock.setTimer(waitMs, () => over.abort(new Error('request timed out')));
     try {
       const answers = machines.map(async (machine): Promise<[Machine, T][]> => {
         try {
           return [[machine, await ask(machine, AbortSignal.any([signal, over.signal]))]];
         } catch (error) {
           // This includes releases that know no such question.
-          logger.debug({ machine: machine.nodeName, error: errorMessage(error) }, 'a machine does not tell which images it has');
+          logger.debug({ machine: machine.nodeName, error: errorMessage(error) }, 'failed to query another node for its images');
           return [];
         }
       });
@@ -185,7 +185,7 @@ export class OtherMachines {
     } finally {
       timer.cancel();
       // Ends the streams, which nobody reads to their end.
-      over.abort(new Error('nobody asks any more'));
+      over.abort(new Error('the request was canceled'));
       signal.throwIfAborted();
     }
   }
@@ -193,7 +193,7 @@ export class OtherMachines {
 
 async function lineOf<T>(source: ByteSource): Promise<T> {
   const line = await source.line(answerBytesMax);
-  if (!line) throw new Error('there is no answer');
+  if (!line) throw new Error('empty response');
   return JSON.parse(String(line)) as T;
 }
 

@@ -64,7 +64,7 @@ function misplacement(
   if (isUnwanted(pod, node)) return failed('NodeAffinity', "node(s) didn't match Pod's node affinity/selector");
   if (!isStatic && isRepelled(pod, node)) return failed('TaintToleration', "node(s) had taints that the pod didn't tolerate");
   const tunnelPort = hostPorts.tunnelPortOf(pod);
-  if (tunnelPort) return failed('NodePorts', `the pod network's tunnel has the UDP port ${tunnelPort} of each machine`);
+  if (tunnelPort) return failed('NodePorts', `UDP port ${tunnelPort} is reserved on every node for the pod network tunnel`);
   if (holderOf(pod) || !hostPorts.reserve(pod))
     return failed('NodePorts', "node(s) didn't have free ports for the requested pod ports");
   return undefined;

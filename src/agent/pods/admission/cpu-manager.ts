@@ -63,13 +63,13 @@ export class CpuManager {
     if (!this.#ledger || record.ownProcessors || !wantsOwn(pod.spec!)) return;
     const own = this.#ledger.take(pod.metadata.uid!, pod.spec!);
     if (!own) {
-      const message = 'Not enough CPUs are free for containers of their own; they share those of all others';
+      const message = 'Not enough free CPUs for exclusive allocation; the containers run in the shared pool';
       events.record(pod, 'Warning', 'NoExclusiveCPUs', message);
       return;
     }
     record.ownProcessors = own;
     const told = Object.entries(own).map(([container, processors]) => `${container} has ${processors}`);
-    events.record(pod, 'Normal', 'ExclusiveCPUs', `Containers with CPUs of their own: ${told.join(', ')}`);
+    events.record(pod, 'Normal', 'ExclusiveCPUs', `Exclusive CPUs assigned: ${told.join(', ')}`);
     await this.#assign();
   }
 

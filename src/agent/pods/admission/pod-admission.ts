@@ -57,7 +57,7 @@ export async function admitPod(newcomer: Newcomer, parts: AdmissionParts): Promi
   const { pod, signal } = newcomer;
   const lacking = parts.runtime.lacks(pod());
   if (lacking) {
-    return { reason: 'UnsupportedOption', message: `${lacking} is not supported by the container runtime of this machine` };
+    return { reason: 'UnsupportedOption', message: `${lacking} is not supported by this node's container runtime` };
   }
   const unable = await parts.userNamespaces.refusal(pod());
   if (unable) return unable;

@@ -19,7 +19,7 @@ const machineAbilities: Abilities = { ...kernelSecurity, pause: pauseSupported }
 
 /** The refusal, which is final. Undefined: everything is supported. */
 export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> = machineAbilities): Refusal | undefined {
-  if (spec.shareProcessNamespace && !abilities.pause) return option('spec.shareProcessNamespace', 'on this kind of processor');
+  if (spec.shareProcessNamespace && !abilities.pause) return option('spec.shareProcessNamespace', 'on this architecture');
   if (spec.os?.name === 'windows') {
     return { reason: 'PodOSNotSupported', message: "Failed to admit pod as the OS field doesn't match node OS" };
   }

@@ -28,7 +28,7 @@ export class UserNamespaceCheck {
     const why = await this.#test;
     this.#works = why === undefined;
     if (this.#works) return undefined;
-    const message = `spec.hostUsers=false is not supported on this machine: ${why}`;
+    const message = `spec.hostUsers=false is not supported on this node: ${why}`;
     return { reason: 'UnsupportedOption', message };
   }
 }

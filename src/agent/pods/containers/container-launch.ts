@@ -144,7 +144,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
     const message = errorMessage(error);
     const finding = findingOf(error);
     events.record(pod, 'Warning', 'Failed', `Error: ${message}`, fieldPath, finding);
-    parts.logger.info({ pod: podLabel(pod), container: container.name, error }, 'a container could not be configured');
+    parts.logger.info({ pod: podLabel(pod), container: container.name, error }, "failed to create a container's configuration");
     const reason = finding?.type === 'command-missing' ? 'CreateContainerError' : 'CreateContainerConfigError';
     throw new ContainerWaiting(reason, message, clock.wallMs() + configRetryMs);
   }
@@ -398,6 +398,6 @@ function targetNamespace({ pod, record, parts }: LaunchContext, { name }: Contai
   if (!target || pod.spec?.shareProcessNamespace || pod.spec?.hostPID) return {};
   const run = record.containers[target]?.current;
   if (run?.state === 'running') return { pid: `/proc/${run.pid}/ns/pid` };
-  const message = `unable to find target container "${target}": it does not run`;
+  const message = `unable to find target container "${target}": it is not running`;
   throw new ContainerWaiting('CreateContainerError', message, parts.clock.wallMs() + targetRetryMs);
 }

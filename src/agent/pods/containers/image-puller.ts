@@ -195,8 +195,8 @@ function originText({ origin }: PulledImage): string[] {
   if (!origin) return [];
   const { machines, fromRegistry, away } = origin;
   const places = [...machines, ...(fromRegistry ? ['its registry'] : [])];
-  const from = places.length > 0 ? `It came from ${listed(places)}.` : 'This machine had it.';
-  return away === undefined ? [from] : [from, `Whether there is a newer one is not known: ${plain(away)}.`];
+  const from = places.length > 0 ? `Pulled from ${listed(places)}.` : 'The image was already on this node.';
+  return away === undefined ? [from] : [from, `Could not check for a newer image: ${plain(away)}.`];
 }
 
 const secretNamesOf = ({ spec }: Pod) => (spec?.imagePullSecrets ?? []).map(({ name = '' }) => name);

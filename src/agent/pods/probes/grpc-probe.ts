@@ -113,7 +113,7 @@ function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): Prob
     return { ok: false, message: `error: health rpc probe failed: ${why}` };
   }
   const status = decodeAnswer(body);
-  if (status === undefined) return { ok: false, message: 'error: health rpc probe failed: the answer cannot be read' };
+  if (status === undefined) return { ok: false, message: 'error: health rpc probe failed: malformed response' };
   if (status === serving) return { ok: true, message: '' };
   return { ok: false, message: `service unhealthy (responded with "${servingStatuses[status] ?? status}")` };
 }

@@ -86,14 +86,14 @@ export class PodProbes {
     };
     this.#probed.set(container.name, probed);
     void this.#follow(pod, container, probed).catch((error: unknown) => {
-      if (!probed.all.signal.aborted) this.#options.parts.logger.error({ error, container: container.name }, 'probes ended');
+      if (!probed.all.signal.aborted) this.#options.parts.logger.error({ error, container: container.name }, 'probe worker failed');
     });
   }
 
   end(container: string): void {
     const probed = this.#probed.get(container);
     this.#probed.delete(container);
-    probed?.all.abort(new Error('the container ended'));
+    probed?.all.abort(new Error('the container exited'));
   }
 
   /** A pod that is ending does not restart containers, but its readiness still counts. */
@@ -213,7 +213,7 @@ export class PodProbes {
       const { port, service } = probe.grpc;
       return grpcProbe({ host: address(), port, service: service ?? '' }, timeoutMs, signal);
     }
-    if (!probe.exec) return { ok: false, message: 'this kind of probe is not supported' };
+    if (!probe.exec) return { ok: false, message: 'this probe type is not supported' };
     await execPlace(signal);
     try {
       const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };

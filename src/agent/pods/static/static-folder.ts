@@ -48,7 +48,7 @@ export class StaticFolder {
     const { path } = this.#options;
     const files = await this.#files();
     const problems: string[] = [];
-    if (files.length > filesMax) problems.push(`${path} holds ${files.length} files; only the first ${filesMax} are read`);
+    if (files.length > filesMax) problems.push(`${path} contains ${files.length} files; only the first ${filesMax} are read`);
     const known = new Map<string, Known>();
     for (const name of files.slice(0, filesMax)) {
       const found = await this.#readOne(name);
@@ -61,7 +61,7 @@ export class StaticFolder {
       if (problem) problems.push(`${file}: ${problem}`);
       if (!pod) continue;
       const key = `${pod.metadata.namespace}/${pod.metadata.name}`;
-      if (pods.has(key)) problems.push(`${file}: another file holds a Pod ${key}, too`);
+      if (pods.has(key)) problems.push(`${file}: Pod ${key} is already defined in another file`);
       else pods.set(key, pod);
     }
     this.#problems = problems;
@@ -90,7 +90,7 @@ export class StaticFolder {
         : readManifest(await readRegular(file, bytesMax), { file, nodeName, nowMs: clock.wallMs() });
       if ('problem' in read) return { ...before, stamp, problem: read.problem };
       const { pod, warnings } = read;
-      if (warnings.length > 0) logger.warn({ file, warnings }, 'a part of this static pod is ignored');
+      if (warnings.length > 0) logger.warn({ file, warnings }, 'ignoring part of a static pod manifest');
       const kept = before?.pod;
       return { stamp, pod: kept && kept.metadata.uid === pod.metadata.uid ? kept : pod };
     } catch (error) {

@@ -37,7 +37,7 @@ export function podOfManifest(content: Uint8Array | string, { file, nodeName, no
   const { value, duplicates, more } = readYaml(content);
   const read = value as Pod | null;
   if (typeof read !== 'object' || read === null || read.apiVersion !== 'v1' || read.kind !== 'Pod') {
-    throw new Error('it does not hold a Pod of v1');
+    throw new Error('it does not contain a v1 Pod');
   }
   const { errors, unknownFields } = checkObject(read, schemaName);
   if (errors.length > 0) throw new Error(errors.join(', '));

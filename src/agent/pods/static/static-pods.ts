@@ -68,7 +68,7 @@ export class StaticPods {
         this.#want(await folder.read());
         problems.tell(folder.problems);
       },
-      onError: (error) => logger.warn({ error, path }, 'the folder of static pods cannot be read'),
+      onError: (error) => logger.warn({ error, path }, 'failed to read the static pod directory'),
     });
   }
 
@@ -83,7 +83,7 @@ export class StaticPods {
   }
 
   async stop(): Promise<void> {
-    this.#stop.abort(new Error('the agent stops'));
+    this.#stop.abort(new Error('the agent is stopping'));
     await this.#reading?.stop();
     await this.#working;
   }
@@ -114,7 +114,7 @@ export class StaticPods {
       this.#retryMs = retryMsMin;
     } catch (error) {
       if (this.#stop.signal.aborted) return;
-      logger.warn({ error }, 'mirrors of static pods could not be updated, trying again');
+      logger.warn({ error }, 'failed to update mirror pods; retrying');
       clock.setTimer(this.#retryMs, () => {
         if (!this.#stop.signal.aborted) this.kick();
       });
@@ -157,7 +157,7 @@ export class StaticPods {
       const refusal = worker.terminating ? undefined : await this.#create(worker.pod());
       if (refusal) refusals.push(refusal);
     }
-    this.#refusedMirrors.tell(refusals.map(({ message }) => `a static pod runs, but kubectl cannot show it: ${message}`));
+    this.#refusedMirrors.tell(refusals.map(({ message }) => `a static pod is running, but its mirror pod was rejected, so kubectl does not show it: ${message}`));
     const kept = (await removed).find((result) => result.status === 'rejected');
     if (refusals[0] || kept) throw refusals[0] ?? kept?.reason;
   }

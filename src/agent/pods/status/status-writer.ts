@@ -175,7 +175,7 @@ export class StatusWriter {
           return;
         }
         const refused = error instanceof StatusError && error.code < 500 && error.code !== 429;
-        logger[refused ? 'warn' : 'debug']({ pod: `${namespace}/${name}`, error }, 'pod status not written, trying again');
+        logger[refused ? 'warn' : 'debug']({ pod: `${namespace}/${name}`, error }, 'failed to update pod status; retrying');
         if (refused) waitMs = Math.max(waitMs, retryMsMax / 5);
         await delay(clock, waitMs, signal).catch(() => undefined);
         waitMs = Math.min(waitMs * 2, retryMsMax);

@@ -76,7 +76,7 @@ async function readFolder(folder: string, broken: string[]): Promise<Found[]> {
     const file = join(folder, name);
     try {
       const { size } = await stat(file);
-      if (size > bytesMax) throw new Error(`the file has ${size} bytes; at most ${bytesMax} are read`);
+      if (size > bytesMax) throw new Error(`the file is ${size} bytes; the limit is ${bytesMax}`);
       found.push({ file, specification: readSpecification(await readRegular(file, bytesMax)) });
     } catch (error) {
       // One that has just been replaced or removed.
@@ -129,11 +129,11 @@ async function resolve(edits: CdiEdits, definedBy: string): Promise<ContainerEdi
 
 /** The runtimes of Debian 12 know neither monitoring nor `schemata`, but its usual lines have older fields. */
 function resolveIntelRdt({ schemata = [], enableMonitoring, ...known }: NonNullable<CdiEdits['intelRdt']>) {
-  if (enableMonitoring) throw new Error('intelRdt.enableMonitoring: crun and runc of Debian 12 cannot do it; remove it');
+  if (enableMonitoring) throw new Error('intelRdt.enableMonitoring is not supported by crun and runc in Debian 12; remove it');
   const edits = { ...known };
   for (const line of schemata) {
     const field = line.startsWith('L3:') ? 'l3CacheSchema' : line.startsWith('MB:') ? 'memBwSchema' : undefined;
-    if (!field) throw new Error(`intelRdt.schemata: crun and runc of Debian 12 know L3: and MB:, not "${line}"; remove it`);
+    if (!field) throw new Error(`intelRdt.schemata: crun and runc in Debian 12 support only L3: and MB:, not "${line}"; remove it`);
     edits[field] = edits[field] ? `${edits[field]}\n${line}` : line;
   }
   return edits;
@@ -147,7 +147,7 @@ async function resolveNode(node: CdiDeviceNode): Promise<DeviceNode> {
   // To the kernel, an unbuffered character device is like any other.
   const type = node.type === 'u' ? 'c' : (node.type as DeviceNode['type'] | '' | undefined);
   const described = type && (major !== 0 || type === 'p') ? { type, major, minor } : undefined;
-  if (!described && !host) throw new Error(`${hostPath} is not there, or is no device`);
+  if (!described && !host) throw new Error(`${hostPath} does not exist or is not a device`);
   if (!described && type && type !== host!.type) throw new Error(`${hostPath} is a device of type ${host!.type}, not ${type}`);
   const fileMode = node.fileMode ?? host?.fileMode;
   return {
@@ -174,7 +174,7 @@ async function resolveMount({ hostPath, containerPath, type = '', options = [] }
       () => false,
     ))
   )
-    throw new Error(`${hostPath} is not there`);
+    throw new Error(`${hostPath} does not exist`);
   const more = [...(binds ? [] : ['rbind']), ...(options.some((option) => propagation.test(option)) ? [] : ['rprivate'])];
   return { destination: containerPath, type: 'bind', source: hostPath, options: [...options, ...more] };
 }

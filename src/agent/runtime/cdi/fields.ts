@@ -35,7 +35,7 @@ export function group<T extends object>(
 
 export function fieldsOf(value: unknown, place: Place): [string, unknown][] {
   const isGroup = typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Unquoted);
-  if (!isGroup) throw misfit(place, 'must be a group of fields');
+  if (!isGroup) throw misfit(place, 'must be an object');
   return Object.entries(value);
 }
 
@@ -55,9 +55,9 @@ export function map<T>(item: Reader<T>): Reader<Record<string, T>> {
 export function text(problemOf: (value: string) => string | undefined = () => undefined): Reader<string> {
   return (value, place) => {
     const written = value instanceof Unquoted ? value.text : value;
-    if (typeof written !== 'string') throw misfit(place, 'must be text');
+    if (typeof written !== 'string') throw misfit(place, 'must be a string');
     const problem = problemOf(written);
-    if (problem !== undefined) throw misfit(place, `${problem}; it is ${JSON.stringify(written)}`);
+    if (problem !== undefined) throw misfit(place, `${problem}; got ${JSON.stringify(written)}`);
     return written;
   };
 }
@@ -66,7 +66,7 @@ export function whole(least: number, most: number): Reader<number> {
   return (value, place) => {
     const number = value instanceof Unquoted ? value.value : value;
     const fine = typeof number === 'number' && Number.isInteger(number) && number >= least && number <= most;
-    if (!fine) throw misfit(place, `must be a whole number from ${least} to ${most}`);
+    if (!fine) throw misfit(place, `must be an integer from ${least} to ${most}`);
     return number;
   };
 }
@@ -87,7 +87,7 @@ export function since<T>(version: string, reader: Reader<T>): Reader<T> {
 
 export function needVersion(version: string, place: Place): void {
   if (!isOlder(place.version, versionParts(version))) return;
-  throw misfit(place, `needs version ${version}; the file is of version ${place.version.join('.')}`);
+  throw misfit(place, `requires version ${version}; the file declares version ${place.version.join('.')}`);
 }
 
 export function versionParts(version: string): number[] {

@@ -107,7 +107,7 @@ const deviceNode = group<CdiDeviceNode>(
     major: number,
     minor: number,
     fileMode: id,
-    permissions: text((value) => (/^([rwm]*|none)$/.test(value) ? undefined : 'must be made of r, w and m, or be none')),
+    permissions: text((value) => (/^([rwm]*|none)$/.test(value) ? undefined : 'must be a combination of r, w and m, or none')),
     uid: id,
     gid: id,
   },
@@ -153,14 +153,14 @@ const annotations: Reader<Record<string, string>> = since('0.6.0', (value, place
   const read = map(text())(value, place);
   for (const key of Object.keys(read)) {
     const [problem] = isQualifiedName(key.toLowerCase());
-    if (problem !== undefined) throw misfit(within(place, key), `has a wrong name: ${problem}`);
+    if (problem !== undefined) throw misfit(within(place, key), `has an invalid name: ${problem}`);
   }
   return read;
 });
 const device: Reader<CdiDevice> = (value, place) => {
   const read = group<CdiDevice>(
     {
-      name: text((given) => (new RegExp(`^${deviceName}$`).test(given) ? undefined : 'is no name of a device')),
+      name: text((given) => (new RegExp(`^${deviceName}$`).test(given) ? undefined : 'is not a valid device name')),
       annotations,
       containerEdits: edits,
     },
@@ -190,7 +190,7 @@ export function readSpecification(content: Uint8Array | string): CdiSpecificatio
   const places = new Map<string, number>();
   for (const [index, { name: own }] of read.devices.entries()) {
     const other = places.get(own);
-    if (other !== undefined) throw new Error(`devices[${index}].name is the same as that of devices[${other}]: "${own}"`);
+    if (other !== undefined) throw new Error(`devices[${index}].name duplicates devices[${other}].name: "${own}"`);
     places.set(own, index);
   }
   if (places.size === 0) throw new Error('devices is empty');
@@ -206,6 +206,6 @@ function versionOf(value: unknown): number[] {
   const written = text((one) => (/^v?\d+\.\d+\.\d+$/.test(one) ? undefined : 'must be a version such as 1.0.0'))(given, place);
   const version = versionParts(written.replace('v', ''));
   const known = !isOlder(version, versionParts(oldest)) && version[0]! <= newestMajor;
-  if (!known) throw misfit(place, `must be from ${oldest} to ${newestMajor}.x; it is "${written}"`);
+  if (!known) throw misfit(place, `must be from ${oldest} to ${newestMajor}.x; got "${written}"`);
   return version;
 }

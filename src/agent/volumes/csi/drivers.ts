@@ -72,7 +72,7 @@ export class Drivers {
     this.#options = options;
     const { clock, logger } = options;
     const onError = (error: unknown) =>
-      this.#stop.signal.aborted || logger.warn({ error }, 'storage drivers could not be looked for');
+      this.#stop.signal.aborted || logger.warn({ error }, 'failed to scan for CSI drivers');
     this.#look = new RepeatingTask({ clock, intervalMs: lookIntervalMs, run: () => this.look(), onError });
   }
 
@@ -93,7 +93,7 @@ export class Drivers {
       const watcher = watch(folder, () => void this.look().catch(() => undefined));
       return watcher.on('error', () => watcher.close());
     } catch (error) {
-      this.#options.logger.debug({ error }, 'new storage drivers are noticed late');
+      this.#options.logger.debug({ error }, 'cannot watch the plugin directory; new CSI drivers are detected late');
       return undefined;
     }
   }
@@ -190,9 +190,9 @@ export class Drivers {
           registration.forget = forget;
           return void (await tell(''));
         }
-        if (type !== 'CSIPlugin') throw new AgentError('Volume', `a plugin of type "${type}" is not supported`);
+        if (type !== 'CSIPlugin') throw new AgentError('Volume', `plugin type "${type}" is not supported`);
         const node = await callDriver(socket, 'csi.v1.Node/NodeGetInfo', {}, options);
-        if (!node.nodeId) throw new AgentError('Volume', 'the driver has no id for this machine');
+        if (!node.nodeId) throw new AgentError('Volume', 'the driver returned no node ID');
         const abilities = abilitiesOf(await callDriver(socket, 'csi.v1.Node/NodeGetCapabilities', {}, options));
         registration.driver = { name, socket, folder: folder.pluginFolderOf(socket), node, abilities };
       } catch (error) {
@@ -201,13 +201,13 @@ export class Drivers {
       }
       await this.#publish();
       await tell('');
-      logger.info({ driver: name }, 'storage driver registered');
+      logger.info({ driver: name }, 'CSI driver registered');
     } catch (error) {
       if (this.#stop.signal.aborted) return;
       // The next look tries again.
       registration.id = '';
       const isGone = isGrpcError(error, 'Unavailable');
-      logger[isGone ? 'debug' : 'warn']({ socket: path, error }, 'a storage driver could not be registered yet');
+      logger[isGone ? 'debug' : 'warn']({ socket: path, error }, 'failed to register a CSI driver; retrying');
     }
   }
 

@@ -82,7 +82,7 @@ export class DiskCopies {
     if ((await sizeOf(file)) === undefined) return (await sizeOf(`${file}.resting`)) !== undefined;
     const { exitCode, stderr } = await this.#options.executor.run('flock', [file, 'sh', '-c', restScript, 'sh', file]);
     if (exitCode === 0 || exitCode === 3) return exitCode === 0;
-    throw new AgentError('CommandFailed', `${file} cannot be set aside for its move: ${stderr}`, { stderr });
+    throw new AgentError('CommandFailed', `failed to set ${file} aside for its move: ${stderr}`, { stderr });
   }
 
   async isResting(handle: string): Promise<boolean> {
@@ -134,6 +134,6 @@ export class DiskCopies {
     if (!(await sizeOf(file))) return;
     const kept = file.replace(/\.(ext4|raw)$/, `-orphan-${randomUUID().slice(0, 8)}.$1`);
     await rename(file, kept);
-    this.#options.logger.warn({ file, kept }, 'kept an unexpected volume file that another copy replaces');
+    this.#options.logger.warn({ file, kept }, 'kept an unexpected volume file that an incoming copy replaces');
   }
 }

@@ -83,7 +83,7 @@ export class DiskGuard {
     const { folder, logger } = this.#options;
     const fileSystem = await cowFileSystemOf(existsSync(folder) ? folder : dirname(folder));
     if (!fileSystem) return;
-    const warn = (error: unknown) => logger.warn({ error }, 'volumes could not be protected from a full disk');
+    const warn = (error: unknown) => logger.warn({ error }, 'failed to protect volumes from a full disk');
     if (fileSystem === 'btrfs') await this.#setNocow().catch(warn);
     // This may copy gigabytes, so the end of the agent does not wait for it. The next agent does the rest.
     if (fileSystem === 'XFS') this.#unshareAll(signal).catch(warn);
@@ -121,7 +121,7 @@ export class DiskGuard {
     const { folder, executor, logger } = this.#options;
     for (const { file } of storedVolumes(dirname(folder))) {
       if (signal.aborted) return;
-      await unshare(executor, file, logger).catch((error) => logger.warn({ file, error }, 'a volume could not be unshared'));
+      await unshare(executor, file, logger).catch((error) => logger.warn({ file, error }, "failed to unshare a volume's reflinked blocks"));
     }
   }
 }

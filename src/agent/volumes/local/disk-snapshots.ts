@@ -30,7 +30,7 @@ const suffix = '.saving';
 const copyTimeoutMs = 60 * 60_000;
 /** Raw devices have no file system that could hold back writes for a moment. */
 const roundsMax = 10;
-const restless = () => new AgentError('Volume', 'pods write to it all the time: stop them, or let them pause');
+const restless = () => new AgentError('Volume', 'pods write to it continuously: stop them, or pause their writes');
 
 export class DiskSnapshots {
   readonly #options: DiskSnapshotsOptions;

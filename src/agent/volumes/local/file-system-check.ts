@@ -71,12 +71,12 @@ export class FileSystemCheck {
     if (bavail * bsize < freeBytesMin)
       throw new AgentError(
         'Volume',
-        "its file system must be checked, which needs 64 MiB of free space on the node's disk: free some",
+        "its file system must be checked, which needs 64 MiB of free space on the node's disk: free up disk space",
       );
     const args = [file, 'setsid', '--wait', 'sh', '-c', script, sparedName, file, ...flags];
     const { exitCode, stdout, stderr } = await executor.run('flock', args, { timeoutMs }).catch((error) => {
       if (!isAgentError(error, 'CommandFailed')) throw error;
-      throw new AgentError('Volume', `the check of its file system has not finished: ${error.message}`, {}, error);
+      throw new AgentError('Volume', `its file system check did not finish: ${error.message}`, {}, error);
     });
     const output = `${stdout}${stderr}`.trim();
     if (exitCode === exit.inUse)
@@ -85,10 +85,10 @@ export class FileSystemCheck {
         'its file system has errors and is still mounted: stop the other pods that use it, so that it can be checked',
       );
     if (exitCode === exit.clean || exitCode === exit.repaired) {
-      logger.info({ file, output }, 'the file system of a volume was checked');
+      logger.info({ file, output }, "checked a volume's file system");
       return exitCode === exit.repaired;
     }
-    logger.error({ file, exitCode, output }, 'the file system of a volume needs a repair by hand');
+    logger.error({ file, exitCode, output }, "a volume's file system needs manual repair");
     const error = needsRepair(file);
     // A failed read or a killed e2fsck is no verdict about the file system.
     if (exitCode === exit.uncorrected) this.#failures.set(file, { superblock: await superblockOf(file), error });
@@ -99,7 +99,7 @@ export class FileSystemCheck {
 export const needsRepair = (file: string): AgentError =>
   new AgentError(
     'Volume',
-    `its file system has errors that e2fsck does not repair automatically. Save it with "kontiki volume backup", then run on this node: ` +
+    'its file system has errors that e2fsck does not repair automatically. Back it up with "kontiki volume backup create", then run on this node: ' +
       `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see "Repair a volume" in docs/user/storage.md)`,
   );
 

@@ -373,7 +373,7 @@ export class LocalDisk {
     await this.trash.makeRoom(bytes);
     const free = Math.max(0, await this.#free());
     if (bytes <= free) return;
-    throw new AgentError('Volume', `the disk has only ${formatBytes(free)} left, but ${formatBytes(bytes)} are needed`);
+    throw new AgentError('Volume', `the disk has only ${formatBytes(free)} free, but ${formatBytes(bytes)} are needed`);
   }
 
   /** A volume may be larger than what is free now, but not larger than the disk. */
@@ -390,12 +390,12 @@ export class LocalDisk {
     const args = [file, 'sh', '-c', isRaw(file) ? growRawScript : growScript, 'sh', file, String(await this.#free())];
     const { exitCode, stdout, stderr } = await this.#options.executor.run('flock', args, { timeoutMs });
     if (exitCode === 3)
-      throw new AgentError('Volume', `the volume will grow when no pod uses it: ${stderr.trim().split('\n').at(-1)}`);
+      throw new AgentError('Volume', `the volume will be expanded when no pod uses it: ${stderr.trim().split('\n').at(-1)}`);
     if (exitCode === 4) {
-      this.#logger.error({ file, output: `${stdout}${stderr}`.trim() }, 'the file system of a volume needs a repair by hand');
+      this.#logger.error({ file, output: `${stdout}${stderr}`.trim() }, "a volume's file system needs manual repair");
       throw needsRepair(file);
     }
-    if (exitCode !== 0) throw new AgentError('CommandFailed', `${file} could not be enlarged: ${stdout}${stderr}`, { stderr });
+    if (exitCode !== 0) throw new AgentError('CommandFailed', `failed to expand ${file}: ${stdout}${stderr}`, { stderr });
     await rm(unfinishedGrowth(file), { force: true });
   }
 
@@ -411,5 +411,5 @@ function validHandle(handle: string): string {
   throw new AgentError('Volume', `volumeHandle "${handle}" may contain only letters, digits, dots and hyphens`);
 }
 
-const missing = (handle: string) => new AgentError('Volume', `this machine's disk has no volume ${handle}`);
+const missing = (handle: string) => new AgentError('Volume', `volume ${handle} not found on this node's disk`);
 const sizeFor = (bytes: number) => Math.max(bytesMin, Math.ceil(bytes / blockBytes) * blockBytes);

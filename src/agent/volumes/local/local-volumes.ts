@@ -181,7 +181,7 @@ export class LocalVolumes {
     const path = folderToDelete(volume, this.volumes.list());
     if (path)
       removeTemporary?.(path, { reason: deletionOf(volume), logger }).catch((error) =>
-        logger.warn({ path, error }, 'the files of a deleted volume could not be removed'),
+        logger.warn({ path, error }, 'failed to remove the files of a deleted volume'),
       );
   }
 
@@ -198,7 +198,7 @@ export class LocalVolumes {
         const { room, trash } = this.#options.disk;
         await this.#filling.look((await room.free()) + trash.bytes(), room.list());
       } catch (error) {
-        if (!signal.aborted) logger.warn({ error }, 'the usage of volumes could not be written; trying again');
+        if (!signal.aborted) logger.warn({ error }, 'failed to report volume usage; retrying');
       }
     }
   }
@@ -305,7 +305,7 @@ export class LocalVolumes {
     if (volume.status?.phase === 'Failed') return;
     const leftMs = new Date(creationTimestamp ?? 0).getTime() + backupPatienceMs - this.#options.clock.wallMs();
     if (leftMs > 0 || this.backups.isFilling(name)) return this.#queue.addAfter(name, Math.max(leftMs, busyRetryMs));
-    const message = 'its backup was not uploaded, or not completely';
+    const message = 'the upload of its backup is missing or incomplete';
     await this.#tell(volume, { status: { phase: 'Failed', reason: 'ProvisioningFailed', message } });
   }
 
@@ -314,7 +314,7 @@ export class LocalVolumes {
     const volume = this.volumes.get(undefined, name);
     const local = volume && localVolumeOf(volume);
     if (local) return local.handle;
-    throw new AgentError('Volume', `the volume ${name}, which it should copy, no longer exists`);
+    throw new AgentError('Volume', `its clone source, volume ${name}, no longer exists`);
   }
 
   async #make(volume: PersistentVolume, signal: AbortSignal): Promise<void> {

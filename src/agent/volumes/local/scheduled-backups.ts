@@ -55,7 +55,7 @@ export class ScheduledBackups {
       const isGone = type === 'deleted' || !this.#isHere(object);
       // Its next machine writes to the same backups.
       if (isGone && this.#current?.name === object.metadata.name)
-        this.#current.stop.abort(new Error('the volume moves to another machine'));
+        this.#current.stop.abort(new Error('the volume is moving to another node'));
     });
   }
 
@@ -64,7 +64,7 @@ export class ScheduledBackups {
     const { clock, logger } = this.#options;
     while (!signal.aborted) {
       await this.#round(signal).catch((error: unknown) => {
-        if (!signal.aborted) logger.debug({ error }, 'the daemon does not say now where volumes are saved');
+        if (!signal.aborted) logger.debug({ error }, 'failed to get the backup target from the daemon');
       });
       await delay(clock, lookMs, signal).catch(() => undefined);
     }
@@ -108,17 +108,17 @@ export class ScheduledBackups {
       if (!settings) throw new AgentError('Volume', unconfigured);
       const savedMs = clock.wallMs();
       const outcome = await this.#write(volume, settings, savedMs, AbortSignal.any([signal, stop.signal]));
-      logger.info({ volume: name, to: settings.place.to, ...outcome }, 'a backup of a volume is saved');
+      logger.info({ volume: name, to: settings.place.to, ...outcome }, 'volume backup completed');
       this.#retriesMs.delete(name);
       await annotate(this.#options.volumes.get(undefined, name) ?? volume, { [backedUp]: new Date(savedMs).toISOString() });
       const { unremoved } = outcome;
-      if (unremoved) warn(volume, 'BackupFailed', `The volume is saved, but its old backups cannot be removed: ${unremoved}`);
+      if (unremoved) warn(volume, 'BackupFailed', `The volume was backed up, but its old backups could not be pruned: ${unremoved}`);
     } catch (error) {
       if (signal.aborted) return;
       this.#retriesMs.set(name, clock.monotonicMs() + Math.min(settings?.everyMs ?? retryMsMax, retryMsMax));
       if (stop.signal.aborted) return;
-      logger.warn({ volume: name, error }, 'the backup of a volume failed; it will be tried again');
-      warn(volume, 'BackupFailed', `The backup of the volume failed: ${errorMessage(error)}`);
+      logger.warn({ volume: name, error }, 'volume backup failed; retrying later');
+      warn(volume, 'BackupFailed', `Volume backup failed: ${errorMessage(error)}`);
     } finally {
       this.#current = undefined;
     }
@@ -166,6 +166,6 @@ export const savedByProcess =
     const args = ['--max-semi-space-size=2', '--disable-warning=ExperimentalWarning', entry, JSON.stringify(shown)];
     const { exitCode, stdout, stderr } = await executor.run(process.execPath, args, { env, timeoutMs: saveMsMax, signal });
     if (exitCode !== 0)
-      throw new AgentError('Volume', stderr.trim() || `the process that writes the backup exited with ${exitCode}`);
+      throw new AgentError('Volume', stderr.trim() || `the backup process exited with ${exitCode}`);
     return JSON.parse(stdout) as VolumeBackupOutcome;
   };

@@ -88,7 +88,7 @@ export class VolumeBackups {
     const { handle, volume } = this.#find(name);
     // A copy that a move has left here is about to become the volume again.
     if ((isMade(volume) && !isMissing(volume)) || (await disk.copies.hasCopy(handle)))
-      throw conflict(persistentVolumes, name, 'the volume already has content');
+      throw conflict(persistentVolumes, name, 'the volume already contains data');
     await disk.copies.dropUnfinished(handle);
     const file = await disk.copies.openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0')).catch(roomless);
     let at = 0;
@@ -110,7 +110,7 @@ export class VolumeBackups {
     } catch (error) {
       await disk.copies.dropUnfinished(handle);
       if (isAgentError(fullDisk(error), 'Volume')) roomless(fullDisk(error));
-      throw badRequest(`the backup is damaged or incomplete: ${errorMessage(error)}`);
+      throw badRequest(`the backup is corrupt or incomplete: ${errorMessage(error)}`);
     } finally {
       await file.close();
     }

@@ -55,7 +55,7 @@ export class VolumeMoves {
       if (!local) return;
       if (type !== 'deleted') this.#queue.add(object.metadata.name);
       else if (local.node !== options.nodeName && isDeleted(object)) {
-        this.#dropDeleted(object).catch((error) => logger.warn({ error }, 'the copy of a deleted volume could not be removed'));
+        this.#dropDeleted(object).catch((error) => logger.warn({ error }, 'failed to remove the local copy of a deleted volume'));
       }
     });
   }
@@ -95,7 +95,7 @@ export class VolumeMoves {
     if (move) {
       // A restored snapshot of the cluster may have a move that has ended long ago. No pod could start while it waits.
       if (move.step !== 'verified' && isMade(volume) && !(await has(local.handle))) {
-        warn(volume, 'VolumeMoveFailed', `the volume cannot be moved: the disk of ${nodeName} does not have it`);
+        warn(volume, 'VolumeMoveFailed', `cannot move the volume: it is not on the disk of ${nodeName}`);
         return annotate(volume, noMove);
       }
       if (move.step !== 'copied') return;
@@ -119,7 +119,7 @@ export class VolumeMoves {
     if (node === undefined || node === nodeName || moveOf(now)?.to === nodeName || isMissing(now)) return;
     const answer = await joined(await read(node, `/volumes/${name}/stored`, signal));
     // The queue tries again, with backoff.
-    if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}, so the copy here is kept`);
+    if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}; keeping the local copy`);
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
@@ -180,7 +180,7 @@ export class VolumeMoves {
     const { theirs } = await this.#bringUpToDate(file, volume, from, signal);
     await file.sync();
     const ours = await joined(digestsOf(file, signal));
-    if (!ours.equals(theirs)) throw new AgentError('CorruptState', `the copy of ${volume.metadata.name} differs; copying again`);
+    if (!ours.equals(theirs)) throw new AgentError('CorruptState', `checksum mismatch in the copy of ${volume.metadata.name}; copying again`);
   }
 
   /** Resolves with the checksums of the original and the number of blocks that differed. */

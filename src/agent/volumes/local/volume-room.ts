@@ -166,7 +166,7 @@ export class VolumeRoom {
       if (clock.monotonicMs() - releasedMs > releaseEveryMs) {
         releasedMs = Number.POSITIVE_INFINITY;
         this.release()
-          .catch((error) => logger.warn({ error }, 'the device of an unused volume could not be released; trying again'))
+          .catch((error) => logger.warn({ error }, 'failed to detach the loop device of an unused volume; retrying'))
           .finally(() => {
             releasedMs = clock.monotonicMs();
           });
@@ -177,7 +177,7 @@ export class VolumeRoom {
         if (volumes.length > 0) await this.#shareAmong(volumes, clock, logger, signal);
         nextMs = volumes.length > 0 ? lookAgainMs(volumes) : releaseEveryMs;
       } catch (error) {
-        logger.warn({ error }, 'free space could not be given to volumes; trying again');
+        logger.warn({ error }, 'failed to allocate free space to volumes; retrying');
       }
       await delay(clock, nextMs, AbortSignal.any([signal, this.#another.signal])).catch(() => undefined);
     }
@@ -195,7 +195,7 @@ export class VolumeRoom {
       this.#locked(file, [...this.#program('lend', file, share), String(gift.bytes)])
         .catch((error) => {
           gift.bytes = 0;
-          logger.warn({ file, error }, 'the space of a volume could not be changed; trying again');
+          logger.warn({ file, error }, "failed to adjust a volume's allocated space; retrying");
           // This may last, for example as long as the volume of a machine that is cut off fails.
           return delay(clock, failedMs, signal).catch(() => undefined);
         })

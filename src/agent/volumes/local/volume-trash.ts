@@ -119,7 +119,7 @@ export class VolumeTrash {
       logger.info({ file, ...deleted }, 'moved a deleted volume to the trash');
       const args = ['-e', punchUnwritten, file, String(callNumbers().fallocate)];
       const { exitCode, stderr } = await executor.run('perl', args, { timeoutMs });
-      if (exitCode !== 0) logger.warn({ file, stderr }, 'a volume in the trash keeps its preallocated space');
+      if (exitCode !== 0) logger.warn({ file, stderr }, 'failed to release the preallocated space of a volume in the trash');
       this.#filled.abort();
       return true;
     });
@@ -138,7 +138,7 @@ export class VolumeTrash {
       // People delete PVCs to free a full disk, so that must not fail.
       if (errorCode(error) !== 'ENOSPC') throw error;
       for (const left of [`${recordFile(file)}.new`, recordFile(file)]) await removeScratch(left);
-      logger.warn({ file }, 'the disk is too full for the record of a volume in the trash');
+      logger.warn({ file }, 'the disk is too full to write the metadata of a volume in the trash');
     }
   }
 
@@ -191,7 +191,7 @@ export class VolumeTrash {
   /** Expires entries and watches the free space. Resolves after the signal was aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
-    const onError = (error: unknown) => logger.warn({ error }, 'maintaining the volume trash failed; trying again');
+    const onError = (error: unknown) => logger.warn({ error }, 'volume trash maintenance failed; retrying');
     let savedMs = clock.monotonicMs();
     while (!signal.aborted) {
       if (this.#filled.signal.aborted) this.#filled = new AbortController();

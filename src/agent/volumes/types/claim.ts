@@ -111,7 +111,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
         return rm(ungiven(dir), { force: true });
       }
       if (volume.spec?.csi) return mountByDriver(place, volume, signal);
-      if (isBlock(volume) && !local) throw new AgentError('Volume', 'a volume of this kind cannot be a raw device');
+      if (isBlock(volume) && !local) throw new AgentError('Volume', 'this volume type does not support volumeMode Block');
       if (volume.spec?.nfs) return mountNfs(executor, { source: volume.spec.nfs, dir, mountOptions, signal });
       const path = hostPath?.path ?? local?.path ?? '';
       if (hostPath) await checkHostPath(path, hostPath.type ?? '');

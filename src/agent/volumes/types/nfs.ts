@@ -38,6 +38,6 @@ export async function mountNfs(executor: Executor, { source, dir, mountOptions =
   const args = ['-t', 'nfs', ...(options.length > 0 ? ['-o', options.join()] : []), '--', from, dir];
   const { exitCode, stderr } = await executor.run('mount', args, { timeoutMs: answerMsMax, signal });
   if (exitCode === 0) return;
-  const help = /helper program/.test(stderr) ? '; install nfs-common on this machine' : '';
-  throw new AgentError('Volume', `mounting ${from} failed: ${stderr.trim()}${help}`);
+  const help = /helper program/.test(stderr) ? '; install nfs-common on this node' : '';
+  throw new AgentError('Volume', `failed to mount ${from}: ${stderr.trim()}${help}`);
 }
