@@ -113,17 +113,17 @@ const places: [string, SignIn['server']['at'], string?][] = [
   ['http://outpost.auth:9000', { namespace: 'auth', service: 'outpost', port: 9000 }],
   ['http://authelia', { namespace: 'default', service: 'authelia', port: 80 }],
   ['http://[fd00::1]:81/x', { name: 'fd00::1', port: 81 }],
-  ['http://authelia:81', { namespace: 'default', service: 'authelia', port: 81 }, 'the Service default/authelia has no port 81'],
-  ['http://gone.auth.svc', { namespace: 'auth', service: 'gone', port: 80 }, 'the Service auth/gone does not exist'],
-  ['http://gone', { namespace: 'default', service: 'gone', port: 80 }, 'the Service default/gone does not exist'],
-  ['http://endless', { namespace: 'default', service: 'endless', port: 80 }, 'the Service default/endless leads nowhere'],
-  ['http://127.0.0.1:8080/', { name: '127.0.0.1', port: 8080 }, 'no pod or other machine has the address 127.0.0.1'],
-  ['http://[::1]/', { name: '::1', port: 80 }, 'no pod or other machine has the address ::1'],
+  ['http://authelia:81', { namespace: 'default', service: 'authelia', port: 81 }, 'Service default/authelia has no port 81'],
+  ['http://gone.auth.svc', { namespace: 'auth', service: 'gone', port: 80 }, 'Service auth/gone does not exist'],
+  ['http://gone', { namespace: 'default', service: 'gone', port: 80 }, 'Service default/gone does not exist'],
+  ['http://endless', { namespace: 'default', service: 'endless', port: 80 }, 'the externalName of Service default/endless is invalid or forms a loop'],
+  ['http://127.0.0.1:8080/', { name: '127.0.0.1', port: 8080 }, '127.0.0.1 cannot be the IP address of a pod or a remote host'],
+  ['http://[::1]/', { name: '::1', port: 80 }, '::1 cannot be the IP address of a pod or a remote host'],
 ];
 for (const [address, at, problem] of places) {
   test(`who is asked at ${address}`, () => {
     const { signIn, told } = found({ 'auth-url': address });
-    assert.equal([signIn?.server.at, told], [at, problem ? [`SignInMissing: Nobody can sign in: ${problem}`] : []]);
+    assert.equal([signIn?.server.at, told], [at, problem ? [`SignInMissing: External auth is unavailable: ${problem}`] : []]);
   });
 }
 

@@ -56,9 +56,9 @@ test('a plugin that fails leaves nothing, and its words are passed on', async ()
   const attachments = open();
   const words = {
     'no device is free': 'no device is free',
-    crash: 'it was ended by SIGKILL',
-    babble: 'its answer is not JSON: all is well',
-    hang: 'did not end within 60000 ms',
+    crash: 'killed by SIGKILL',
+    babble: 'its output is not JSON: all is well',
+    hang: 'timed out after 60000 ms',
   };
   for (const [fault, message] of Object.entries(words)) {
     strict.faults.set('tune ADD', fault);

@@ -33,11 +33,11 @@ test('lists and single plugins of all versions are read, as people save them', (
 test('a mistake in a configuration is named with its file', () => {
   const wrongs = {
     '': 'the network configuration is empty',
-    '{"name": "n",}': 'not JSON: ',
+    '{"name": "n",}': 'invalid JSON: ',
     '[]': 'a network configuration must be a JSON object',
     '{"type": "a"}': 'the network has no name',
-    '{"name": "../n", "type": "a"}': '"../n" is not a name for a network',
-    '{"name": "n", "type": "../../bin/sh"}': '"../../bin/sh" is not the type of a plugin',
+    '{"name": "../n", "type": "a"}': 'invalid network name "../n"',
+    '{"name": "n", "type": "../../bin/sh"}': 'invalid plugin type "../../bin/sh"',
     '{"name": "n", "plugins": {"type": "a"}}': 'plugins must be a list',
     '{"name": "n", "plugins": [{"bridge": "b"}]}': 'a plugin has no type',
     '{"name": "n", "type": "a", "cniVersion": "2.0.0"}': 'cniVersion "2.0.0" is not one of 0.1.0, ',
@@ -64,8 +64,8 @@ test('the first file of the folder counts, broken or not, with plugins that othe
   assert.equal(await first(), ['flannel', 'portmap', 'tuning']);
   assert.is((await folder.find('podman')).name, 'podman');
   write('05-broken.conflist', '{');
-  assert.match(await first().then(String, String), '05-broken.conflist: not JSON');
-  assert.match(await folder.find('none').then(String, String), /has the network none \(.*05-broken/);
+  assert.match(await first().then(String, String), '05-broken.conflist: invalid JSON');
+  assert.match(await folder.find('none').then(String, String), /defines network none \(.*05-broken/);
   rmSync(path, { recursive: true });
 });
 
@@ -123,14 +123,14 @@ test('the short and the JSON form choose networks', () => {
 test('a mistake in the annotation is named', () => {
   const wrongs: [value: unknown, message: RegExp][] = [
     ['a/b/c', /"a\/b\/c" is not \[NAMESPACE\/\]NAME\[@INTERFACE\]$/],
-    ['Home', /"Home" is not the name of a network$/],
-    ['a,,b', /"" is not the name of a network$/],
-    ['a@eth0', /two interfaces would be called eth0$/],
-    ['a@lan,b@lan', /two interfaces would be called lan$/],
-    ['a@far-too-long-a-name', /is not a name for an interface$/],
-    ['[{"name": "a"', /not JSON: /],
-    ['{"name": "a"}', /the JSON form is a list of objects/],
-    [[{ name: 'a', ips: ['192.168.1.300'] }], /ips of network a must be a list of addresses/],
+    ['Home', /"Home" is not a valid network name$/],
+    ['a,,b', /"" is not a valid network name$/],
+    ['a@eth0', /duplicate interface name eth0$/],
+    ['a@lan,b@lan', /duplicate interface name lan$/],
+    ['a@far-too-long-a-name', /is not a valid interface name$/],
+    ['[{"name": "a"', /invalid JSON: /],
+    ['{"name": "a"}', /the JSON form must be a list of objects/],
+    [[{ name: 'a', ips: ['192.168.1.300'] }], /ips of network a must be a list of IP addresses/],
     [[{ name: 'a', mac: '12' }], /mac of network a is not a MAC address$/],
     [[{ name: 'a', portMappings: [{ hostPort: 0 }] }], /portMappings of network a must be/],
     [[{ name: 'a', 'default-route': ['192.168.1.1/24'] }], /default-route of network a must be a list of gateways$/],
@@ -138,7 +138,7 @@ test('a mistake in the annotation is named', () => {
   ];
   for (const [value, message] of wrongs) {
     const text = messageOf(() => selectedNetworks(podWith(value)));
-    assert.match(text, `the annotation ${networksAnnotation} is wrong: `);
+    assert.match(text, `invalid annotation ${networksAnnotation}: `);
     assert.match(text, message);
   }
 });
@@ -150,7 +150,7 @@ test('wishes reach the plugins that can fulfil them, and others are refused', ()
   const dhcp = [{ type: 'macvlan', ipam: { type: 'dhcp' } }];
   assert.match(
     messageOf(() => withWishes(dhcp, wish!)),
-    /^the network home cannot give a pod its own ips: none of its plugins \(macvlan\)/,
+    /^network home does not support per-pod ips: none of its plugins \(macvlan\)/,
   );
 });
 

@@ -68,7 +68,7 @@ export class StrictPlugins {
     if (fault === 'crash') return ended(137, '', 'SIGKILL');
     if (fault === 'babble') return ended(0, 'all is well\n');
     if (fault === 'hang') {
-      const why = `did not end within ${timeoutMs} ms`;
+      const why = `timed out after ${timeoutMs} ms`;
       throw new AgentError('CommandFailed', `${program}: ${why}`, { why });
     }
     if (fault === 'wait') {

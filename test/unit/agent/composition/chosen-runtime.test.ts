@@ -29,7 +29,7 @@ test('another runtime takes over a machine that was drained, and not before', as
   writePod(false);
   const early = await choose(endpoint);
   assert.is(early.cri, undefined);
-  assert.match(early.notice ?? '', /^Pods are still run by the built-in runtime, not yet by unix:.*: kubectl drain here /);
+  assert.match(early.notice ?? '', /^Pods still run on the built-in runtime; to switch to unix:.*: kubectl drain here /);
   writePod(true);
   const chosen = await choose(endpoint);
   assert.equal([chosen.cri?.client.endpoint, chosen.notice], [endpoint, undefined]);
@@ -39,7 +39,7 @@ test('a runtime that is gone keeps the machine only while it has pods of it', as
   writePod(false, [{ kind: 'DaemonSet' }]);
   const { cri, notice = '' } = await choose();
   assert.is(cri?.client.endpoint, endpoint);
-  assert.match(notice, /missing\.sock, which does not answer: start it/);
+  assert.match(notice, /missing\.sock, which is unreachable: start it/);
   writePod(true);
   assert.is((await choose()).cri, undefined);
   assert.is(readFileSync(join(dataDir, 'runtime-endpoint'), 'utf8'), '');

@@ -101,8 +101,8 @@ test('devices are told by a file outside of the container, with what may be done
 
 test('what CRI has no words for is refused', () => {
   const [pod, spec] = [podOf(), { linux: { intelRdt: { closID: 'quiet' } } }];
-  assert.throws(() => translate(pod, {}, {}, '', spec), /intelRdt.* need the built-in runtime/);
-  assert.throws(() => translate(pod, {}, {}, '', { hooks: {} }), /hooks of devices need the built-in runtime/);
+  assert.throws(() => translate(pod, {}, {}, '', spec), /intelRdt.* requires the built-in runtime/);
+  assert.throws(() => translate(pod, {}, {}, '', { hooks: {} }), /device hooks require the built-in runtime/);
 });
 
 test('profiles are given by name or file, and a debug container sees another one', () => {

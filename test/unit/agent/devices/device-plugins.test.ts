@@ -27,14 +27,14 @@ test('a plugin that asks for nonsense or stays silent is named, and its devices 
   };
   assert.match(await register('example.com/gpu', 'v1alpha'), /"v1alpha" is not supported by kubelet/);
   assert.match(await register('gpu'), /the ResourceName "gpu" is invalid/);
-  assert.match(warnings[0]!, /a device plugin \(test-0.sock\) was refused: requested API version/);
+  assert.match(warnings[0]!, /rejected the registration of a device plugin \(test-0.sock\): requested API version/);
 
   const silent = createServer(() => {});
   await new Promise<void>((resolve) => silent.listen(join(folder, 'silent.sock'), resolve));
   plugins.expect('example.com/tuner', [{ id: 'a', healthy: true }]);
   plugins.register('example.com/tuner', join(folder, 'silent.sock'), {});
   await clock.advance(10_000);
-  assert.match(warnings.at(-1)!, /the device plugin of example.com\/tuner has not told its devices for 10 s/);
+  assert.match(warnings.at(-1)!, /the device plugin for example.com\/tuner has not reported its devices for 10 s/);
   assert.equal(told.splice(0), [
     ['example.com/tuner', [true]],
     ['example.com/tuner', [false]],

@@ -44,14 +44,14 @@ test('a machine with nothing but a loopback resolver: the pod is told why it has
   const { text, complaints } = await resolve();
   assert.is(text, '');
   assert.is(complaints.length, 1);
-  const cure = "name a file with servers that pods can reach as agent.resolvConf in the machine's configuration";
+  const cure = "set agent.resolvConf in the node configuration to a file with nameservers that pods can reach";
   assert.equal(complaints[0], {
     reason: 'DNSConfigForming',
-    message: `The pod cannot resolve names: the DNS servers in the machine's ${etc} cannot be reached from pods: 127.0.0.1, ::1. To fix it: ${cure}, or set dnsConfig.nameservers of the pod.`,
+    message: `The pod cannot resolve DNS names: the nameservers in the host's ${etc} are unreachable from pods: 127.0.0.1, ::1. To fix it: ${cure}, or set dnsConfig.nameservers in the pod spec.`,
   });
   assert.equal((await resolve({ dnsConfig: { nameservers: ['127.0.0.1'] } })).complaints, [], 'a server inside the pod');
   rmSync(etc);
-  assert.match((await resolve()).complaints[0]!.message, 'names no DNS server');
+  assert.match((await resolve()).complaints[0]!.message, 'lists no nameserver');
 });
 
 test.run();

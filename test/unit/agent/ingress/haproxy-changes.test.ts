@@ -96,7 +96,7 @@ test('pods come and go also while haproxy refuses a new configuration', async ()
   try {
     assert.is(await haproxy.apply(stateOf('10.42.0.5', 'web')), 0);
     const why = await haproxy.apply(stateOf('10.42.0.5', 'web', 'refused')).catch((error) => error.message);
-    assert.match(String(why), 'haproxy refuses its configuration: [ALERT] no');
+    assert.match(String(why), 'haproxy rejected its configuration: [ALERT] no');
     await haproxy.apply(stateOf('10.42.0.6', 'web', 'refused')).catch(() => undefined);
     assert.ok(
       commands.some((command) => /^add server default_web_80\S*\/10.42.0.6:80/.test(command)),

@@ -39,7 +39,7 @@ test('more or longer origins than a server can look for are refused', () => {
   const many = Array.from({ length: 101 }, (_, index) => `https://${index}.test`);
   const long = `https://${'a'.repeat(500)}.test`;
   for (const origins of [many, [long]]) {
-    assert.is(corsOf({ origins }), 'has too many or too long origins');
+    assert.is(corsOf({ origins }), 'has too many origins, or one that is too long');
     assert.ok(
       JSON.stringify(ingress(origins.join())).includes('cors-allow-origin'),
       'the annotation is named as one without effect',

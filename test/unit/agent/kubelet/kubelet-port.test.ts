@@ -155,7 +155,7 @@ test('a port that another program has is told of, and taken when it is free', as
   assert.is(kubelet.port, 0);
   const [finding] = await examineKubeletPort(configOf(port));
   assert.equal([finding?.state, finding?.message.includes(`another program uses port ${port}`)], ['warning', true]);
-  assert.match(warnings.join(), new RegExp(`port ${port} is in use by another program`));
+  assert.match(warnings.join(), new RegExp(`port ${port} is in use by another process`));
   await new Promise((resolve) => other.close(resolve));
   changed = Promise.withResolvers();
   await clock.advance(10_000);

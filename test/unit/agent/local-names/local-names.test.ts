@@ -123,7 +123,7 @@ test('a name that somebody has is asked for again, told when that lasts, and tol
   }
   assert.is(published.length, 4);
   const taken = { type: 'name-taken', name: 'photos.local', by: '192.0.2.77' };
-  const message = 'photos.local belongs to another device in the network (192.0.2.77), which keeps it';
+  const message = 'mDNS name conflict: photos.local is already used by another host on the network (192.0.2.77)';
   assert.equal(events, [['photos', 'Warning', 'NameTaken', message, taken]]);
   tell({ type: 'announced' });
   assert.equal(events[1]?.slice(1, 3), ['Normal', 'NameAnnounced']);

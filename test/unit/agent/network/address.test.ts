@@ -20,7 +20,7 @@ test('a range knows its gateway; what is no range is refused', () => {
     'fd00::/127',
     '10.42.1.0/24x',
   ]) {
-    assert.throws(() => parseRange(bad), /not a range for pods/, bad);
+    assert.throws(() => parseRange(bad), /invalid pod CIDR/, bad);
   }
 });
 

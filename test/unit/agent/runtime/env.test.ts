@@ -59,19 +59,19 @@ test('bytes that are no text reach the program, in variables and in arguments th
   const further = argumentsFor(begun.process, ['sh', '-c', 'printf "%s" "$K" ""']);
   assert.equal(begin(further).stdout, bytes);
   const missing = begin(argumentsFor(begun.process, ['none']));
-  assert.equal([missing.status, String(missing.stderr)], [127, "the container's program cannot be started\n"]);
+  assert.equal([missing.status, String(missing.stderr)], [127, "failed to execute the container's command\n"]);
   rmSync(folder, { recursive: true });
 });
 
 test('a NUL is refused with the name of its key, wherever the value comes from', () => {
   const data = { k: Buffer.from('a\0b') };
   const refused = (container: Partial<Container>, whose: string) =>
-    assert.throws(() => variablesOf(container, data), new RegExp(`${whose} holds a NUL byte`));
+    assert.throws(() => variablesOf(container, data), new RegExp(`${whose} contains a NUL byte`));
   refused({ envFrom: [{ secretRef: { name: 's' } }] }, 'key k of Secret home/s');
   refused({ env: [{ name: 'K', valueFrom: { secretKeyRef: { name: 's', key: 'k' } } }] }, 'key k of Secret home/s');
   refused({ envFrom: [{ configMapRef: { name: 'm' } }] }, 'key text of ConfigMap home/m');
   refused({ env: [{ name: 'K', value: 'a\0b' }] }, 'variable K');
-  assert.throws(() => containerCommand({ command: ['a\0b'] }, {} as never, new Map()), /the command holds a NUL byte/);
+  assert.throws(() => containerCommand({ command: ['a\0b'] }, {} as never, new Map()), /the command contains a NUL byte/);
 });
 
 test("a ConfigMap's binaryData are no variables", () => {

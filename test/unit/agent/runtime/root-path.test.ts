@@ -30,7 +30,7 @@ test('only regular files of an image are read, and nothing is waited for', async
     assert.match(String((outcome as PromiseRejectedResult).reason), 'file /etc/pipe is a named pipe, not a regular file');
   }
   const [huge] = await Promise.allSettled([read('huge')]);
-  assert.match(String((huge as PromiseRejectedResult).reason), 'file /etc/huge has more than 4194304 bytes');
+  assert.match(String((huge as PromiseRejectedResult).reason), 'file /etc/huge is larger than 4194304 bytes');
   rmSync(root, { recursive: true });
 });
 

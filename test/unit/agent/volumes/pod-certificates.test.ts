@@ -179,7 +179,7 @@ test('a trust bundle is what the bundles of its signer contain that the labels s
       .data.toString();
   };
   assert.is(textOf({ labelSelector: { matchLabels: { tier: 'x' } } }), chain + other);
-  assert.throws(() => textOf({}), /of signer "s\/t" that its labelSelector selects not found/);
+  assert.throws(() => textOf({}), /with signer "s\/t" matching the labelSelector not found/);
   assert.is(textOf({ optional: true }), '');
 });
 

@@ -21,7 +21,7 @@ test('only files of the volume itself are read', async () => {
   assert.equal(read, ['inside', 'inside', undefined, undefined, undefined, undefined]);
   truncateSync(join(volume, 'conf', 'env'), (1 << 20) + 1);
   for (const [path, why] of [
-    ['conf/env', 'file conf/env has more than 1048576 bytes'],
+    ['conf/env', 'file conf/env is larger than 1048576 bytes'],
     ['pipe', 'file pipe is a named pipe, not a regular file'],
     ['../secret', "must not contain '..'"],
   ] as const) {

@@ -96,8 +96,8 @@ test('a server that is silent, talks something else or nonsense is told as such'
   const cases: [server: Server | http2.Http2Server, expected: RegExp][] = [
     [createServer(), /DeadlineExceeded/],
     [createServer((client) => client.on('error', () => {}).end('HTTP/1.1 400 Bad Request\r\n\r\n')), /Unavailable desc = /],
-    [http2.createServer((_, response) => response.end('<html>')), /Internal desc = a message is compressed, or no gRPC at all/],
-    [http2.createServer((_, response) => response.end()), /Unavailable desc = the call has ended without an answer/],
+    [http2.createServer((_, response) => response.end('<html>')), /Internal desc = the message is compressed or is not gRPC/],
+    [http2.createServer((_, response) => response.end()), /Unavailable desc = the stream ended without a status/],
   ];
   for (const [other, expected] of cases) {
     const path = join(folder, 'other.sock');

@@ -206,7 +206,7 @@ test('a canary gets what its header, cookie or weight says of the requests for a
   ]);
   assert.equal(told({ 'canary-by-header': 'x', 'canary-by-header-value': 'it' }), ['header x it > new', 'main']);
   assert.equal(told({ 'canary-weight': '5', 'canary-weight-total': '1000' }), ['share 5 1000 > new', 'main']);
-  const alone = 'As a canary this Ingress gets no requests for the path /other of a.test: no other Ingress has it';
+  const alone = 'This canary Ingress gets no requests for path /other of a.test: no primary Ingress serves it';
   assert.equal(told({ 'canary-weight': '5' }, '/other'), ['main', alone]);
 });
 
@@ -226,8 +226,8 @@ test('users are read from both forms of their Secret', () => {
       ],
     ],
     [{ ann: `${apache}\n`, 'b"': bcrypt }, 'auth-map', [['ann', apache]]],
-    [{ ann: apache }, 'auth-file', { why: 'it has no key auth' }],
-    [{ auth: 'eve:secret' }, 'auth-file', { why: 'it has no user with a password hashed by htpasswd' }],
+    [{ ann: apache }, 'auth-file', { why: 'it has no "auth" key' }],
+    [{ auth: 'eve:secret' }, 'auth-file', { why: 'it has no user with an htpasswd password hash' }],
   ];
   for (const [data, form, expected] of table) {
     const found = usersIn(secretOf(data), form);
@@ -245,11 +245,11 @@ test('a certificate is shown for the hosts it is meant for; one that is missing 
   const table: [Secret | undefined, RegExp | undefined][] = [
     [secretOf(one.cert, one.key), undefined],
     [secretOf(`Bag Attributes\n${one.cert}\n\n${authority.ca}`, `\r\n${one.key}`), undefined],
-    [undefined, /The Secret cert has no usable certificate: it does not exist/],
+    [undefined, /Secret cert has no usable certificate: it does not exist/],
     [secretOf(one.cert), /it has no tls.key/],
-    [secretOf('nonsense', one.key), /its tls.crt holds no certificate in PEM form/],
-    [secretOf(one.cert, two.key), /its tls.key does not belong to its tls.crt/],
-    [secretOf(one.cert, 'nonsense'), /its certificate or key cannot be read/],
+    [secretOf('nonsense', one.key), /its tls.crt contains no PEM certificate/],
+    [secretOf(one.cert, two.key), /its tls.key does not match its tls.crt/],
+    [secretOf(one.cert, 'nonsense'), /its certificate or key cannot be parsed/],
   ];
   const ingress = ingressOf('a', [['a.test', '/', 'Prefix', 'a']], { tls: [{ secretName: 'cert' }] });
   for (const [secret, expected] of table) {

@@ -50,18 +50,18 @@ function found(names: string, { annotations = {}, ofService, ...view }: World) {
 }
 
 const closed: [why: string, plugin: KongPlugin | undefined][] = [
-  ['the KongPlugin p does not exist', undefined],
-  ['the KongPlugin default/p cannot be applied: openid-connect is not supported', plugin('p', 'openid-connect')],
+  ['KongPlugin p does not exist', undefined],
+  ['KongPlugin default/p cannot be applied: openid-connect is not supported', plugin('p', 'openid-connect')],
   ['anonymous', plugin('p', 'basic-auth', { anonymous: 'guest' })],
-  ['in bodies', plugin('p', 'key-auth', { key_in_body: true })],
-  ['names of headers', plugin('p', 'key-auth', { key_names: ['a b'] })],
-  ['the plugin acl needs basic-auth or key-auth', plugin('p', 'acl', { allow: ['staff'] })],
-  ['ip-restriction has no allow or deny', plugin('p', 'ip-restriction', { allow: ['office'] })],
-  ['ip-restriction has no allow or deny', plugin('p', 'ip-restriction')],
-  ['takes its settings from a Secret', plugin('p', 'ip-restriction', undefined, { configFrom: { secretKeyRef: {} } })],
-  ['changes more than headers: querystring', plugin('p', 'request-transformer', { add: { querystring: ['a:b'] } })],
-  ['cannot set the name or value of x-a', plugin('p', 'request-transformer', { add: { headers: ['x-a:$(headers.b)'] } })],
-  ['(?i)a is not a regular expression', plugin('p', 'cors', { origins: ['(?i)a'] })],
+  ['sets key_in_body', plugin('p', 'key-auth', { key_in_body: true })],
+  ['not valid header names', plugin('p', 'key-auth', { key_names: ['a b'] })],
+  ['the acl plugin requires basic-auth or key-auth', plugin('p', 'acl', { allow: ['staff'] })],
+  ['ip-restriction requires allow or deny', plugin('p', 'ip-restriction', { allow: ['office'] })],
+  ['ip-restriction requires allow or deny', plugin('p', 'ip-restriction')],
+  ['reads its configuration from a Secret', plugin('p', 'ip-restriction', undefined, { configFrom: { secretKeyRef: {} } })],
+  ['can only transform headers, not querystring', plugin('p', 'request-transformer', { add: { querystring: ['a:b'] } })],
+  ['has an invalid name or value for header x-a', plugin('p', 'request-transformer', { add: { headers: ['x-a:$(headers.b)'] } })],
+  ['(?i)a is not a valid regular expression', plugin('p', 'cors', { origins: ['(?i)a'] })],
   ['is not a URL', plugin('p', 'redirect', { location: 'example.com' })],
   ['has a status_code', plugin('p', 'redirect', { location: 'https://example.com', status_code: 200 })],
 ];
@@ -142,7 +142,7 @@ test('consumers of all namespaces log in with passwords and keys, by the group t
   const staff = found('keys,staff', { plugins, consumers });
   assert.is.not(staff.list?.name, open.list?.name);
   assert.equal([...staff.list!.keys!], [['k-1', 'Ann']]);
-  assert.match(found('keys,nobody', { plugins, consumers }).told.join(), /^UsersMissing: Nobody can log in/);
+  assert.match(found('keys,nobody', { plugins, consumers }).told.join(), /^UsersMissing: No client can authenticate/);
   assert.equal(found('', { plugins, consumers }).secrets, [], 'no machine reads credentials that nobody asks for');
 });
 
@@ -181,7 +181,7 @@ test('the nearest plugin of a kind counts: of the Ingress, of its Service, of th
 test('a Service whose plugin cannot be done is told of', () => {
   const { treatment, told } = found('', { ofService: { 'konghq.com/plugins': 'sign-in' } });
   assert.equal(treatment.sources, []);
-  assert.equal(told, ['AccessClosed: All requests to the Service web are refused: the KongPlugin sign-in does not exist']);
+  assert.equal(told, ['AccessClosed: All requests to Service web are refused: KongPlugin sign-in does not exist']);
 });
 
 test('HTTPS alone is served, with the redirect that is asked for', () => {

@@ -29,7 +29,7 @@ test('rules are read in the syntax of both versions', () => {
     ['HostRegexp(`{sub:[a-z]+}.a.test`)', ['* & host .*(?:^(?:[a-z]+)\\.a\\.test$).* true']],
     ['Path(`/x/{id}`)', ['* & path .*(?:^/x/(?:[^/]+)$).*']],
     ['Host(`a.test`) && Lua(`x`)', ['a.test & ? lua(x)']],
-    ['Host(`a.test`) && PathRegexp(`(?i)x`)', ['a.test & ? .*(?:(?i)x).* is not a regular expression']],
+    ['Host(`a.test`) && PathRegexp(`(?i)x`)', ['a.test & ? .*(?:(?i)x).* is not a valid regular expression']],
     ['Host(`a.test`', undefined],
     ['Host(`a.test`) extra', undefined],
     ['', undefined],

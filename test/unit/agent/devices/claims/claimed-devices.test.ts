@@ -102,7 +102,7 @@ test('a pod hears which driver is missing, or what it says, and may go then', as
   driver.spoil = () => ({ claims: {} });
   assert.match(
     await why(devices.prepare(pod, signal)),
-    /NodePrepareResources: ResourceClaim c: the driver has not answered for it/,
+    /NodePrepareResources: ResourceClaim c: the driver returned no result for this claim/,
   );
   driver.spoil = () => ({ claims: { [uidOf('c')]: { error: 'too hot' } } });
   assert.match(await why(devices.prepare(pod, signal)), /ResourceClaim c: too hot/);

@@ -49,11 +49,11 @@ test('it is told from where an image came, unless from its registry alone', asyn
     return messages.at(-1)?.replace(/^.* bytes\./, '');
   };
   assert.is(await told(undefined), '');
-  assert.is(await told({ machines: ['one', 'two'] }), ' It came from one and two.');
-  assert.is(await told({ machines: ['one'], fromRegistry: true }), ' It came from one and its registry.');
-  const unknown = ' Whether there is a newer one is not known: it is away.';
-  assert.is(await told({ machines: ['one'], away: 'it is away' }), ` It came from one.${unknown}`);
-  assert.is(await told({ machines: [], away: 'it is away' }), ` This machine had it.${unknown}`);
+  assert.is(await told({ machines: ['one', 'two'] }), ' Pulled from one and two.');
+  assert.is(await told({ machines: ['one'], fromRegistry: true }), ' Pulled from one and its registry.');
+  const unknown = ' Could not check for a newer image: it is away.';
+  assert.is(await told({ machines: ['one'], away: 'it is away' }), ` Pulled from one.${unknown}`);
+  assert.is(await told({ machines: [], away: 'it is away' }), ` The image was already on this node.${unknown}`);
 });
 
 test('only those who could pull an image may run it', async () => {

@@ -21,53 +21,53 @@ test('mistakes in a file are named with their place', () => {
   assert.is(device('x'), '');
   assert.is(device('x', { cdiVersion: 'v0.5.0' }), '');
   assert.is(device('x', { cdiVersion: '1.9.0' }), '', 'newer versions may use what we know');
-  assert.is(device('x', { cdiVersion: '0.2.0' }), 'cdiVersion must be from 0.3.0 to 1.x; it is "0.2.0"');
-  assert.is(device('x', { cdiVersion: '2.0.0' }), 'cdiVersion must be from 0.3.0 to 1.x; it is "2.0.0"');
-  assert.is(device('x', { cdiVersion: 0.5 }), 'cdiVersion must be a version such as 1.0.0; it is "0.5"');
-  assert.is(device('x', { kind: 'gpu' }), 'kind must have the form vendor.example/class; it is "gpu"');
-  assert.is(device('x', { kind: 'a.com/b.c' }), 'kind needs version 0.6.0; the file is of version 0.5.0');
+  assert.is(device('x', { cdiVersion: '0.2.0' }), 'cdiVersion must be from 0.3.0 to 1.x; got "0.2.0"');
+  assert.is(device('x', { cdiVersion: '2.0.0' }), 'cdiVersion must be from 0.3.0 to 1.x; got "2.0.0"');
+  assert.is(device('x', { cdiVersion: 0.5 }), 'cdiVersion must be a version such as 1.0.0; got "0.5"');
+  assert.is(device('x', { kind: 'gpu' }), 'kind must have the form vendor.example/class; got "gpu"');
+  assert.is(device('x', { kind: 'a.com/b.c' }), 'kind requires version 0.6.0; the file declares version 0.5.0');
   assert.is(device('x', { divices: [] }), 'divices is not a known field; did you mean devices?');
-  assert.is(device('x', { annotations: { a: 'b' } }), 'annotations needs version 0.6.0; the file is of version 0.5.0');
-  assert.is(device('0', { cdiVersion: '0.4.0' }), 'devices[0].name needs version 0.5.0; the file is of version 0.4.0');
-  assert.is(device('-'), 'devices[0].name is no name of a device; it is "-"');
+  assert.is(device('x', { annotations: { a: 'b' } }), 'annotations requires version 0.6.0; the file declares version 0.5.0');
+  assert.is(device('0', { cdiVersion: '0.4.0' }), 'devices[0].name requires version 0.5.0; the file declares version 0.4.0');
+  assert.is(device('-'), 'devices[0].name is not a valid device name; got "-"');
   assert.is(problem(head), 'devices is missing');
   assert.is(problem({ ...head, devices: [] }), 'devices is empty');
-  assert.is(problem(''), 'the file must be a group of fields');
-  assert.is(problem('- a'), 'the file must be a group of fields');
+  assert.is(problem(''), 'the file must be an object');
+  assert.is(problem('- a'), 'the file must be an object');
   const twice = [{ name: 'x', containerEdits: env }, { name: 'x', containerEdits: env }]; // biome-ignore format: one line reads better
-  assert.is(problem({ ...head, devices: twice }), 'devices[1].name is the same as that of devices[0]: "x"');
+  assert.is(problem({ ...head, devices: twice }), 'devices[1].name duplicates devices[0].name: "x"');
   assert.is(problem('cdiVersion: 0.5.0\nkind: a.com/b\nkind: a.com/c\n'), 'line 3: key "kind" already set in map');
 
   assert.is(edits({}), '… is empty');
   assert.is(edits({ env: [] }), '… is empty');
-  assert.is(edits({ env: ['=1'] }), '….env[0] must have the form NAME=VALUE; it is "=1"');
+  assert.is(edits({ env: ['=1'] }), '….env[0] must have the form NAME=VALUE; got "=1"');
   assert.is(edits({ deviceNodes: [{}] }), '….deviceNodes[0].path is missing');
-  assert.is(edits({ deviceNodes: [{ path: '/a', type: 'x' }] }), '….deviceNodes[0].type must be b, c, u or p; it is "x"');
+  assert.is(edits({ deviceNodes: [{ path: '/a', type: 'x' }] }), '….deviceNodes[0].type must be b, c, u or p; got "x"');
   assert.is(
     edits({ deviceNodes: [{ path: '/a', permissions: 'rx' }] }),
-    '….deviceNodes[0].permissions must be made of r, w and m, or be none; it is "rx"',
+    '….deviceNodes[0].permissions must be a combination of r, w and m, or none; got "rx"',
   );
   assert.is(
     edits({ deviceNodes: [{ path: '/a', hostPath: '/b' }] }, '0.4.0'),
-    '….deviceNodes[0].hostPath needs version 0.5.0; the file is of version 0.4.0',
+    '….deviceNodes[0].hostPath requires version 0.5.0; the file declares version 0.4.0',
   );
   assert.is(
     edits({ mounts: [{ hostPath: '/a', containerPath: '/b', type: 'bind' }] }, '0.3.0'),
-    '….mounts[0].type needs version 0.4.0; the file is of version 0.3.0',
+    '….mounts[0].type requires version 0.4.0; the file declares version 0.3.0',
   );
   assert.is(
     edits({ hooks: [{ hookName: 'start', path: '/a' }] }),
-    '….hooks[0].hookName must be one of prestart, createRuntime, createContainer, startContainer, poststart, poststop; it is "start"',
+    '….hooks[0].hookName must be one of prestart, createRuntime, createContainer, startContainer, poststart, poststop; got "start"',
   );
-  assert.is(edits({ hooks: [{ hookName: 'poststop', path: 'a' }] }), '….hooks[0].path must be an absolute path; it is "a"');
+  assert.is(edits({ hooks: [{ hookName: 'poststop', path: 'a' }] }), '….hooks[0].path must be an absolute path; got "a"');
   assert.is(
     edits({ hooks: [{ hookName: 'poststop', path: '/a', timeout: 0 }] }),
-    '….hooks[0].timeout must be a whole number from 1 to 2147483647',
+    '….hooks[0].timeout must be an integer from 1 to 2147483647',
   );
-  assert.is(edits({ intelRdt: { closID: 'a/b' } }), '….intelRdt.closID must be a file name; it is "a/b"');
+  assert.is(edits({ intelRdt: { closID: 'a/b' } }), '….intelRdt.closID must be a file name; got "a/b"');
   assert.is(edits({ additionalGIDs: [44] }), '', 'fields are known in any case, as in the specification’s own example');
-  assert.is(edits({ additionalGids: [44] }, '0.6.0'), '….additionalGids needs version 0.7.0; the file is of version 0.6.0');
-  assert.is(edits({ netDevices: [] }, '1.0.0'), '….netDevices needs version 1.1.0; the file is of version 1.0.0');
+  assert.is(edits({ additionalGids: [44] }, '0.6.0'), '….additionalGids requires version 0.7.0; the file declares version 0.6.0');
+  assert.is(edits({ netDevices: [] }, '1.0.0'), '….netDevices requires version 1.1.0; the file declares version 1.0.0');
 });
 
 test.run();
