@@ -56,7 +56,10 @@ export class Attachments {
       } catch (error) {
         // What cannot be removed now is removed before the next attempt.
         await this.#removeAll(podUid).catch((cause: unknown) =>
-          this.#options.logger.info({ podUid, error: cause }, 'failed to roll back a CNI attachment; retrying before the next attempt'),
+          this.#options.logger.info(
+            { podUid, error: cause },
+            'failed to roll back a CNI attachment; retrying before the next attempt',
+          ),
         );
         throw error;
       }
@@ -132,7 +135,8 @@ export class Attachments {
     for (let last = left.at(-1); last; last = left.at(-1)) {
       const missing = await remove(plugins, last);
       const fields = { podUid, network: last.network, plugins: missing };
-      if (missing.length > 0) logger.warn(fields, 'skipping CNI DEL for a terminated pod: its CNI plugins are no longer installed');
+      if (missing.length > 0)
+        logger.warn(fields, 'skipping CNI DEL for a terminated pod: its CNI plugins are no longer installed');
       left.pop();
       await this.#write(podUid, left);
     }

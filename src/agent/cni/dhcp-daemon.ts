@@ -75,10 +75,7 @@ export class DhcpDaemon {
         const answer = await plugins.call('ADD', { ...requestFor(plugin, attachment, undefined), type }, { attachment });
         const [ips, before] = [answer, attachment.result].map((one) => interfacesOf(one, attachment.interface)[0]?.ips ?? []);
         if (ips?.some((ip) => before?.includes(ip))) continue;
-        logger.warn(
-          { ...fields, ips, before },
-          "the DHCP server reassigned a pod's IP address: delete the pod to get a new one",
-        );
+        logger.warn({ ...fields, ips, before }, "the DHCP server reassigned a pod's IP address: delete the pod to get a new one");
       } catch (error) {
         logger.warn({ ...fields, error }, "failed to renew a pod's DHCP lease");
       }

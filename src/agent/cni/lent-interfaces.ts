@@ -119,7 +119,8 @@ class Loans {
 
   async #give({ metadata }: Pod, netnsFile: string, { hostInterfaceName: name, name: podName }: NetDevice): Promise<void> {
     const former = (await this.#load()).get(name);
-    if (former && former.podUid !== metadata.uid) refuse(`network interface ${name} is in use by pod ${former.pod} until that pod terminates`);
+    if (former && former.podUid !== metadata.uid)
+      refuse(`network interface ${name} is in use by pod ${former.pod} until that pod terminates`);
     const present = () => this.#ip.links(netnsFile);
     if (former?.given && (await present()).some(({ ifalias }) => ifalias === aliasOf(former))) {
       if (former.podName === podName) return;
@@ -143,7 +144,9 @@ class Loans {
       await this.#move(loan);
     } catch (error) {
       // What is left of it is the first thing that the next attempt looks for.
-      await this.#end(loan).catch((cause: unknown) => this.#options.logger.info({ name, error: cause }, 'failed to return a network interface to the host'));
+      await this.#end(loan).catch((cause: unknown) =>
+        this.#options.logger.info({ name, error: cause }, 'failed to return a network interface to the host'),
+      );
       throw error;
     }
     await this.#remember({ ...loan, given: true });
@@ -153,7 +156,9 @@ class Loans {
     const { name, podName, netnsFile, before } = loan;
     await this.#ip.change(['link', 'set', 'dev', name, 'alias', aliasOf(loan)]);
     await this.#ip.change(['link', 'set', 'dev', name, 'netns', netnsFile, 'name', podName]).catch((error: unknown) => {
-      refuse(`cannot move ${name} into the pod's network namespace (Wi-Fi interfaces and bridges cannot be moved): ${errorMessage(error)}`);
+      refuse(
+        `cannot move ${name} into the pod's network namespace (Wi-Fi interfaces and bridges cannot be moved): ${errorMessage(error)}`,
+      );
     });
     // Its name may be a template, such as `net%d`.
     const moved = (await this.#ip.links(netnsFile)).find(({ ifalias }) => ifalias === aliasOf(loan));

@@ -77,8 +77,7 @@ function readObject(content: Uint8Array | string, refuse: Refusal): Record<strin
 function listOf(config: Record<string, unknown>, refuse: Refusal, name: string | undefined): Omit<NetworkList, 'plugins'> {
   const given = config.name ?? name;
   if (typeof given !== 'string' || given === '') throw refuse('the network has no name');
-  if (!nameForm.test(given))
-    throw refuse(`invalid network name ${JSON.stringify(given)}: use letters, digits, "_", "." and "-"`);
+  if (!nameForm.test(given)) throw refuse(`invalid network name ${JSON.stringify(given)}: use letters, digits, "_", "." and "-"`);
   return {
     name: given,
     versions: versionsOf(config, refuse),
@@ -105,7 +104,8 @@ function plugin(value: unknown, refuse: Refusal): PluginConfig {
   if (!isObject(value)) throw refuse('each plugin must be an object');
   const { type, capabilities, ipam } = value;
   if (typeof type !== 'string' || type === '') throw refuse('a plugin has no type');
-  if (!typeForm.test(type)) throw refuse(`invalid plugin type ${JSON.stringify(type)}: it must be the file name of the plugin binary`);
+  if (!typeForm.test(type))
+    throw refuse(`invalid plugin type ${JSON.stringify(type)}: it must be the file name of the plugin binary`);
   if (!isObject(capabilities ?? {})) throw refuse(`capabilities of plugin ${type} must be an object`);
   if (!isObject(ipam ?? {})) throw refuse(`ipam of plugin ${type} must be an object`);
   return value as PluginConfig;

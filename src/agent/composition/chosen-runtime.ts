@@ -71,7 +71,10 @@ export async function chooseRuntime(place: RuntimePlace): Promise<ChosenRuntime>
     // After a drain it may be gone already, with nothing of ours.
     if (left.length > 0) {
       const cure = `start it, then restart Kontiki; if it was uninstalled, delete ${file} instead`;
-      return { ...(await open(place, former)), notice: `Containers remain in the runtime at ${former}, which is unreachable: ${cure}` };
+      return {
+        ...(await open(place, former)),
+        notice: `Containers remain in the runtime at ${former}, which is unreachable: ${cure}`,
+      };
     }
   }
   await writeAtomic(file, wanted);

@@ -61,10 +61,7 @@ export function composeVolumes(
     trash: {
       threshold: (capacity) => Math.max(relievedDiskBytes(eviction, capacity), capacity * imageGarbageShare),
       onYield: ({ handle, record }) =>
-        tellPeople(
-          'VolumeTrashErased',
-          `Low disk space: purged deleted volume ${record?.claim ?? handle} from the trash`,
-        ),
+        tellPeople('VolumeTrashErased', `Low disk space: purged deleted volume ${record?.claim ?? handle} from the trash`),
     },
     clock,
     logger,

@@ -97,7 +97,11 @@ export class CriImages implements ImageStore {
         await this.#options.client.call('PullImage', request, { timeoutMs: pullMs, signal });
         await this.#images.refresh();
         const image = await this.find(name);
-        if (!image) throw new AgentError('ImagePull', `${name}: the container runtime reported a successful pull, but does not list the image`);
+        if (!image)
+          throw new AgentError(
+            'ImagePull',
+            `${name}: the container runtime reported a successful pull, but does not list the image`,
+          );
         await this.#marks.pulledBy(image.id, holdersOf(known), this.#marks.times(image.id).addedAtMs === 0);
         this.#marks.added(image.id, this.#options.clock.wallMs());
         return image;

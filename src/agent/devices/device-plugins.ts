@@ -82,13 +82,15 @@ export class DevicePlugins {
   /** GrpcError 'InvalidArgument' when the request cannot be followed, in the words of a kubelet. */
   #asked({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
     const refuse = (why: string) => {
-      this.#options.warn('DevicePluginRefused', `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`);
+      this.#options.warn(
+        'DevicePluginRefused',
+        `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`,
+      );
       return new GrpcError('InvalidArgument', why);
     };
     if (version !== pluginVersion)
       throw refuse(`requested API version "${version}" is not supported by kubelet. Supported version is "${pluginVersion}"`);
-    if (endpoint === '' || basename(endpoint) !== endpoint)
-      throw refuse(`endpoint "${endpoint}" is not a valid socket name`);
+    if (endpoint === '' || basename(endpoint) !== endpoint) throw refuse(`endpoint "${endpoint}" is not a valid socket name`);
     this.register(resourceName, join(this.#options.folder, endpoint), options);
     return {};
   }

@@ -109,7 +109,8 @@ export async function convertToNocow(runner: Runner, file: string, logger: Logge
   const { exitCode, stderr } = await destroy(file, { reason: { type: 'superseded', by: copy }, logger }, () =>
     call(runner, 'rewrite', file, copy, String(convertBytesMax)),
   );
-  if (exitCode === notPossible) logger.warn({ file, why: stderr.trim() }, 'failed to convert a volume file to NOCOW; it stays copy-on-write');
+  if (exitCode === notPossible)
+    logger.warn({ file, why: stderr.trim() }, 'failed to convert a volume file to NOCOW; it stays copy-on-write');
 }
 
 async function call(runner: Runner, command: string, ...args: string[]): ReturnType<Runner['run']> {

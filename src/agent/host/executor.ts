@@ -242,7 +242,9 @@ class ExecutorClient implements WatchedExecutor {
   #submit(job: Job): Promise<Ended | Detached> {
     if (this.#closed) throw new AgentError('ExecutorLost', 'the executor is closed');
     if (!this.#queue.push(job)) {
-      throw new AgentError('ExecutorBusy', `the executor queue is full: ${this.#queue.size} commands are waiting`, { command: job.request.command });
+      throw new AgentError('ExecutorBusy', `the executor queue is full: ${this.#queue.size} commands are waiting`, {
+        command: job.request.command,
+      });
     }
     this.#pump();
     return job.answer.promise;

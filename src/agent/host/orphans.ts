@@ -44,7 +44,8 @@ export async function endProcesses(find: () => Promise<number[]>): Promise<void>
       if (start !== undefined && (await signalProcess({ pid, start }, 'SIGKILL'))) living.push(pid);
     }
     if (living.length === 0) return;
-    if (patience.aborted) throw new AgentError('CommandFailed', `timed out waiting for processes to exit: ${living.join(', ')}`, { living });
+    if (patience.aborted)
+      throw new AgentError('CommandFailed', `timed out waiting for processes to exit: ${living.join(', ')}`, { living });
     await delay(systemClock, lookMs);
   }
 }

@@ -76,7 +76,9 @@ async function decompressByProgram(name: 'xz' | 'bzip2', file: string, plain: st
   });
   if (exitCode === 127) {
     const program = name === 'xz' ? 'xz-utils' : name;
-    throw refuse(`it is compressed with ${name}, but the decompressor is not installed on this node (apt-get install ${program})`);
+    throw refuse(
+      `it is compressed with ${name}, but the decompressor is not installed on this node (apt-get install ${program})`,
+    );
   }
   if (exitCode !== 0) throw refuse(`decompression failed: ${stderr.trim()}`);
 }

@@ -31,8 +31,7 @@ interface Entry {
 
 /** The caller must keep the layers until the content has been read. AgentError 'ImageExport'. */
 export async function exportImage(image: ExportedImage, signal: AbortSignal): Promise<ImageExport> {
-  const refuse = (why: string) =>
-    new AgentError('ImageExport', `cannot export image ${image.id}: ${why}`, { image: image.id });
+  const refuse = (why: string) => new AgentError('ImageExport', `cannot export image ${image.id}: ${why}`, { image: image.id });
   const { config, diffIds } = image;
   if (!config || digestOf(config) !== image.id) {
     throw refuse('its config is missing or corrupt; remove the image, then pull or import it again');

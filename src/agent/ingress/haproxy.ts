@@ -138,7 +138,8 @@ export class Haproxy {
     const untilMs = clock.monotonicMs() + answerPatienceMs;
     // It overhears signals while it reloads, and would keep the ports for ever.
     while ((await this.#process.isAlive()) && (await this.#info()) !== '') {
-      if (clock.monotonicMs() > untilMs) throw new AgentError('CommandFailed', 'timed out waiting for haproxy to release its ports', { program });
+      if (clock.monotonicMs() > untilMs)
+        throw new AgentError('CommandFailed', 'timed out waiting for haproxy to release its ports', { program });
       await this.#process.signal('SIGUSR1');
       await delay(clock, lookMs);
     }

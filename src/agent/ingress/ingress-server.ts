@@ -286,10 +286,7 @@ export class IngressServer {
     const { usable, taken } = await this.#options.ports.claim(ports.map(({ port }) => port));
     // Requests do not wait for this, which needs the API.
     this.#options.ports.tell().catch((error) => {
-      this.#options.logger.warn(
-        { error, taken },
-        "failed to report this node's port conflicts in resource statuses; retrying",
-      );
+      this.#options.logger.warn({ error, taken }, "failed to report this node's port conflicts in resource statuses; retrying");
       this.#options.clock.setTimer(portPauseMs, this.#onChange);
     });
     const told = taken.join(', ');

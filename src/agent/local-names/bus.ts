@@ -57,7 +57,8 @@ export class Bus {
       const user = Buffer.from(String(process.getuid?.() ?? 0)).toString('hex');
       socket.write(`\0AUTH EXTERNAL ${user}\r\n`);
       const [said] = (await once(socket, 'data', { signal: AbortSignal.timeout(answerMsMax) })) as [Buffer];
-      if (!said.toString().startsWith('OK ')) throw new KontikiError('BusRefused', `D-Bus authentication failed: ${said.toString().trim()}`);
+      if (!said.toString().startsWith('OK '))
+        throw new KontikiError('BusRefused', `D-Bus authentication failed: ${said.toString().trim()}`);
       socket.write('BEGIN\r\n');
     } catch (error) {
       socket.destroy();
@@ -67,8 +68,7 @@ export class Bus {
     socket.on('data', (bytes: Buffer) => made.#take(bytes));
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
-      for (const { reject } of made.#waiting.values())
-        reject(new KontikiError('BusClosed', 'the D-Bus connection was closed'));
+      for (const { reject } of made.#waiting.values()) reject(new KontikiError('BusClosed', 'the D-Bus connection was closed'));
       made.#waiting.clear();
       onClose();
     });
@@ -88,7 +88,10 @@ export class Bus {
     const serial = ++this.#serial;
     this.#waiting.set(serial, answer);
     this.#socket.write(encodeCall(call, serial));
-    const timer = setTimeout(() => answer.reject(new KontikiError('BusCall', `D-Bus call ${call.member} timed out`)), answerMsMax);
+    const timer = setTimeout(
+      () => answer.reject(new KontikiError('BusCall', `D-Bus call ${call.member} timed out`)),
+      answerMsMax,
+    );
     try {
       return await answer.promise;
     } finally {

@@ -55,7 +55,8 @@ export class MulticastPublisher implements Publisher {
     const sockets = new Map<Family, Socket>();
     const send = (packet: Packet, to?: Endpoint) => {
       const message = encode(packet);
-      const onError = (error: Error | null) => error && logger.debug({ error, device: link.ifname }, 'failed to send an mDNS message');
+      const onError = (error: Error | null) =>
+        error && logger.debug({ error, device: link.ifname }, 'failed to send an mDNS message');
       if (to) return sockets.get(familyOf(to.address.split('%')[0]!))?.send(message, to.port, to.address, onError);
       for (const [family, socket] of sockets) socket.send(message, mdnsPort, placeOf(family, link), onError);
     };

@@ -210,7 +210,8 @@ async function main(options: ProcessOptions): Promise<void> {
   await new Promise<void>((resolve, reject) => local.once('error', reject).listen(options.socket, resolve));
   await chmod(options.socket, 0o600);
   process.on('SIGTERM', async () => {
-    if ((await volumes.served()).length > 0) return logger.warn({}, 'not stopping the replication process: pods still use its volumes');
+    if ((await volumes.served()).length > 0)
+      return logger.warn({}, 'not stopping the replication process: pods still use its volumes');
     // A thread may wait for the kernel, and would keep the process.
     process.kill(process.pid, 'SIGKILL');
   });

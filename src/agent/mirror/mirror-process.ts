@@ -113,7 +113,9 @@ export class MirrorProcess {
     const timer = setInterval(() => {
       if (++seconds !== answerTimeoutSeconds) return;
       this.#options.logger.error({ seconds }, 'the replication process is not responding; killing it');
-      this.#process.signal('SIGKILL').catch((error) => this.#options.logger.error({ error }, 'failed to kill the replication process'));
+      this.#process
+        .signal('SIGKILL')
+        .catch((error) => this.#options.logger.error({ error }, 'failed to kill the replication process'));
     }, 1_000);
     try {
       const served = await this.call('served', undefined);

@@ -154,7 +154,9 @@ export class MirroredVolume {
       await unlink(join(this.#options.folder, this.#options.file));
       this.#served = undefined;
       if (!writer.isStopped)
-        await writer.close().catch((error) => this.#options.logger.warn({ error }, "failed to close the volume's writer cleanly"));
+        await writer
+          .close()
+          .catch((error) => this.#options.logger.warn({ error }, "failed to close the volume's writer cleanly"));
       return true;
     });
   }

@@ -87,7 +87,8 @@ export class Replicas {
     const file = fileOf(volume);
     const state = await this.stateOf(file);
     if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost its state file');
-    if (state && isGivenUp(nodeName, state, copiesOf(volume)!)) await this.orphan(volume, 'was abandoned in favor of another replica');
+    if (state && isGivenUp(nodeName, state, copiesOf(volume)!))
+      await this.orphan(volume, 'was abandoned in favor of another replica');
   }
 
   /** Deals with a replica that the volume's record does not name. */

@@ -94,7 +94,9 @@ export class AddressBook {
     const { previous } = this.#state;
     const address = nextAddress(range, taken, typeof previous === 'string' ? (parseAddress(previous) ?? 0) : previous);
     if (address === undefined) {
-      throw new AgentError('Network', `no free IP address in pod CIDR ${range.cidr}: all are allocated to ${taken.size} pods`, { podCidr: range.cidr });
+      throw new AgentError('Network', `no free IP address in pod CIDR ${range.cidr}: all are allocated to ${taken.size} pods`, {
+        podCidr: range.cidr,
+      });
     }
     const ip = formatAddress(address);
     this.#state.previous = typeof address === 'bigint' ? ip : address;

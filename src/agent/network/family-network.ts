@@ -304,10 +304,7 @@ export class FamilyNetwork {
     const forwarding = `${settings}/all/forwarding`;
     const wanted = { ...Object.fromEntries(toOthers.map((path) => [path, '2'])), [forwarding]: '1' };
     if ((await this.#sysctls.set(wanted)).has(forwarding)) return false;
-    throw new AgentError(
-      'Network',
-      "the cluster has an IPv6 pod CIDR, but IPv6 is disabled in this node's kernel",
-    );
+    throw new AgentError('Network', "the cluster has an IPv6 pod CIDR, but IPv6 is disabled in this node's kernel");
   }
 
   async #dropAddress(address: string): Promise<void> {

@@ -107,7 +107,8 @@ export class WireGuard {
       await this.#process.keep('sh', ['-c', program, 'sh', this.device], String(Date.now()));
       this.#logger.info({}, 'the kernel has no WireGuard support; using wireguard-go');
     } catch (error) {
-      const message = 'agent.podRoutes is wireguard, but this kernel has no WireGuard support: install the Debian package wireguard-go';
+      const message =
+        'agent.podRoutes is wireguard, but this kernel has no WireGuard support: install the Debian package wireguard-go';
       throw new AgentError('Network', message, {}, error);
     }
   }

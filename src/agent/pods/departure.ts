@@ -28,7 +28,9 @@ export async function departed(pod: Pod, { slices, ledEverywhere, clock }: Depar
   // Half of a short grace period is the program's own.
   const graceMs = Number(pod.metadata.deletionGracePeriodSeconds ?? 30) * 1_000;
   const over = new AbortController();
-  const timer = clock.setTimer(Math.min(patienceMs, graceMs / 2), () => over.abort(new Error('timed out waiting for endpoint removal')));
+  const timer = clock.setTimer(Math.min(patienceMs, graceMs / 2), () =>
+    over.abort(new Error('timed out waiting for endpoint removal')),
+  );
   const inTime = AbortSignal.any([signal, over.signal]);
   try {
     while (slices().some((slice) => leadsTo(pod, slice, isOffered))) await delay(clock, lookMs, inTime);

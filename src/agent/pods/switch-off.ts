@@ -82,7 +82,10 @@ export class SwitchOff {
     await Promise.race([Promise.all(ends), over]);
     done.abort();
     if (left.size > 0) {
-      logger.warn({ pods: [...left].map(({ pod }) => pod().metadata.name) }, 'pods did not stop within the shutdown grace period');
+      logger.warn(
+        { pods: [...left].map(({ pod }) => pod().metadata.name) },
+        'pods did not stop within the shutdown grace period',
+      );
     }
   }
 

@@ -62,8 +62,7 @@ export class MachinePorts {
     this.#options = options;
     const { clock, logger, services } = options;
     services.addIndex(serviceIndex, (service) => servicePorts(service).map(portKey));
-    const onError = (error: unknown) =>
-      logger.warn({ error }, 'failed to report the ports in use on this node; retrying');
+    const onError = (error: unknown) => logger.warn({ error }, 'failed to report the ports in use on this node; retrying');
     this.#task = new RepeatingTask({ clock, intervalMs: lookMs, run: () => this.look(), onError });
   }
 

@@ -27,7 +27,10 @@ export function rawText(bytes: Buffer): string {
 /** A NUL ends every variable and argument, so what follows would be lost. AgentError 'ContainerConfig'; `what` says whose the text is. */
 export function withoutNul(text: string, what: string): string {
   if (!text.includes('\0')) return text;
-  throw new AgentError('ContainerConfig', `${what} contains a NUL byte, which is not allowed in environment variables or arguments`);
+  throw new AgentError(
+    'ContainerConfig',
+    `${what} contains a NUL byte, which is not allowed in environment variables or arguments`,
+  );
 }
 
 export const hasRawText = ({ process: { env, args } }: OciSpec): boolean =>

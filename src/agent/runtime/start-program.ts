@@ -35,6 +35,10 @@ const codes: Partial<Record<NodeJS.Architecture, Buffer>> = { x64: bytesOf(x64),
 /** A static executable. AgentError 'ContainerConfig' for another processor. */
 export function startProgram(architecture: NodeJS.Architecture): Buffer {
   const code = codes[architecture];
-  if (!code) throw new AgentError('ContainerConfig', `environment variables that are not valid UTF-8 are not supported on ${architecture}`);
+  if (!code)
+    throw new AgentError(
+      'ContainerConfig',
+      `environment variables that are not valid UTF-8 are not supported on ${architecture}`,
+    );
   return executable(architecture, Buffer.concat([code, Buffer.from(complaint)]));
 }

@@ -114,8 +114,7 @@ export class StreamsServer {
     try {
       await this.#route(request, response, signal);
     } catch (error) {
-      if (response.headersSent && !signal.aborted)
-        this.#options.logger.warn({ error, url: request.url }, 'response aborted');
+      if (response.headersSent && !signal.aborted) this.#options.logger.warn({ error, url: request.url }, 'response aborted');
       if (signal.aborted || response.headersSent) return void response.destroy();
       const status = statusOf(error);
       if (status.code >= 500) this.#options.logger.warn({ error, url: request.url }, 'request failed');

@@ -9,7 +9,8 @@ const pointsMax = 2_000;
 export async function answerUsage(history: Pick<UsageHistory, 'answer'>, query: URLSearchParams): Promise<UsageColumns[]> {
   const kind = query.get('of') as UsageKind;
   const [sinceMs, points] = [Number(query.get('sinceMs')), Number(query.get('points'))];
-  if (!usageKinds.includes(kind) || !(sinceMs > 0) || !(points > 0)) throw badRequest('the parameters "of", "sinceMs" and "points" are required');
+  if (!usageKinds.includes(kind) || !(sinceMs > 0) || !(points > 0))
+    throw badRequest('the parameters "of", "sinceMs" and "points" are required');
   const [namespace, name] = ['namespace', 'name'].map((part) => query.get(part) ?? undefined);
   const found = await history.answer({ kind, namespace, name, sinceMs, points: Math.min(points, pointsMax) });
   return found.map(columnsOf);

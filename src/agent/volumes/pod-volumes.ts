@@ -122,7 +122,8 @@ export class PodVolumes {
       const { volumeName = '', path = '' } = valueFrom?.fileKeyRef ?? {};
       if (!volumeName) continue;
       const volume = pod.spec?.volumes?.find(({ name }) => name === volumeName);
-      if (!volume?.emptyDir) throw new AgentError('ContainerConfig', `volume "${volumeName}" is not an emptyDir volume of the pod`);
+      if (!volume?.emptyDir)
+        throw new AgentError('ContainerConfig', `volume "${volumeName}" is not an emptyDir volume of the pod`);
       files.set(join(volumeName, path), await readInVolume(await this.#files(this.#place(volume, pod)), path));
     }
     return (volume, path) => files.get(join(volume, path));

@@ -137,7 +137,8 @@ function parsePairs(block: Buffer): SpdyHeaders {
     return block.toString('utf8', offset - length, offset);
   };
   const count = number();
-  if (count > pairsMax) throw new StreamError('SpdyProtocol', `a header block of ${count} pairs exceeds the limit of ${pairsMax}`);
+  if (count > pairsMax)
+    throw new StreamError('SpdyProtocol', `a header block of ${count} pairs exceeds the limit of ${pairsMax}`);
   const headers: SpdyHeaders = {};
   for (let i = 0; i < count; i++) headers[text().toLowerCase()] = text();
   return headers;

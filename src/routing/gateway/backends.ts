@@ -20,7 +20,8 @@ export function serviceOf(
   policies: readonly PolicyUse[],
 ): FoundService | Verdict {
   const verdict = (reason: string, message: string) => ({ reason, message });
-  if (group !== '' || kind !== 'Service') return verdict('InvalidKind', `Only Services are supported as backends, not ${kind} ${name}`);
+  if (group !== '' || kind !== 'Service')
+    return verdict('InvalidKind', `Only Services are supported as backends, not ${kind} ${name}`);
   if (!isPermitted(view, from, { group, kind, namespace, name })) {
     return verdict(
       'RefNotPermitted',

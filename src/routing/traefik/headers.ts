@@ -46,7 +46,11 @@ export function headersOf(fields: Fields): ReadHeaders {
   const request = all.filter(({ name }) => name.toLowerCase() !== 'host');
   const host = all.find(({ name }) => name.toLowerCase() === 'host')?.value;
   const odd = [...request, ...response].find(({ name, value }) => !isName(name) || value.includes('\0'));
-  const wrong = odd ? `the name or value of header ${odd.name}` : host && !/^[\w.-]+(:\d+)?$/.test(host) ? 'the Host header' : undefined;
+  const wrong = odd
+    ? `the name or value of header ${odd.name}`
+    : host && !/^[\w.-]+(:\d+)?$/.test(host)
+      ? 'the Host header'
+      : undefined;
   return { request, response, ...(host ? { host } : {}), ...(wrong ? { problem: `cannot set ${wrong}` } : {}) };
 }
 

@@ -24,7 +24,8 @@ const harmless: Setting = () => undefined;
 const allowList: Setting = ({ sourceRange, ipStrategy }, draft) => {
   const { depth, excludedIPs } = fieldsIn(ipStrategy);
   // Anybody can write the header that it looks at.
-  if (wholeIn(depth) || textsIn(excludedIPs).length > 0) return 'reads the client IP address from headers (ipStrategy), which is not supported';
+  if (wholeIn(depth) || textsIn(excludedIPs).length > 0)
+    return 'reads the client IP address from headers (ipStrategy), which is not supported';
   const ranges = textsIn(sourceRange).map((one) => one.trim());
   if (ranges.length === 0 || !ranges.every(isRange)) return 'has a sourceRange that is not a list of IP addresses or CIDRs';
   admit(draft, ranges);
@@ -37,7 +38,8 @@ const settings: Record<string, Setting | undefined> = {
     const { namespace = '' } = metadata;
     const { login } = draft;
     if (!name || !/^[\w.-]+$/.test(name)) return 'references no Secret';
-    if (login.wanted && (login.secret !== name || login.namespace !== namespace)) return 'adds a second basic auth Secret, but only one is supported';
+    if (login.wanted && (login.secret !== name || login.namespace !== namespace))
+      return 'adds a second basic auth Secret, but only one is supported';
     const header = textIn(headerField);
     if (header && !/^[\w-]+$/.test(header)) return 'has a headerField that is not a valid header name';
     const shown = /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? 'traefik';
@@ -84,12 +86,12 @@ const settings: Record<string, Setting | undefined> = {
     changeHeaders(draft, 'response', response);
     if (host) draft.treatment.host = host;
     const hosts = textsIn(fields.allowedHosts);
-    if (hosts.length > 50 || !hosts.every((one) => /^[\w.-]+$/.test(one)))
-      return 'has invalid or too many allowedHosts';
+    if (hosts.length > 50 || !hosts.every((one) => /^[\w.-]+$/.test(one))) return 'has invalid or too many allowedHosts';
     if (hosts.length > 0) draft.treatment.hosts = hosts.map((one) => one.toLowerCase());
     if (fields.sslRedirect === true) draft.toTls = true;
     const cors = corsOf(fields);
-    if (cors && !areOrigins([...cors.origins, ...(cors.originPatterns ?? [])])) return 'has too many origins, or one that is too long';
+    if (cors && !areOrigins([...cors.origins, ...(cors.originPatterns ?? [])]))
+      return 'has too many origins, or one that is too long';
     if (cors) draft.treatment.cors = cors;
     return cors?.originPatterns?.map(e.problemIn).find(Boolean);
   },

@@ -176,8 +176,7 @@ class Table implements TraefikRouting {
     if (namespace !== metadata.namespace) return { why: `Service ${namespace}/${name} is in another namespace` };
     const found = this.#findService(namespace ?? '', name);
     if (!found) return { why: `Service ${name} does not exist`, cause: { type: 'service', name } };
-    if (found.spec?.type === 'ExternalName')
-      return { why: `Service ${name} is of type ExternalName, which routes cannot use` };
+    if (found.spec?.type === 'ExternalName') return { why: `Service ${name} is of type ExternalName, which routes cannot use` };
     const ports = found.spec?.ports ?? [];
     const led =
       ports.find((one) => one.name === port || one.port === Number(port)) ??

@@ -116,7 +116,11 @@ const places: [string, SignIn['server']['at'], string?][] = [
   ['http://authelia:81', { namespace: 'default', service: 'authelia', port: 81 }, 'Service default/authelia has no port 81'],
   ['http://gone.auth.svc', { namespace: 'auth', service: 'gone', port: 80 }, 'Service auth/gone does not exist'],
   ['http://gone', { namespace: 'default', service: 'gone', port: 80 }, 'Service default/gone does not exist'],
-  ['http://endless', { namespace: 'default', service: 'endless', port: 80 }, 'the externalName of Service default/endless is invalid or forms a loop'],
+  [
+    'http://endless',
+    { namespace: 'default', service: 'endless', port: 80 },
+    'the externalName of Service default/endless is invalid or forms a loop',
+  ],
   ['http://127.0.0.1:8080/', { name: '127.0.0.1', port: 8080 }, '127.0.0.1 cannot be the IP address of a pod or a remote host'],
   ['http://[::1]/', { name: '::1', port: 80 }, '::1 cannot be the IP address of a pod or a remote host'],
 ];

@@ -169,8 +169,7 @@ async function* fileBody(
   { path, sizeBytes }: { path: string; sizeBytes: number },
   from: number,
 ): AsyncGenerator<Buffer> {
-  const changed = (cause?: unknown) =>
-    new AgentError('ImageExport', `layer file ${path} was modified`, { folder, path }, cause);
+  const changed = (cause?: unknown) => new AgentError('ImageExport', `layer file ${path} was modified`, { folder, path }, cause);
   const name = Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]);
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   await using handle = await open(name, flags).catch((error) => {

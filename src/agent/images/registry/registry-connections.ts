@@ -58,7 +58,8 @@ function causeOf(error: unknown): unknown {
 /** The error text, with a remedy if there is a usual one. */
 function failureText(cause: unknown): string {
   const code = errorCode(cause) ?? '';
-  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH/.test(code)) return 'the registry does not use TLS (to allow plain HTTP, add it to insecureRegistries in the configuration)';
+  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH/.test(code))
+    return 'the registry does not use TLS (to allow plain HTTP, add it to insecureRegistries in the configuration)';
   const message = errorMessage(cause) || code;
   if (!/ISSUER|SELF_SIGNED|VERIFY_LEAF/.test(code)) return message;
   return `${message}: this node does not trust the certificate's CA (run update-ca-certificates, then restart the daemon)`;

@@ -61,7 +61,9 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
         retryAfterMs: retryAfterMs(response, nowMs),
       });
     }
-    const why = basic ? 'the token service rejected the credentials' : 'the token service requires credentials (imagePullSecrets)';
+    const why = basic
+      ? 'the token service rejected the credentials'
+      : 'the token service requires credentials (imagePullSecrets)';
     return { why: `${why}${reason}` };
   }
   const parts: Uint8Array[] = [];

@@ -88,7 +88,8 @@ export class ImageDoor {
       socket.destroySoon();
     } catch (error) {
       timer.cancel();
-      if (!gone.signal.aborted) logger.debug({ error: errorMessage(error) }, 'failed to serve an image request from another node');
+      if (!gone.signal.aborted)
+        logger.debug({ error: errorMessage(error) }, 'failed to serve an image request from another node');
       socket.destroy();
     }
   }

@@ -111,10 +111,7 @@ export class LayerSources {
         if (!(await this.#receive(machine, diffId, part, waiting, signal))) continue;
         const machines = part.from.map(({ nodeName }) => nodeName);
         if (part.digest() === diffId) return { sizeBytes: part.bytes, machines };
-        this.#options.logger.warn(
-          { layer: diffId, machines },
-          'discarded a layer from other nodes: digest mismatch',
-        );
+        this.#options.logger.warn({ layer: diffId, machines }, 'discarded a layer from other nodes: digest mismatch');
         if (part.from.length === 1) this.#wrong.add(machine.id);
         else {
           // Nobody knows whose part was wrong, so each must send all of it.
@@ -147,7 +144,8 @@ export class LayerSources {
     const { id, nodeName } = machine;
     this.#busy.set(id, (this.#busy.get(id) ?? 0) + 1);
     const stalled = new AbortController();
-    const giveUpAfter = (ms: number) => clock.setTimer(ms, () => stalled.abort(new Error(`transfer stalled: too little data within ${ms} ms`)));
+    const giveUpAfter = (ms: number) =>
+      clock.setTimer(ms, () => stalled.abort(new Error(`transfer stalled: too little data within ${ms} ms`)));
     let timer = giveUpAfter(turnMs);
     const both = AbortSignal.any([signal, stalled.signal]);
     try {

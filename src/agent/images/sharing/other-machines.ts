@@ -66,7 +66,10 @@ export class OtherMachines {
       return await this.#options.readTag(name, AbortSignal.any([signal, AbortSignal.timeout(tagMs)]));
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.logger.debug({ image: name, error: errorMessage(error) }, 'failed to look up the digest of a tag in the cluster');
+      this.#options.logger.debug(
+        { image: name, error: errorMessage(error) },
+        'failed to look up the digest of a tag in the cluster',
+      );
       return undefined;
     }
   }

@@ -64,7 +64,8 @@ export async function withAnonymousVolumes(context: AnonymousVolumesContext, con
   const volumes = pod.spec?.volumes ?? [];
   const holder = volumes.find(({ name }) => name === annotations[anonymousVolumesAnnotation]);
   const declared = container.volumeMounts ?? [];
-  if (!image.config.volumes) warn('ImageVolumeNotKept', `${unreadable}; data in those paths may be lost when the container exits`);
+  if (!image.config.volumes)
+    warn('ImageVolumeNotKept', `${unreadable}; data in those paths may be lost when the container exits`);
   const missing = uncoveredPaths(image.config.volumes ?? [], declared, volumes, holder?.name);
   if (!holder?.persistentVolumeClaim && !holder?.emptyDir) {
     const message = `data in ${missing.join(', ')} is lost when the container exits; run kontiki compose up to give it a volume`;

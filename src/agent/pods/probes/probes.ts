@@ -86,7 +86,8 @@ export class PodProbes {
     };
     this.#probed.set(container.name, probed);
     void this.#follow(pod, container, probed).catch((error: unknown) => {
-      if (!probed.all.signal.aborted) this.#options.parts.logger.error({ error, container: container.name }, 'probe worker failed');
+      if (!probed.all.signal.aborted)
+        this.#options.parts.logger.error({ error, container: container.name }, 'probe worker failed');
     });
   }
 

@@ -157,7 +157,11 @@ export class StaticPods {
       const refusal = worker.terminating ? undefined : await this.#create(worker.pod());
       if (refusal) refusals.push(refusal);
     }
-    this.#refusedMirrors.tell(refusals.map(({ message }) => `a static pod is running, but its mirror pod was rejected, so kubectl does not show it: ${message}`));
+    this.#refusedMirrors.tell(
+      refusals.map(
+        ({ message }) => `a static pod is running, but its mirror pod was rejected, so kubectl does not show it: ${message}`,
+      ),
+    );
     const kept = (await removed).find((result) => result.status === 'rejected');
     if (refusals[0] || kept) throw refusals[0] ?? kept?.reason;
   }

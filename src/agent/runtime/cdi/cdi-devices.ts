@@ -133,7 +133,8 @@ function resolveIntelRdt({ schemata = [], enableMonitoring, ...known }: NonNulla
   const edits = { ...known };
   for (const line of schemata) {
     const field = line.startsWith('L3:') ? 'l3CacheSchema' : line.startsWith('MB:') ? 'memBwSchema' : undefined;
-    if (!field) throw new Error(`intelRdt.schemata: crun and runc in Debian 12 support only L3: and MB:, not "${line}"; remove it`);
+    if (!field)
+      throw new Error(`intelRdt.schemata: crun and runc in Debian 12 support only L3: and MB:, not "${line}"; remove it`);
     edits[field] = edits[field] ? `${edits[field]}\n${line}` : line;
   }
   return edits;

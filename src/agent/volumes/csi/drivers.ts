@@ -71,8 +71,7 @@ export class Drivers {
   constructor(options: DriversOptions) {
     this.#options = options;
     const { clock, logger } = options;
-    const onError = (error: unknown) =>
-      this.#stop.signal.aborted || logger.warn({ error }, 'failed to scan for CSI drivers');
+    const onError = (error: unknown) => this.#stop.signal.aborted || logger.warn({ error }, 'failed to scan for CSI drivers');
     this.#look = new RepeatingTask({ clock, intervalMs: lookIntervalMs, run: () => this.look(), onError });
   }
 

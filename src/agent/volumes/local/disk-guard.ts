@@ -121,7 +121,9 @@ export class DiskGuard {
     const { folder, executor, logger } = this.#options;
     for (const { file } of storedVolumes(dirname(folder))) {
       if (signal.aborted) return;
-      await unshare(executor, file, logger).catch((error) => logger.warn({ file, error }, "failed to unshare a volume's reflinked blocks"));
+      await unshare(executor, file, logger).catch((error) =>
+        logger.warn({ file, error }, "failed to unshare a volume's reflinked blocks"),
+      );
     }
   }
 }

@@ -112,7 +112,8 @@ export class ScheduledBackups {
       this.#retriesMs.delete(name);
       await annotate(this.#options.volumes.get(undefined, name) ?? volume, { [backedUp]: new Date(savedMs).toISOString() });
       const { unremoved } = outcome;
-      if (unremoved) warn(volume, 'BackupFailed', `The volume was backed up, but its old backups could not be pruned: ${unremoved}`);
+      if (unremoved)
+        warn(volume, 'BackupFailed', `The volume was backed up, but its old backups could not be pruned: ${unremoved}`);
     } catch (error) {
       if (signal.aborted) return;
       this.#retriesMs.set(name, clock.monotonicMs() + Math.min(settings?.everyMs ?? retryMsMax, retryMsMax));
@@ -165,7 +166,6 @@ export const savedByProcess =
     const { task: shown, env } = withoutKeys(task);
     const args = ['--max-semi-space-size=2', '--disable-warning=ExperimentalWarning', entry, JSON.stringify(shown)];
     const { exitCode, stdout, stderr } = await executor.run(process.execPath, args, { env, timeoutMs: saveMsMax, signal });
-    if (exitCode !== 0)
-      throw new AgentError('Volume', stderr.trim() || `the backup process exited with ${exitCode}`);
+    if (exitCode !== 0) throw new AgentError('Volume', stderr.trim() || `the backup process exited with ${exitCode}`);
     return JSON.parse(stdout) as VolumeBackupOutcome;
   };

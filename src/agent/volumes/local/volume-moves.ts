@@ -180,7 +180,8 @@ export class VolumeMoves {
     const { theirs } = await this.#bringUpToDate(file, volume, from, signal);
     await file.sync();
     const ours = await joined(digestsOf(file, signal));
-    if (!ours.equals(theirs)) throw new AgentError('CorruptState', `checksum mismatch in the copy of ${volume.metadata.name}; copying again`);
+    if (!ours.equals(theirs))
+      throw new AgentError('CorruptState', `checksum mismatch in the copy of ${volume.metadata.name}; copying again`);
   }
 
   /** Resolves with the checksums of the original and the number of blocks that differed. */

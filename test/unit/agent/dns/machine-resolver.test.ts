@@ -44,7 +44,7 @@ test('a machine with nothing but a loopback resolver: the pod is told why it has
   const { text, complaints } = await resolve();
   assert.is(text, '');
   assert.is(complaints.length, 1);
-  const cure = "set agent.resolvConf in the node configuration to a file with nameservers that pods can reach";
+  const cure = 'set agent.resolvConf in the node configuration to a file with nameservers that pods can reach';
   assert.equal(complaints[0], {
     reason: 'DNSConfigForming',
     message: `The pod cannot resolve DNS names: the nameservers in the host's ${etc} are unreachable from pods: 127.0.0.1, ::1. To fix it: ${cure}, or set dnsConfig.nameservers in the pod spec.`,

@@ -108,15 +108,15 @@ test('what is asked of a registry goes through the proxy, by the trust of this m
   };
   const [redirected, tunnelled, without = ''] = await answers({ SSL_CERT_FILE: join(folder, 'company.crt') });
   assert.equal([redirected, tunnelled], ['from the own network', 'secure']);
-  assert.match(without, /^https:\/\/127\.0\.0\.1:\d+: the registry does not use TLS \(to allow plain HTTP, add it to insecureRegistries in the configuration\)$/);
+  assert.match(
+    without,
+    /^https:\/\/127\.0\.0\.1:\d+: the registry does not use TLS \(to allow plain HTTP, add it to insecureRegistries in the configuration\)$/,
+  );
   const authorization = `Basic ${Buffer.from('user:secret').toString('base64')}`;
   assert.equal(asked.toSorted(), [`CONNECT registry.test:443 ${authorization}`, 'GET http://registry.test/v2/']);
 
   rmSync(join(folder, 'company.crt'));
-  assert.match(
-    (await answers({ SSL_CERT_FILE: 'none' }))[1] ?? '',
-    /: this node does not trust the certificate's CA/,
-  );
+  assert.match((await answers({ SSL_CERT_FILE: 'none' }))[1] ?? '', /: this node does not trust the certificate's CA/);
   for (const each of [folder, shipped]) rmSync(each, { recursive: true });
   for (const server of servers) {
     server.closeAllConnections();

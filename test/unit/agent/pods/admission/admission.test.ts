@@ -62,7 +62,7 @@ test('no pod gets the port at which packets of other machines come', () => {
   const port = { containerPort: 53, hostPort: 8472, protocol: 'UDP' };
   assert.equal(take(portsOf('a', port)), {
     reason: 'NodePorts',
-    message: "Predicate NodePorts failed: UDP port 8472 is reserved on every node for the pod network tunnel",
+    message: 'Predicate NodePorts failed: UDP port 8472 is reserved on every node for the pod network tunnel',
   });
   assert.is(take(portsOf('a', { ...port, protocol: 'TCP' })), undefined);
 });

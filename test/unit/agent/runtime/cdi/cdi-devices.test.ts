@@ -136,8 +136,11 @@ test('what a device lacks on the machine is named', async () => {
   };
   assert.is(await problem({ deviceNodes: [{ path: '/dev/none' }] }), '/dev/none does not exist or is not a device');
   assert.is(await problem({ deviceNodes: [{ path: '/dev/null', type: 'b' }] }), '/dev/null is a device of type c, not b');
-  assert.is(await problem({ mounts: [{ hostPath: '/none', containerPath: '/x' }] }), '/none is not there');
-  assert.match(await problem({ intelRdt: { enableMonitoring: true } }), 'is not supported by crun and runc in Debian 12; remove it');
+  assert.is(await problem({ mounts: [{ hostPath: '/none', containerPath: '/x' }] }), '/none does not exist');
+  assert.match(
+    await problem({ intelRdt: { enableMonitoring: true } }),
+    'is not supported by crun and runc in Debian 12; remove it',
+  );
   assert.match(await problem({ intelRdt: { schemata: ['L2:0=f'] } }), 'support only L3: and MB:, not "L2:0=f"');
   write(
     folders[1]!,

@@ -92,7 +92,9 @@ test('the volumes of this machine whose claims ask for it are saved in each peri
     assert.match(metadata.annotations?.[backedUp] ?? '', /^2030-01-01T02:0/);
     fail.removing = 'forbidden';
     await clock.until(() => told.length > 0, 'it is told', hour);
-    assert.equal(told.splice(0), ['a BackupFailed: The volume was backed up, but its old backups could not be pruned: forbidden']);
+    assert.equal(told.splice(0), [
+      'a BackupFailed: The volume was backed up, but its old backups could not be pruned: forbidden',
+    ]);
     await clock.advance(hour / 2);
     assert.equal([saved.length, told], [4, []]);
     fail.with = 'full';
@@ -136,9 +138,7 @@ test('a backup ends when its volume is to move, and without a place the claim is
   await machine(undefined, async ({ client, clock, told }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(60_000);
-    assert.equal(told, [
-      'a BackupFailed: Volume backup failed: backup.to is not set; to set it: kubectl edit clustersettings',
-    ]);
+    assert.equal(told, ['a BackupFailed: Volume backup failed: backup.to is not set; to set it: kubectl edit clustersettings']);
   });
 });
 
