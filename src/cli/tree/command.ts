@@ -52,7 +52,7 @@ export class KontikiCommand extends Command {
     if (target.#action) alias.action(target.#action);
   }
 
-  /** In a group with an implied verb, the number of operands tells a verb from an argument that is spelled like one. */
+  /** The number of operands tells a verb from an argument that is spelled like one, if the group has an implied verb. */
   override parseOptions(args: string[]): ParseOptionsResult {
     if (!this.impliedVerb) return super.parseOptions(args);
     const { operands, flags } = classified(args, this.commands);

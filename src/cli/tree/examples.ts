@@ -19,7 +19,7 @@ export const examples: Record<string, readonly string[]> = {
   'token create': ['kontiki token create --ttl 30 --nodes 2'],
   'token list': ['kontiki token list'],
   'token revoke': ['kontiki token revoke ID'],
-  'upgrade start': ['kontiki upgrade start ./kontiki', 'kontiki upgrade start x64/kontiki arm64/kontiki'],
+  'upgrade start': ['kontiki upgrade start ./kontiki', 'kontiki upgrade start kontiki-x64 kontiki-arm64'],
   'upgrade status': ['kontiki upgrade status'],
   'upgrade pause': ['kontiki upgrade pause'],
   'upgrade resume': ['kontiki upgrade resume'],
