@@ -154,7 +154,7 @@ export class CriRuntime implements PodRuntime {
 
   checkpoint(): Promise<void> {
     const { endpoint } = this.#options.client;
-    return Promise.reject(new AgentError('CommandFailed', `not supported for containers of the runtime at ${endpoint}`));
+    return Promise.reject(new AgentError('CommandFailed', `not supported with the CRI runtime at ${endpoint}`));
   }
 
   async rotateLog(paths: PodPaths, container: string, { id, attempt }: { id: string; attempt: number }): Promise<void> {

@@ -97,7 +97,7 @@ export class Scrubber {
     if (slice.next !== undefined) this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
     const others = Object.keys(slice.differing).filter((node) => slice.differing[node]! > 0);
     if (others.length === 0) return;
-    const fix = `kontiki why pvc/${volume.spec?.claimRef?.name} shows how to choose one`;
+    const fix = `run kontiki why pvc/${volume.spec?.claimRef?.name} to see how to choose the replica to keep`;
     warn(volume, 'ReplicasDiffer', `The replica on ${nodeName} differs from that on ${others.join(' and ')}: ${fix}`);
   }
 }

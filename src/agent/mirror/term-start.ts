@@ -95,7 +95,7 @@ export async function hasPlainFile(process: MirrorProcess, file: string): Promis
 export const isReplaced = (state: CopyState, copies: Copies): boolean => copies.equal === true && state.line < copies.line;
 
 function refusal(obstacle: Obstacle, { spec }: PersistentVolume, self: string): AgentError {
-  const why = `kontiki why pvc/${spec?.claimRef?.name} shows what to do`;
+  const why = `run kontiki why pvc/${spec?.claimRef?.name} for the fix`;
   const text = (): string => {
     switch (obstacle.type) {
       case 'in-use':

@@ -185,7 +185,7 @@ export class ContainerRuntime implements PodRuntime {
     const { id } = options;
     const home = this.installed.home('runc');
     if ((await this.installed.homeOf(id)) !== home) {
-      const advice = 'give its pod a RuntimeClass with the handler runc';
+      const advice = 'use a RuntimeClass with the handler runc for its pod';
       throw new AgentError('CommandFailed', `only runc can checkpoint a container: ${advice}`, { id });
     }
     const { command, args } = lineOf(home, []);

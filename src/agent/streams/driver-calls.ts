@@ -27,7 +27,8 @@ export async function serveDriverCall(
   const [driver = '', ...method] = names;
   const name = method.join('/');
   if (request.method === 'GET' && names.length === 0) return { volumes: await driverVolumes.inUse() };
-  if (request.method !== 'POST' || !isRelayed(name)) throw failure(404, 'NotFound', `the agent does not relay ${name}`);
+  if (request.method !== 'POST' || !isRelayed(name))
+    throw failure(404, 'NotFound', `the agent does not proxy the CSI call ${name}`);
   const body = await bodyOf(request, requestBytesMax);
   const timeoutMs = Number(query.get('timeoutMs')) || timeoutMsDefault;
   try {

@@ -54,10 +54,7 @@ export function attachmentsOf(
       return kinds.includes(kind) && allowsNamespace(view, from, owner.metadata.namespace, namespace);
     });
     if (allowing.length === 0) {
-      return refusal(
-        'NotAllowedByListeners',
-        `No listener of ${parentKind} ${name} allows a ${kind} from namespace ${namespace}`,
-      );
+      return refusal('NotAllowedByListeners', `No listener of ${parentKind} ${name} allows ${kind}s from namespace ${namespace}`);
     }
     const listeners = allowing.flatMap((held) => {
       const hostnames = sharedHostnames(held.spec.hostname, route.spec.hostnames);

@@ -25,7 +25,7 @@ export function serviceOf(
   if (!isPermitted(view, from, { group, kind, namespace, name })) {
     return verdict(
       'RefNotPermitted',
-      `No ReferenceGrant in ${namespace} allows a ${from.kind} in ${from.namespace} to reference Service ${name}`,
+      `No ReferenceGrant in ${namespace} allows ${from.kind}s in ${from.namespace} to reference Service ${name}`,
     );
   }
   const found = view.service(namespace, name);

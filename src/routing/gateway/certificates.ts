@@ -29,7 +29,7 @@ export function certificateFor(
   });
   if (group !== '' || kind !== 'Secret') return invalid('certificates must be in Secrets');
   if (!isPermitted(view, from, to)) {
-    const message = `No ReferenceGrant in ${namespace} allows a ${from.kind} in ${from.namespace} to reference ${named}`;
+    const message = `No ReferenceGrant in ${namespace} allows ${from.kind}s in ${from.namespace} to reference ${named}`;
     return { reason: 'RefNotPermitted', message };
   }
   const secret = view.secret(namespace, name);

@@ -41,7 +41,7 @@ export function clientAuthorities(view: GatewayView, gateway: Gateway, check: Cl
     if (!isPermitted(view, { kind: 'Gateway', namespace: own }, to)) {
       return {
         reason: 'RefNotPermitted',
-        message: `No ReferenceGrant in ${namespace} allows a Gateway in ${own} to reference ConfigMap ${name}`,
+        message: `No ReferenceGrant in ${namespace} allows Gateways in ${own} to reference ConfigMap ${name}`,
       };
     }
     const authorities = authoritiesIn(view.configMap(namespace, name));

@@ -20,7 +20,7 @@ export function signInBy(view: GatewayView, namespace: string, filters: readonly
   const invalid = (message: string) => ({ reason: 'InvalidKind', message });
   if (others.length > 0) return invalid('Only one external auth filter is allowed');
   if (group !== traefikGroups[0] || kind !== 'Middleware')
-    return invalid(`Filter ${kind ?? guard.type} is not supported; only a ${traefikGroups[0]} Middleware is`);
+    return invalid(`Filter ${kind ?? guard.type} is not supported: use a ${traefikGroups[0]} Middleware`);
   const of = `Middleware ${namespace}/${name}`;
   const found = view.middlewares?.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace);
   if (!found) return { reason: 'BackendNotFound', message: `${of} does not exist` };

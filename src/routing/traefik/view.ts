@@ -37,7 +37,7 @@ export function applyOptions({ namespace, name }: Required<Reference>, { options
   const found = findIn(options)(namespace, name);
   const of = `TLSOption ${namespace}/${name}`;
   if (!found) draft.refusals.push(`${of} does not exist`);
-  else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which is not supported`);
+  else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which are not supported`);
 }
 
 /**

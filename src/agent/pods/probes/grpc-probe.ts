@@ -109,7 +109,8 @@ function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): Prob
   }
   if (code === codes.deadlineExceeded) return { ok: false, message: `timeout: health rpc did not complete within ${within}` };
   if (code !== codes.ok) {
-    const why = code === undefined ? `no gRPC answer (HTTP status ${headers[':status'] ?? 'none'})` : `code ${code}: ${message}`;
+    const why =
+      code === undefined ? `no gRPC response (HTTP status ${headers[':status'] ?? 'none'})` : `code ${code}: ${message}`;
     return { ok: false, message: `error: health rpc probe failed: ${why}` };
   }
   const status = decodeAnswer(body);

@@ -381,7 +381,10 @@ export class LocalDisk {
     const { blocks, bsize } = await this.#space();
     const most = Math.floor(blocks * bsize - this.#options.keepFree(blocks * bsize));
     if (bytes <= most) return;
-    throw new AgentError('Volume', `the disk is too small for ${formatBytes(bytes)}: it has ${formatBytes(most)} for volumes`);
+    throw new AgentError(
+      'Volume',
+      `the disk is too small for ${formatBytes(bytes)}: its capacity for volumes is ${formatBytes(most)}`,
+    );
   }
 
   /** Grows the file system to the size of its file. AgentError 'Volume' when that is not possible while it is in use. */
