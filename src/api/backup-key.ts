@@ -26,12 +26,12 @@ export async function currentBackupKey(
 export async function setBackupKey(store: ClusterStore, asked: unknown, nowMs: number, signal: AbortSignal): Promise<BackupKey> {
   const { recipient, revision } = (asked ?? {}) as { recipient?: unknown; revision?: unknown };
   if (typeof recipient !== 'string' || (recipient !== '' && !(await isRecipient(recipient))))
-    throw badRequest('recipient must be the public half of a recovery key: age1 and 58 more characters');
+    throw badRequest('recipient must be the public key of a recovery key: age1 followed by 58 characters');
   if (typeof revision !== 'number' || !Number.isSafeInteger(revision))
-    throw badRequest('revision must be that of the present key, or 0');
+    throw badRequest('revision must be the revision of the current key, or 0');
   const key: BackupKey = { recipient: recipient || null, sinceMs: nowMs };
   const operation = { type: 'put' as const, key: recordKey, value: Buffer.from(JSON.stringify(key)) };
   const { ok } = await store.write({ conditions: [{ key: recordKey, modRevision: revision }], operations: [operation] }, signal);
-  if (!ok) throw failure(409, 'Conflict', 'somebody else has just changed the recovery key: look at it and try again');
+  if (!ok) throw failure(409, 'Conflict', 'the recovery key was changed concurrently: check it and try again');
   return key;
 }

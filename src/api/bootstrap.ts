@@ -225,8 +225,8 @@ const classesMade = {
 };
 
 const whatFor: Record<string, string> = {
-  [localClassName]: 'on one machine; pods wait for it if it is lost',
-  [mirroredClassName]: 'on two machines; pods go on with the other one if one is lost',
+  [localClassName]: 'stored on one node; pods wait if that node is down',
+  [mirroredClassName]: 'replicated on two nodes; pods fail over if one is down',
 };
 
 /** Volumes on the machines' own disks. `local` is for claims that name no class; but a cluster that has a default class keeps it. */

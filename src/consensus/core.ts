@@ -157,7 +157,7 @@ export class RaftCore {
   propose(data: Uint8Array): Position {
     this.#leadership({ exclusive: true });
     if (this.#log.unappliedBytes >= this.#options.unappliedBytesMax) {
-      throw new ConsensusError('Busy', 'too many entries are not applied yet', { unappliedBytes: this.#log.unappliedBytes });
+      throw new ConsensusError('Busy', 'too many unapplied entries', { unappliedBytes: this.#log.unappliedBytes });
     }
     if (this.isFull) throw new ConsensusError('Busy', 'the log is full', { bytes: this.#log.bytes });
     return this.#protocol.append('normal', data);
@@ -202,7 +202,7 @@ export class RaftCore {
     const leadership = this.#leadership();
     if (to === this.id || leadership.transferringTo === to) return;
     if (!this.membership.voters.includes(to)) throw new ConsensusError('InvalidChange', `${to} is not a voter`, { to });
-    if (leadership.transferringTo) throw new ConsensusError('Busy', 'another transfer of leadership is under way');
+    if (leadership.transferringTo) throw new ConsensusError('Busy', 'another leadership transfer is in progress');
     leadership.startTransfer(to);
   }
 
@@ -273,8 +273,9 @@ export class RaftCore {
 
   #leadership({ exclusive } = { exclusive: false }): Leadership {
     const { leadership, leader } = this.#protocol;
-    if (!leadership) throw new ConsensusError('NotLeader', 'this peer does not lead', { leader });
-    if (exclusive && leadership.transferringTo) throw new ConsensusError('ProposalDropped', 'leadership is being handed over');
+    if (!leadership) throw new ConsensusError('NotLeader', 'this node is not the leader', { leader });
+    if (exclusive && leadership.transferringTo)
+      throw new ConsensusError('ProposalDropped', 'a leadership transfer is in progress');
     return leadership;
   }
 }

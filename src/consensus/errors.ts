@@ -48,7 +48,7 @@ export type ConsensusErrorCode =
 /** Throws 'LogSetBack' when a log ends before what its peer has confirmed. */
 export function demandConfirmed(lastIndex: number, confirmed: number): void {
   if (confirmed <= lastIndex) return;
-  const what = `the log ends at ${lastIndex}, but this peer has confirmed ${confirmed}: the disk has lost entries, or shows an earlier state`;
+  const what = `the Raft log ends at ${lastIndex}, but this node has acknowledged ${confirmed}: the disk has lost entries or was rolled back to an earlier state`;
   throw new ConsensusError('LogSetBack', what, { lastIndex, confirmed });
 }
 

@@ -120,7 +120,7 @@ export function encodeFrame(messages: readonly WireMessage[]): Uint8Array {
   );
 }
 
-const bad = (what: string) => new ConsensusError('BadFrame', `a frame with a bad ${what}`);
+const bad = (what: string) => new ConsensusError('BadFrame', `invalid ${what} in frame`);
 
 /** Reads checked values from an array, one after another. */
 class Fields {
@@ -285,7 +285,7 @@ export function decodeFrame(frame: Uint8Array, from: PeerId, to: PeerId): WireMe
   try {
     messages = packr.unpack(frame);
   } catch (cause) {
-    throw new ConsensusError('BadFrame', 'a frame that is not msgpack', {}, cause);
+    throw new ConsensusError('BadFrame', 'frame is not valid msgpack', {}, cause);
   }
   if (!Array.isArray(messages)) throw bad('list');
   return messages.map((message) => {

@@ -62,7 +62,8 @@ export class LeaderRequests {
   /** Resolves with an index. Rejects with a ConsensusError. */
   async submit(request: LeaderRequest): Promise<number> {
     const { nowMs, requestsMax, requestTimeoutMs } = this.#options;
-    if (this.#waiting >= requestsMax) throw new ConsensusError('Busy', 'too many calls wait', { requestsMax });
+    if (this.#waiting >= requestsMax)
+      throw new ConsensusError('Busy', 'too many requests are waiting for the leader', { requestsMax });
     const deadlineMs = nowMs() + requestTimeoutMs;
     this.#waiting++;
     try {
@@ -96,7 +97,8 @@ export class LeaderRequests {
   }
 
   #forward(leader: PeerId, request: LeaderRequest, deadlineMs: number): Promise<number> {
-    const lost = request.type === 'propose' ? () => new ConsensusError('ProposalUnknown', 'the leader did not answer') : noLeader;
+    const lost =
+      request.type === 'propose' ? () => new ConsensusError('ProposalUnknown', 'the leader did not respond') : noLeader;
     const { id, promise } = this.#forwarded.add(deadlineMs, lost, leader);
     this.#options.send(leader, { kind: 'request', id, request });
     return promise;
@@ -171,7 +173,7 @@ export class LeaderRequests {
     this.#served.set(from, served + 1);
     try {
       if (served >= requestsMax)
-        throw new ConsensusError('Busy', 'the leader serves too many requests of this peer', { requestsMax });
+        throw new ConsensusError('Busy', 'the leader has too many in-flight requests from this node', { requestsMax });
       answer = { kind: 'answer', id, index: await this.#lead(core(), request, nowMs() + requestTimeoutMs) };
     } catch (error) {
       const code = error instanceof ConsensusError ? error.code : 'Stopped';
@@ -223,7 +225,7 @@ export class LeaderRequests {
       const givenUp = role === 'leader' && transferringTo !== to;
       const elsewhere = leader !== undefined && leader !== id && leader !== to;
       if (!givenUp && !elsewhere && deadlineMs > nowMs) return true;
-      result.reject(new ConsensusError('TransferFailed', `${to} did not take over the leadership`, { to }));
+      result.reject(new ConsensusError('TransferFailed', `leadership transfer to ${to} did not complete`, { to }));
       return false;
     });
     this.#retryNow();

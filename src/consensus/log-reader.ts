@@ -59,16 +59,16 @@ export function misfit(position: LogPosition, { snapshot, entries, compactTo }: 
   const last = (snapshot ?? position.last).index;
   const first = entries?.[0];
   if (first && first.index > last + 1) return `entries ${last + 1} to ${first.index - 1} are missing`;
-  if (first && first.index <= base) return `entry ${first.index} is written anew though the log begins behind ${base}`;
+  if (first && first.index <= base) return `entry ${first.index} is rewritten although the log starts after ${base}`;
   const end = entries?.at(-1)?.index ?? last;
-  if (compactTo && (compactTo.index < base || compactTo.index > end)) return `the log cannot begin behind ${compactTo.index}`;
+  if (compactTo && (compactTo.index < base || compactTo.index > end)) return `the log cannot start after ${compactTo.index}`;
   return undefined;
 }
 
 function corrupt(problem: string, fields: Record<string, unknown>): ConsensusError {
   const { file, offset } = fields;
   const where = file === undefined ? '' : offset === undefined ? `: ${file}` : `, at byte ${offset} of ${file}`;
-  return new ConsensusError('LogCorrupt', `the log on disk is damaged: ${problem}${where}`, { problem, ...fields });
+  return new ConsensusError('LogCorrupt', `the Raft log on disk is corrupt: ${problem}${where}`, { problem, ...fields });
 }
 
 /**
@@ -79,7 +79,7 @@ export async function readLog(folder: string, segments: readonly Segment[], segm
   for (const segment of segments) {
     const file = segmentPath(folder, segment.number);
     const hasItsLength = segment.bytes >= segmentBytes && segment.bytes % sectorBytes === 0;
-    if (!hasItsLength) throw corrupt('a file is shorter than it was made', { file, bytes: segment.bytes });
+    if (!hasItsLength) throw corrupt('a segment file is truncated', { file, bytes: segment.bytes });
     reader.read(segment, file, await readSparse(file, segment.bytes));
   }
   return reader.found();
@@ -92,7 +92,7 @@ async function readSparse(path: string, size: number): Promise<Buffer> {
   const piece = Buffer.allocUnsafe(pieceBytes);
   for (let at = 0; at < size; ) {
     const { bytesRead } = await file.read(piece, 0, Math.min(pieceBytes, size - at), at);
-    if (bytesRead === 0) throw corrupt('a file became shorter while it was read', { file: path, bytes: at });
+    if (bytesRead === 0) throw corrupt('a segment file shrank while it was read', { file: path, bytes: at });
     if (!isBlank(piece, 0, bytesRead)) piece.copy(bytes, at, 0, bytesRead);
     at += bytesRead;
   }
@@ -114,10 +114,11 @@ class LogReader {
 
   read(segment: Segment, file: string, bytes: Buffer): void {
     const before = this.#spare ?? this.#segments.at(-1);
-    if (before && segment.number !== before.number + 1) throw corrupt('a file before it is missing', { file });
-    if (this.#spare) throw corrupt('there is nothing in the file before it', { file });
+    if (before && segment.number !== before.number + 1) throw corrupt('an earlier segment file is missing', { file });
+    if (this.#spare) throw corrupt('the previous segment file is empty', { file });
     // Earlier segments are deleted only after the first record here was confirmed.
-    if (!before && segment.number > 1 && !readHeader(bytes, 0)) throw corrupt('its oldest file has no beginning', { file });
+    if (!before && segment.number > 1 && !readHeader(bytes, 0))
+      throw corrupt('the start of the oldest segment file is missing', { file });
     if (isBlank(bytes)) {
       this.#spare = segment;
       return;
@@ -138,16 +139,16 @@ class LogReader {
     const isUntouched = segment.former.isUntouched(bytes, at);
     const header = isUntouched ? undefined : readHeader(bytes, at);
     if (!header) {
-      if (!isUntouched) throw problem('a record with a damaged header');
+      if (!isUntouched) throw problem('a record has a corrupt header');
       if (segment.former.isUntouchedFrom(bytes, at)) return false;
-      if (hasLaterRecord(bytes, at, this.#sequence)) throw problem('a record without a header before intact ones');
-      this.#unfinished = problem('a record without a header before later files');
+      if (hasLaterRecord(bytes, at, this.#sequence)) throw problem('a record without a header precedes intact records');
+      this.#unfinished = problem('a record without a header precedes later segment files');
       return false;
     }
     const isFirst = this.#segments.length === 1 && at === 0;
-    if (!isFirst && header.sequence !== expected) throw problem(`record ${header.sequence} where ${expected} belongs`);
+    if (!isFirst && header.sequence !== expected) throw problem(`found record ${header.sequence}, expected ${expected}`);
     const end = at + header.bytes;
-    if (end > bytes.length) throw problem('a record that reaches beyond its file');
+    if (end > bytes.length) throw problem('a record extends past the end of its segment file');
     const record = readRecord(bytes, at, header);
     if (!record) {
       const damage = problem('checksum mismatch');
@@ -156,7 +157,7 @@ class LogReader {
       this.#unfinished = damage;
       return false;
     }
-    if (at === 0 && !record.checkpoint) throw problem('a file that does not begin with a checkpoint');
+    if (at === 0 && !record.checkpoint) throw problem('a segment file does not begin with a checkpoint');
     if (isFirst) this.#position = record.checkpoint!;
     if (at === 0 && record.former) segment.former = record.former;
     const misplaced = misfit(this.#position, record.batch);
@@ -188,7 +189,7 @@ class LogReader {
     const { hardState, base, last, restoring } = this.#position;
     const entries = this.#entries;
     if (this.#followed && !this.#spare) {
-      throw corrupt('the last file is missing', { after: this.#segments.at(-1)!.number });
+      throw corrupt('the last segment file is missing', { after: this.#segments.at(-1)!.number });
     }
     const oldest = entries[0]?.index ?? last.index + 1;
     if (oldest > base.index + 1)

@@ -95,7 +95,7 @@ export class FileLogStorage implements LogStorage {
     } catch (error) {
       throw new ConsensusError(
         'StorageFailed',
-        `the log in ${folder} cannot be opened: ${errorMessage(error)}`,
+        `failed to open the Raft log in ${folder}: ${errorMessage(error)}`,
         { folder },
         error,
       );
@@ -119,7 +119,7 @@ export class FileLogStorage implements LogStorage {
     } catch (error) {
       if (error instanceof ConsensusError) throw error;
       const code = isCorruption(error) ? 'LogCorrupt' : 'StorageFailed';
-      throw new ConsensusError(code, `the log on disk cannot be read: ${errorMessage(error)}`, { folder: this.#folder }, error);
+      throw new ConsensusError(code, `failed to read the Raft log: ${errorMessage(error)}`, { folder: this.#folder }, error);
     }
   }
 
@@ -360,5 +360,5 @@ async function confirm(folder: string, { segments, lastRecord, end }: FoundLog):
 
 function failed(error: unknown): ConsensusError {
   if (error instanceof ConsensusError) return error;
-  return new ConsensusError('StorageFailed', `the log could not be written: ${errorMessage(error)}`, {}, error);
+  return new ConsensusError('StorageFailed', `failed to write the Raft log: ${errorMessage(error)}`, {}, error);
 }

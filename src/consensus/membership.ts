@@ -65,9 +65,9 @@ type SetChange = Extract<MembershipChange, { type: 'set' }>;
 function setMembership(membership: Membership, change: SetChange): Membership | undefined {
   const voters = [...change.voters].sort();
   const learners = [...change.learners].sort();
-  if (voters.length === 0) throw new ConsensusError('InvalidChange', 'a cluster needs a voter', { change });
+  if (voters.length === 0) throw new ConsensusError('InvalidChange', 'a cluster needs at least one voter', { change });
   if (new Set([...voters, ...learners]).size < voters.length + learners.length) {
-    throw new ConsensusError('InvalidChange', 'a peer is named twice', { change });
+    throw new ConsensusError('InvalidChange', 'a peer is listed twice', { change });
   }
   const before = membership.voters;
   const added = voters.filter((peer) => !before.includes(peer));

@@ -173,9 +173,13 @@ export class ConsensusNode {
   async propose(data: Uint8Array, signal?: AbortSignal): Promise<{ index: number }> {
     const { proposalBytesMax } = this.#options;
     if (data.byteLength > proposalBytesMax) {
-      throw new ConsensusError('ProposalTooLarge', `${data.byteLength} bytes are more than the bound of ${proposalBytesMax}`, {
-        proposalBytesMax,
-      });
+      throw new ConsensusError(
+        'ProposalTooLarge',
+        `proposal of ${data.byteLength} bytes exceeds the limit of ${proposalBytesMax}`,
+        {
+          proposalBytesMax,
+        },
+      );
     }
     return { index: await this.#ask({ type: 'propose', data }, signal) };
   }
@@ -256,7 +260,7 @@ export class ConsensusNode {
   }
 
   #running(): RaftCore {
-    if (this.#state !== 'running' || !this.#core) throw new ConsensusError('Stopped', 'consensus does not run');
+    if (this.#state !== 'running' || !this.#core) throw new ConsensusError('Stopped', 'consensus is not running');
     return this.#core;
   }
 
@@ -405,7 +409,7 @@ export class ConsensusNode {
     const last = this.#lastReported;
     if (last?.role === role && last.term === term && last.leader === leader && last.membership === membership) return;
     this.#lastReported = { role, term, leader, membership };
-    this.#options.logger.info({ role, term, leader }, 'consensus changed');
+    this.#options.logger.info({ role, term, leader }, 'consensus state changed');
     this.#requests.changed();
     // The timer may still be set for a follower, who has more time than a leader.
     if (role !== last?.role) this.#ticker.hurry();

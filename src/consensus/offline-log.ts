@@ -38,7 +38,7 @@ export async function readOfflineLog(folder: string, applied: { index: number; t
   if (expected !== applied.term) {
     throw new ConsensusError(
       'StateMismatch',
-      `the state is at entry ${applied.index} of term ${applied.term}, the log beside it does not have that entry`,
+      `the state is at entry ${applied.index} of term ${applied.term}, but the Raft log does not contain that entry`,
       { applied, firstIndex: base.index + 1, lastIndex: base.index + entries.length },
     );
   }
@@ -75,7 +75,7 @@ export async function writeFreshLog(folder: string, { peer, applied, term }: Fre
   assert(term >= applied.term, `term ${term} is behind the state's term ${applied.term}`);
   const membership: Membership = { voters: [peer], votersOutgoing: [], learners: [] };
   await using storage = await FileLogStorage.open(folder);
-  assert((await storage.load()) === undefined, 'a fresh log needs a folder without one');
+  assert((await storage.load()) === undefined, 'cannot create a Raft log: the directory already contains one');
   await storage.write({
     hardState: { term, vote: undefined, commit: applied.index },
     snapshot: { index: applied.index, term: applied.term, membership },

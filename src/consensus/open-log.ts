@@ -24,7 +24,7 @@ export async function openLog(options: Options): Promise<{ stored: StoredLog; du
   if (expected !== durable.term) {
     throw new ConsensusError(
       'StateMismatch',
-      `the state machine is at entry ${durable.index} of term ${durable.term}, the log does not have it`,
+      `the state machine is at entry ${durable.index} of term ${durable.term}, but the Raft log does not contain that entry`,
       { durable, firstIndex: base.index + 1, lastIndex: base.index + entries.length },
     );
   }
@@ -34,7 +34,10 @@ export async function openLog(options: Options): Promise<{ stored: StoredLog; du
 
 async function begin({ id, bootstrap, expectsLog, forgotten, storage }: Options): Promise<StoredLog> {
   if (expectsLog)
-    throw new ConsensusError('LogMissing', 'the log of this peer is lost, with the votes and entries that it had confirmed');
+    throw new ConsensusError(
+      'LogMissing',
+      'the Raft log of this node is lost, including the votes and entries that it had acknowledged',
+    );
   const first = forgotten ? forgottenState(id, forgotten) : bootstrap ? bootstrapState(id) : emptyState();
   await storage.write({ hardState: first.hardState, entries: first.entries });
   return { ...first, restoring: undefined };

@@ -128,7 +128,7 @@ export class Protocol {
   }
 
   step(message: Message): void {
-    assert(message.to === this.id, `message for ${message.to} came to ${this.id}`);
+    assert(message.to === this.id, `message for ${message.to} was delivered to ${this.id}`);
     if (message.term < this.#term) this.#answerOutdated(message);
     else if (message.term === this.#term || this.#enterTermOf(message)) this.#handle(message);
   }
@@ -245,8 +245,11 @@ export class Protocol {
   }
 
   #hearLeader(from: PeerId): void {
-    assert(this.#role !== 'leader', `${from} leads term ${this.#term} too`);
-    assert(this.#leader === undefined || this.#leader === from, `${from} and ${this.#leader} both lead term ${this.#term}`);
+    assert(this.#role !== 'leader', `${from} is also leader in term ${this.#term}`);
+    assert(
+      this.#leader === undefined || this.#leader === from,
+      `${from} and ${this.#leader} are both leader in term ${this.#term}`,
+    );
     if (this.#role !== 'follower' || this.#leader !== from) this.#follow(this.#term, from);
     else this.#election.elapsed = 0;
   }

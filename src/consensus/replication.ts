@@ -132,7 +132,7 @@ export class Leadership {
     }
     if (!isQuorum(next, (peer) => this.isActive(peer))) {
       const silent = [...new Set([...next.voters, ...next.votersOutgoing])].filter((peer) => !this.isActive(peer));
-      throw new ConsensusError('QuorumAtRisk', `after this change no quorum would be in contact: ${silent.join(', ')} silent`, {
+      throw new ConsensusError('QuorumAtRisk', `this change would lose quorum: ${silent.join(', ')} unreachable`, {
         silent,
       });
     }
@@ -204,7 +204,7 @@ export class Leadership {
 
   /** Throws 'Busy' when too many reads are waiting. A patient read waits for the next heartbeat, which a leader that is alone does not send. */
   addRead(id: number, patient: boolean): void {
-    if (this.#reads.size >= readsMax) throw new ConsensusError('Busy', 'too many reads wait for the leader', { readsMax });
+    if (this.#reads.size >= readsMax) throw new ConsensusError('Busy', 'too many reads are waiting for the leader', { readsMax });
     this.#reads.add(id, patient && this.#progress.size > 0);
   }
 

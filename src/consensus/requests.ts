@@ -36,10 +36,10 @@ export class ProposalWaiters {
       if (index <= log.commit) {
         const actual = log.term(index);
         if (actual === term) result.resolve(index);
-        else if (actual === undefined) result.reject(unknown('this peer fell behind'));
-        else result.reject(new ConsensusError('ProposalDropped', 'another leader took the place of the proposal'));
+        else if (actual === undefined) result.reject(unknown('this node fell behind the leader'));
+        else result.reject(new ConsensusError('ProposalDropped', 'the proposal was overwritten by another leader'));
       } else if (term < commitTerm) {
-        result.reject(new ConsensusError('ProposalDropped', 'a new leader did not have the proposal'));
+        result.reject(new ConsensusError('ProposalDropped', 'the proposal was dropped in a leader change'));
       } else break;
       settled++;
     }
@@ -49,7 +49,7 @@ export class ProposalWaiters {
   expire(nowMs: number): void {
     this.#waiters = this.#waiters.filter(({ deadlineMs, result }) => {
       if (deadlineMs > nowMs) return true;
-      result.reject(unknown('no commit in time'));
+      result.reject(unknown('timed out waiting for the commit'));
       return false;
     });
   }

@@ -194,7 +194,7 @@ export function writeNow(fd: number, bytes: Buffer, position: number): void {
   let empty = 0;
   for (let from = 0; from < bytes.length; ) {
     const written = writeSync(fd, bytes, from, bytes.length - from, position + from);
-    if (written === 0 && ++empty > emptyWritesMax) throw new Error('the system wrote nothing');
+    if (written === 0 && ++empty > emptyWritesMax) throw new Error('short write: 0 bytes written');
     from += written;
   }
 }
@@ -206,7 +206,7 @@ export function writeAt(file: FileHandle, bytes: Buffer, position: number): Prom
     const writeFrom = (from: number): void =>
       write(file.fd, bytes, from, bytes.length - from, position + from, (error, written) => {
         if (error) reject(error);
-        else if (written === 0 && ++empty > emptyWritesMax) reject(new Error('the system wrote nothing'));
+        else if (written === 0 && ++empty > emptyWritesMax) reject(new Error('short write: 0 bytes written'));
         else if (from + written < bytes.length) writeFrom(from + written);
         else resolve();
       });

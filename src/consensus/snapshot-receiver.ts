@@ -104,10 +104,10 @@ export class SnapshotReceiver {
         case 'end':
           this.#ended = true;
           if (!this.#hash.copy().digest().equals(item.digest))
-            throw new ConsensusError('SnapshotFailed', 'the snapshot does not fit its checksum');
+            throw new ConsensusError('SnapshotFailed', 'snapshot checksum mismatch');
           return;
         case 'begin':
-          throw new ConsensusError('SnapshotFailed', 'the snapshot begins twice');
+          throw new ConsensusError('SnapshotFailed', 'duplicate start of the snapshot');
       }
     }
   }
@@ -118,14 +118,14 @@ export class SnapshotReceiver {
   }
 
   fail(reason: string): void {
-    this.#failure ??= new ConsensusError('SnapshotFailed', `receiving a snapshot failed: ${reason}`);
+    this.#failure ??= new ConsensusError('SnapshotFailed', `failed to receive snapshot: ${reason}`);
     this.#arrived.resolve();
   }
 
   /** Must be called once per tick. */
   tick(): void {
     if (!this.#ended && this.#queue.length === 0 && this.#options.nowMs() - this.#heardMs > silenceMsMax)
-      this.fail('the leader sends nothing');
+      this.fail('timed out waiting for snapshot data from the leader');
   }
 
   #tellWhere(): void {

@@ -82,7 +82,7 @@ export class SnapshotSender {
   }
 
   fail(reason: string): void {
-    this.#failed.reject(new ConsensusError('SnapshotFailed', `sending a snapshot failed: ${reason}`));
+    this.#failed.reject(new ConsensusError('SnapshotFailed', `failed to send snapshot: ${reason}`));
   }
 
   /** The follower has other data than this snapshot's. It must drop that and start again. */
@@ -92,14 +92,14 @@ export class SnapshotSender {
 
   #anotherBeginning(): ConsensusError {
     this.#contradicted = true;
-    return new ConsensusError('SnapshotFailed', 'the follower holds the beginning of another snapshot');
+    return new ConsensusError('SnapshotFailed', 'the follower holds part of a different snapshot');
   }
 
   /** Must be called once per tick. */
   tick(): void {
     const nowMs = this.#options.nowMs();
     if (this.#unacked.length === 0) return;
-    if (nowMs - this.#heardMs > silenceMsMax) this.fail('the follower does not answer');
+    if (nowMs - this.#heardMs > silenceMsMax) this.fail('the follower is not responding');
     if (nowMs - this.#sentMs < resendMs || nowMs - this.#heardMs < resendMs) return;
     this.#sentMs = nowMs;
     for (const [offset, item] of this.#unacked.entries()) this.#options.send(this.#base + offset, item);

@@ -86,14 +86,14 @@ export class SnapshotTransfers {
       logger.info({ to, index }, 'snapshot sent');
       if (!this.#stopped) snapshotSent(to, index);
     } catch (error) {
-      if (!this.#stopped) logger.warn({ to, error }, 'a snapshot could not be sent');
+      if (!this.#stopped) logger.warn({ to, error }, 'failed to send snapshot');
       if (sender.isContradicted) {
-        const reason = 'what is here of the snapshot is not its beginning';
+        const reason = 'the partial snapshot on the follower does not match this snapshot';
         this.#options.send(to, { kind: 'snapshotAbort', transfer, reason });
       }
       this.#failLater(to);
     } finally {
-      abort.abort(new ConsensusError('SnapshotFailed', 'the transfer is over'));
+      abort.abort(new ConsensusError('SnapshotFailed', 'the snapshot transfer has ended'));
       this.#sending.delete(to);
     }
   }
@@ -126,12 +126,12 @@ export class SnapshotTransfers {
     if (receiver?.from === from && receiver.transfer === transfer) receiver.take(sequence, item);
     else if (item.type !== 'begin') refuse('unknown transfer');
     else if (receiver?.isOf(item.meta)) {
-      this.#options.logger.info({ from, index: item.meta.index }, 'continuing an interrupted snapshot');
+      this.#options.logger.info({ from, index: item.meta.index }, 'resuming an interrupted snapshot transfer');
       receiver.adopt(from, transfer);
     } else if (receiver) {
       // A former leader's snapshot is as good as the new leader's, so its transfer goes on as long as items arrive.
-      if (!receiver.isFresh) receiver.fail('another transfer began');
-      refuse('another transfer is under way');
+      if (!receiver.isFresh) receiver.fail('superseded by another transfer');
+      refuse('another transfer is in progress');
     } else {
       this.#offered = { from, transfer };
       this.#options.offer(from, item.term, item.meta);
@@ -167,7 +167,7 @@ export class SnapshotTransfers {
     } catch (error) {
       this.#receiver = undefined;
       if (this.#stopped) return;
-      logger.warn({ from, error }, 'a snapshot could not be received');
+      logger.warn({ from, error }, 'failed to receive snapshot');
       const { transfer } = receiver;
       send(receiver.from, { kind: 'snapshotAbort', transfer, reason: errorMessage(error).slice(0, 1000) || 'unknown' });
       restoreFailed();
@@ -199,10 +199,10 @@ export class SnapshotTransfers {
   async stop(): Promise<void> {
     this.#stopped = true;
     for (const { sender, abort } of this.#sending.values()) {
-      abort.abort(new ConsensusError('Stopped', 'consensus stops'));
-      sender.fail('this peer stops');
+      abort.abort(new ConsensusError('Stopped', 'consensus is stopping'));
+      sender.fail('this node is stopping');
     }
-    this.#receiver?.fail('this peer stops');
+    this.#receiver?.fail('this node is stopping');
     await Promise.all(this.#running);
   }
 

@@ -50,7 +50,7 @@ export function followDefined(
     if (!known) return;
     followed.delete(name);
     shared.delete(known.identity);
-    known.stop.abort(new Error('the kind is gone'));
+    known.stop.abort(new Error('the CRD was deleted'));
     forget(known.source, gone);
   }
 

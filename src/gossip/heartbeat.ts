@@ -93,26 +93,26 @@ function asFields(value: unknown, what: string): Fields {
 function text(fields: Fields, name: string): string {
   const value = fields[name];
   if (typeof value !== 'string' || value.length === 0 || value.length > textLengthMax) {
-    throw invalid(`${name} is not text of 1 to ${textLengthMax} characters`);
+    throw invalid(`${name} is not a string of 1 to ${textLengthMax} characters`);
   }
   return value;
 }
 
 function amount(fields: Fields, name: string): number {
   const value = fields[name];
-  if (typeof value !== 'number' || !Number.isFinite(value) || value < 0) throw invalid(`${name} is not a number of at least 0`);
+  if (typeof value !== 'number' || !Number.isFinite(value) || value < 0) throw invalid(`${name} is not a non-negative number`);
   return value;
 }
 
 function whole(fields: Fields, name: string): number {
   const value = amount(fields, name);
-  if (!Number.isSafeInteger(value)) throw invalid(`${name} is not a whole number`);
+  if (!Number.isSafeInteger(value)) throw invalid(`${name} is not an integer`);
   return value;
 }
 
 function flag(fields: Fields, name: string): boolean {
   const value = fields[name];
-  if (typeof value !== 'boolean') throw invalid(`${name} is neither true nor false`);
+  if (typeof value !== 'boolean') throw invalid(`${name} is not a boolean`);
   return value;
 }
 

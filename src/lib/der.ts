@@ -26,7 +26,7 @@ export function readDer(bytes: Uint8Array): DerValue[] {
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;
     const start = at + 2 + lengthBytes;
     const end = start + (lengthBytes === 0 ? first : all.readUIntBE(at + 2, lengthBytes));
-    if (end > all.length) throw new RangeError('a value ends beyond its bytes');
+    if (end > all.length) throw new RangeError('truncated DER value');
     values.push({ tag: all[at]!, content: all.subarray(start, end), whole: all.subarray(at, end) });
     at = end;
   }

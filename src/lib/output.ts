@@ -22,11 +22,11 @@ export const isStandardOutput = (target: string) => ['-', '/dev/stdout', '/dev/f
 /** Throws an Error for a folder, and the system's error for what cannot be opened. */
 export async function outputAt(target: string): Promise<Output> {
   if (isStandardOutput(target)) {
-    if (process.stdout.isTTY) throw new Error('standard output is a terminal: add > FILE, or | and a program');
+    if (process.stdout.isTTY) throw new Error('standard output is a terminal: redirect it to a file or a pipe');
     return { stream: process.stdout };
   }
   const found = await stat(target).catch(ignoring('ENOENT'));
-  if (found?.isDirectory()) throw new Error(`${target} is a folder: name a file in it`);
+  if (found?.isDirectory()) throw new Error(`${target} is a directory: specify a file`);
   if (!found || found.isFile()) return { file: await behindLinks(target) };
   const stream = createWriteStream(target);
   await new Promise<void>((opened, failed) => stream.once('open', () => opened()).once('error', failed));
@@ -44,7 +44,7 @@ async function behindLinks(target: string): Promise<string> {
       throw error;
     }
   }
-  throw new Error(`${target}: too many links`);
+  throw new Error(`${target}: too many levels of symbolic links`);
 }
 
 /** Replaces the file only after `check`, which may read the new one, has passed. Only the owner can read the new file. */

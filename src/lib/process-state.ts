@@ -6,14 +6,14 @@ import { readFileSync } from 'node:fs';
 
 const states: Record<string, string> = {
   R: 'is busy',
-  S: 'waits',
-  D: 'waits for a device',
+  S: 'is sleeping',
+  D: 'is blocked on I/O',
   T: 'was stopped by a signal',
-  t: 'is held by a debugger',
-  Z: 'has ended',
+  t: 'is stopped by a debugger',
+  Z: 'has exited',
 };
 
-/** Describes the process's main thread, for example `waits in futex_wait_queue`. */
+/** Describes the process's main thread, for example `is sleeping in futex_wait_queue`. */
 export function describeProcess(pid: number): string {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
@@ -21,6 +21,6 @@ export function describeProcess(pid: number): string {
     const place = readFileSync(`/proc/${pid}/wchan`, 'utf8');
     return `${states[state] ?? `is in state ${state}`}${'SD'.includes(state) && place !== '0' ? ` in ${place}` : ''}`;
   } catch {
-    return 'has ended';
+    return 'has exited';
   }
 }

@@ -14,7 +14,7 @@ export function proxyFor(target: URL, environment: Environment): URL | undefined
   if (proxy === '' || goesDirect(target, read(environment, 'NO_PROXY'))) return undefined;
   const url = URL.parse(proxy.includes('://') ? proxy : `http://${proxy}`);
   // The value may contain a password, so it is not shown.
-  if (!url) throw new Error(`${name} of the environment is not the URL of a proxy`);
+  if (!url) throw new Error(`environment variable ${name} is not a valid proxy URL`);
   return url;
 }
 

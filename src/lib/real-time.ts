@@ -22,7 +22,7 @@ export async function runFirst(clock: Clock, signal: AbortSignal, folder = cgrou
 
 /** Does it for a process and all that it starts from now on. */
 export async function letRunFirst(pid: number, folder = cgroupFolder): Promise<void> {
-  if (!isShared(folder)) throw new KontikiError('Early', 'groups of processes do not share the processor yet');
+  if (!isShared(folder)) throw new KontikiError('Early', 'CPU group scheduling is not active yet');
   await schedule([], String(pid));
 }
 

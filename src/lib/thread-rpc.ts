@@ -55,7 +55,7 @@ export class ThreadRpc {
   call<T>(method: string, argument: unknown, signal?: AbortSignal, transferred: readonly ArrayBuffer[] = []): Promise<T> {
     if (this.#closed) return Promise.reject(this.#closed);
     if (this.#waiting.size >= callsMax) {
-      return Promise.reject(new KontikiError('Busy', `more than ${callsMax} calls to the other thread are under way`));
+      return Promise.reject(new KontikiError('Busy', `more than ${callsMax} in-flight calls to the other thread`));
     }
     const call = ++this.#lastCall;
     const answer = new Promise<T>((resolve, reject) => {

@@ -8,12 +8,12 @@ export function copyWords(cause: CopyCause, count: number): { why: string; cure:
   if (cause.type === 'writer-silent') {
     const { volume, node, copies } = cause;
     const waits = count === 1 ? 'waits' : 'wait';
-    const why = `${waits} until ${node}, which does not answer, has certainly stopped writing to its volume ${volume}`;
-    return { why, cure: `wait a few seconds, until the copy on ${listed(copies, 'or')} takes over` };
+    const why = `${waits} until ${node}, which is unreachable, is fenced from its volume ${volume}`;
+    return { why, cure: `wait a few seconds for failover to the replica on ${listed(copies, 'or')}` };
   }
   const { volume, claim, nodes, older } = cause;
-  const why = `cannot have its volume ${volume}: only ${listed(nodes)} ${nodes.length === 1 ? 'has' : 'have'} its latest writes`;
-  const back = `bring ${listed(nodes, 'or')} back`;
-  const loss = `, or use the copy on ${listed(older, 'or')} without the latest writes (kontiki volume accept-loss ${claim})`;
+  const why = `cannot use its volume ${volume}: only ${listed(nodes)} ${nodes.length === 1 ? 'has' : 'have'} an in-sync replica`;
+  const back = `bring ${listed(nodes, 'or')} back online`;
+  const loss = `, or use the out-of-sync replica on ${listed(older, 'or')} and lose the latest writes (kontiki volume accept-loss ${claim})`;
   return { why, cure: older.length > 0 ? back + loss : back };
 }

@@ -368,7 +368,8 @@ class Scheduler {
       await this.devices.forget(plan, this.#signal);
     } catch (error) {
       // The pod's next attempt finds them still reserved for it.
-      if (!this.#signal.aborted) this.#options.logger.debug({ pod: keyOf(plan.pod), error }, 'devices were not given back');
+      if (!this.#signal.aborted)
+        this.#options.logger.debug({ pod: keyOf(plan.pod), error }, 'failed to release allocated devices');
     }
   }
 
@@ -378,7 +379,7 @@ class Scheduler {
       await this.devices.release(pod, this.#signal);
     } catch (error) {
       if (this.#signal.aborted) return;
-      this.#options.logger.debug({ pod: keyOf(pod), error }, 'devices were not given back');
+      this.#options.logger.debug({ pod: keyOf(pod), error }, 'failed to release allocated devices');
       // No change of the claims will wake the pod, so it tries again after its back-off.
       this.#changed('devices');
     }
@@ -408,7 +409,7 @@ class Scheduler {
       await this.#binder.reportUnscheduled(pod, reason, message, waitsFor);
     } catch (error) {
       // The pod is tried again anyway, and then reported again.
-      if (!this.#signal.aborted) logger.debug({ pod: keyOf(pod), error }, 'the condition PodScheduled was not written');
+      if (!this.#signal.aborted) logger.debug({ pod: keyOf(pod), error }, 'failed to update the PodScheduled condition');
     }
   }
 }

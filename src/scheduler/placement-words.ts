@@ -15,12 +15,12 @@ type Plain = [one: string, many: string, cure: string];
 
 /** Filters with only one reason. */
 const byFilter: Partial<Record<string, Plain>> = {
-  NodeUnschedulable: ['is cordoned', 'are cordoned', 'uncordon a machine (kubectl uncordon)'],
-  NodePorts: ['has its host port in use', 'have its host port in use', 'free its host port on a machine'],
+  NodeUnschedulable: ['is cordoned', 'are cordoned', 'uncordon a node (kubectl uncordon)'],
+  NodePorts: ['has a conflict on its host port', 'have a conflict on its host port', 'free its host port on a node'],
   VolumeRestrictions: [
-    'cannot use its claim, which only one pod may use and another one uses',
-    'cannot use its claim, which only one pod may use and another one uses',
-    'delete the pod that uses its claim (ReadWriteOncePod)',
+    'cannot mount its ReadWriteOncePod PVC, which another pod is using',
+    'cannot mount its ReadWriteOncePod PVC, which another pod is using',
+    'delete the pod that uses its PVC (ReadWriteOncePod)',
   ],
 };
 
@@ -29,31 +29,31 @@ type PlainCause = Exclude<RefusalCause, { volume: string } | { name: string } | 
 
 const byCause: Record<PlainCause, Plain> = {
   // The pod of a DaemonSet names its machine. Nothing helps the others.
-  'machine-not-named': ['is not the machine of this DaemonSet pod', 'are not the machine of this DaemonSet pod', ''],
+  'machine-not-named': ['is not the target node of this DaemonSet pod', 'are not the target node of this DaemonSet pod', ''],
   'labels-missing': [
-    'does not have the labels that it asks for',
-    'do not have the labels that it asks for',
-    'give a machine the labels in its nodeSelector or node affinity',
+    'does not match its node selector or affinity',
+    'do not match its node selector or affinity',
+    'label a node to match its nodeSelector or node affinity',
   ],
   'topology-label-missing': [
     'lacks a label that its topologySpreadConstraints need',
     'lack a label that its topologySpreadConstraints need',
-    'give the machines the label that is its topologyKey',
+    'add its topologyKey label to the nodes',
   ],
   'spread-too-uneven': [
-    'already has too many similar pods (topologySpreadConstraints)',
-    'already have too many similar pods (topologySpreadConstraints)',
-    'make room on a machine that has fewer of them in its zone or group, or raise maxSkew',
+    'would exceed the maxSkew of its topologySpreadConstraints',
+    'would exceed the maxSkew of its topologySpreadConstraints',
+    'free capacity on a node in a topology domain with fewer matching pods, or raise maxSkew',
   ],
   'kept-off': [
     'runs a pod whose anti-affinity excludes it',
     'run pods whose anti-affinity excludes it',
-    'free a machine from pods whose anti-affinity excludes it',
+    'move the pods whose anti-affinity excludes it off a node',
   ],
   'anti-affinity-unmet': [
     'runs a pod that its anti-affinity excludes',
     'run pods that its anti-affinity excludes',
-    'free a machine from pods that its anti-affinity excludes',
+    'move the pods that its anti-affinity excludes off a node',
   ],
   'affinity-unmet': [
     'runs no pod that its affinity requires',
@@ -61,51 +61,47 @@ const byCause: Record<PlainCause, Plain> = {
     'run a pod that its affinity requires',
   ],
   'volumes-at-limit': [
-    'has as many volumes as its storage driver can attach',
-    'have as many volumes as their storage driver can attach',
-    'move a pod with such a volume off a machine',
+    'has reached the volume attach limit of the CSI driver',
+    'have reached the volume attach limit of the CSI driver',
+    'move a pod with such a volume off a node',
   ],
   'claims-unbound': [
-    'waits for the volumes of its claims',
-    'wait for the volumes of its claims',
-    'find out what its claims wait for (kontiki why pvc/NAME)',
+    'waits for its PVCs to be bound',
+    'wait for its PVCs to be bound',
+    'find out why its PVCs are pending (kontiki why pvc/NAME)',
   ],
-  'volume-unreachable': [
-    'cannot reach its volume',
-    'cannot reach its volume',
-    'make room for it on the machine that holds its volume',
-  ],
+  'volume-unreachable': ['cannot reach its volume', 'cannot reach its volume', 'free capacity on the node that holds its volume'],
   'storage-short': [
-    'has too little free storage for its claim',
-    'have too little free storage for its claim',
-    'free storage on a machine',
+    'has too little free storage for its PVC',
+    'have too little free storage for its PVC',
+    'free storage on a node',
   ],
-  'volume-missing': ['has no volume for its claim', 'have no volume for its claim', 'create a volume that fits its claim'],
+  'volume-missing': ['has no matching PV for its PVC', 'have no matching PV for its PVC', 'create a PV that matches its PVC'],
   'devices-elsewhere': [
-    'cannot use the devices that its claim has elsewhere',
-    'cannot use the devices that its claim has elsewhere',
-    'make room for it on the machine with these devices',
+    'cannot access the devices allocated to its ResourceClaim',
+    'cannot access the devices allocated to its ResourceClaim',
+    'free capacity on the node that has these devices',
   ],
 };
 
 const claimWords: Record<ClaimState, { told: string; cure: (claim: string) => string }> = {
   missing: { told: 'does not exist', cure: (claim) => `create ${claim}` },
-  'not made': { told: 'is not created yet', cure: (claim) => `wait until ${claim} is there` },
-  'being deleted': { told: 'is being deleted', cure: (claim) => `create ${claim} again when it is gone` },
-  'without its volume': { told: 'has lost its volume', cure: (claim) => `create ${claim} anew` },
-  'in use by too many pods': { told: 'too many pods use', cure: (claim) => `end a pod that uses ${claim}` },
+  'not made': { told: 'has not been created yet', cure: (claim) => `wait until ${claim} is created` },
+  'being deleted': { told: 'is being deleted', cure: (claim) => `recreate ${claim} once it is deleted` },
+  'without its volume': { told: 'has lost its volume', cure: (claim) => `recreate ${claim}` },
+  'in use by too many pods': { told: 'is in use by too many pods', cure: (claim) => `delete a pod that uses ${claim}` },
 };
 
 export function placementWords({ machines, refusals, preemption }: Unplaced): { why: string; cures: string[] } {
-  if (machines === 0) return { why: 'the cluster has no machine that is ready', cures: ['add a machine (kontiki member add)'] };
+  if (machines === 0) return { why: 'the cluster has no Ready node', cures: ['add a node (kontiki member add)'] };
   const words = refusals.map(wordsOf);
   const all = refusals.length === 1 && refusals[0]?.count === machines && machines > 1;
   const reasons = refusals.map(({ count }, index) => `${all ? 'all' : count} ${words[index]?.why}`);
   const room =
     typeof preemption === 'object'
-      ? `; ${counted(preemption.victims, 'pod')} of lower priority ${preemption.victims === 1 ? 'goes' : 'go'} to make room`
+      ? `; ${counted(preemption.victims, 'pod')} of lower priority ${preemption.victims === 1 ? 'is' : 'are'} being preempted`
       : '';
-  const why = `${counted(machines, 'machine')} looked at: ${listed(reasons, 'and', 8)}${room}`;
+  const why = `${counted(machines, 'node')} checked: ${listed(reasons, 'and', 8)}${room}`;
   return { why, cures: [...new Set(words.flatMap(({ cure }) => cure || []))] };
 }
 
@@ -119,7 +115,7 @@ function wordsOf({ filter, reason, cause, count, short, taint, holders, devices 
   if (holders?.length) return holderWords(holders, count);
   if (cause) return causeWords(cause, count);
   const only = byFilter[filter];
-  return only ? plainWords(only, count) : { why: `${count === 1 ? 'refuses' : 'refuse'} it: ${reason}`, cure: '' };
+  return only ? plainWords(only, count) : { why: `${count === 1 ? 'rejects' : 'reject'} it: ${reason}`, cure: '' };
 }
 
 const plainWords = ([one, many, cure]: Plain, count: number): Words => ({ why: count === 1 ? one : many, cure });
@@ -129,16 +125,19 @@ function causeWords(cause: RefusalCause, count: number): Words {
   switch (cause.type) {
     case 'driver-missing': {
       const { driver } = cause;
-      return { why: `${count === 1 ? 'lacks' : 'lack'} the storage driver ${driver}`, cure: `install ${driver} on a machine` };
+      return { why: `${count === 1 ? 'lacks' : 'lack'} the CSI driver ${driver}`, cure: `install ${driver} on a node` };
     }
     case 'volume-lost': {
       const { volume, node, state } = cause;
-      return { why: `cannot reach its volume ${volume}, on the disk of ${node}, which is ${state}`, cure: `bring ${node} back` };
+      return {
+        why: `cannot reach its volume ${volume}, on the disk of ${node}, which is ${state}`,
+        cure: `bring ${node} back online`,
+      };
     }
     case 'volume-moving':
       return {
         why: `${waits} for its volume ${cause.volume}, which is moving to ${cause.to}`,
-        cure: 'wait until it has arrived there',
+        cure: 'wait for the move to finish',
       };
     case 'writer-silent':
     case 'copies-away':
@@ -146,14 +145,14 @@ function causeWords(cause: RefusalCause, count: number): Words {
     case 'claim':
     case 'device-claim': {
       const { name, is } = cause;
-      const what = cause.type === 'claim' ? 'claim' : 'ResourceClaim';
+      const what = cause.type === 'claim' ? 'PVC' : 'ResourceClaim';
       const { told, cure } = claimWords[is];
       return { why: `${waits} for its ${what} ${name}, which ${told}`, cure: cure(`the ${what} ${name}`) };
     }
     case 'device-class-missing':
       return {
-        why: `${waits} for the device class ${cause.name}, which does not exist`,
-        cure: `create the device class ${cause.name}`,
+        why: `${waits} for DeviceClass ${cause.name}, which does not exist`,
+        cure: `create DeviceClass ${cause.name}`,
       };
     case 'device-tainted': {
       const { device, claim } = cause;
@@ -173,11 +172,11 @@ function holderWords(holders: NonNullable<Refusal['holders']>, count: number): W
     switch (what) {
       case 'ingress':
         return {
-          who: `port ${port} for Ingresses and Gateways`,
-          cure: 'serve no Ingresses on that machine ("A controller of your own" in docs/user/ingress.md)',
+          who: `port ${port} in use for Ingresses and Gateways`,
+          cure: 'disable the built-in ingress controller on that node (see docs/user/ingress.md)',
         };
       case 'program':
-        return { who: `port ${port} in use by a program outside the cluster`, cure: `end the program that has port ${port}` };
+        return { who: `port ${port} in use by a process on the host`, cure: `stop the process that listens on port ${port}` };
       default:
         return {
           who: `port ${port} in use by ${name ? `${what} ${name}` : `another ${what}`}`,
@@ -185,30 +184,30 @@ function holderWords(holders: NonNullable<Refusal['holders']>, count: number): W
         };
     }
   });
-  const cures = [...new Set(told.map(({ cure }) => cure)), 'ask for another host port'];
+  const cures = [...new Set(told.map(({ cure }) => cure)), 'use another host port'];
   return { why: `${count === 1 ? 'has' : 'have'} ${listed(told.map(({ who }) => who))}`, cure: listed(cures, 'or') };
 }
 
 function shortWords({ resource, wanted, free, most }: NonNullable<Refusal['short']>, count: number): Words {
   if (resource === 'pods') {
     return {
-      why: count === 1 ? 'has its maximum number of pods' : 'have their maximum number of pods',
-      cure: 'move a pod off one of the full machines, or add a machine',
+      why: count === 1 ? 'has reached its pod limit' : 'have reached their pod limit',
+      cure: 'move a pod off one of the full nodes, or add a node',
     };
   }
   const needs = amountText(resource, wanted);
   const lack = `${count === 1 ? 'lacks' : 'lack'} ${resource}`;
   if (wanted > most) {
-    const largest = most === 0 ? 'none has any' : `the largest has ${amountText(resource, most)} in all`;
+    const largest = most === 0 ? 'none has any' : `the largest has ${amountText(resource, most)} allocatable`;
     return {
-      why: `${lack} (it needs ${needs}, ${largest})`,
-      cure: `ask for less ${resource}, or add a larger machine`,
+      why: `${lack} (it requests ${needs}, ${largest})`,
+      cure: `request less ${resource}, or add a larger node`,
     };
   }
   const freest = free === 0 ? 'none is free' : `at most ${amountText(resource, free)} is free`;
   return {
-    why: `${lack} (it needs ${needs}, ${freest})`,
-    cure: `free ${resource === 'cpu' ? needs : `${needs} of ${resource}`} on one machine`,
+    why: `${lack} (it requests ${needs}, ${freest})`,
+    cure: `free ${resource === 'cpu' ? needs : `${needs} of ${resource}`} on one node`,
   };
 }
 

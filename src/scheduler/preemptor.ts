@@ -70,7 +70,7 @@ export class Preemptor {
       recorder.record(victim, 'Normal', 'Preempted', `Preempted by pod ${preemptor.metadata.uid} on node ${node}`);
     } catch (error) {
       if (signal.aborted) return;
-      logger.warn({ pod: `${namespace}/${name}`, error }, 'a pod of lower priority could not be preempted');
+      logger.warn({ pod: `${namespace}/${name}`, error }, 'failed to preempt a lower-priority pod');
       const now = pods.get(namespace, name);
       if (now?.spec?.nodeName && now.metadata.uid === uid) cache.setPod(now);
       onRoom();
@@ -81,7 +81,7 @@ export class Preemptor {
     const { cache, binder, logger, signal, run } = this.#options;
     cache.withdraw(pod.metadata.uid ?? '');
     const work = binder.withdrawNomination(pod).catch((error) => {
-      if (!signal.aborted) logger.debug({ pod: pod.metadata.name, error }, 'the nominated node was not withdrawn');
+      if (!signal.aborted) logger.debug({ pod: pod.metadata.name, error }, 'failed to clear the nominated node');
     });
     run(work);
   }

@@ -74,13 +74,14 @@ export class Rebalancer {
     const { client, recorder, logger } = this.#options;
     try {
       await evictPod(client, pod, signal);
-      recorder.record(pod, 'Normal', 'Rebalanced', `Evicted to make use of node ${to}: ${why}`);
+      recorder.record(pod, 'Normal', 'Rebalanced', `Evicted to rebalance onto node ${to}: ${why}`);
       return true;
     } catch (error) {
       // A budget that allows no disruption now, or a pod that is gone: others are moved.
       const expected = isReason(error, 'TooManyRequests') || isReason(error, 'NotFound') || isReason(error, 'Conflict');
       const { namespace, name } = pod.metadata;
-      if (!signal.aborted) logger[expected ? 'debug' : 'warn']({ pod: `${namespace}/${name}`, error }, 'a pod was not moved');
+      if (!signal.aborted)
+        logger[expected ? 'debug' : 'warn']({ pod: `${namespace}/${name}`, error }, 'failed to evict a pod for rebalancing');
       return false;
     }
   }

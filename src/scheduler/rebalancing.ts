@@ -113,11 +113,11 @@ function tryMove({ needs, from }: Candidate, cluster: Snapshot, arrived: Readonl
   if (!to || !arrived.has(name)) return undefined;
   const siblings = cluster.placed.ownedBy(owner)?.get(name) ?? 0;
   if (before.siblings - siblings >= 2) {
-    const why = `node ${from.name} runs ${before.siblings} pods of its controller, node ${name} ${siblings}`;
+    const why = `node ${from.name} runs ${before.siblings} pods of the same controller, node ${name} runs ${siblings}`;
     return { pod, to: name, why };
   }
   if (before.load - loadOf(to) < loadGainMin || siblings >= before.siblings) return undefined;
   const percent = (load: number) => `${Math.round(100 * load)} %`;
-  const why = `pods ask for ${percent(before.load)} of node ${from.name}, and for ${percent(loadOf(to))} of node ${name}`;
+  const why = `pod requests are at ${percent(before.load)} on node ${from.name} and ${percent(loadOf(to))} on node ${name}`;
   return { pod, to: name, why };
 }

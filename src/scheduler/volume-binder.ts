@@ -97,7 +97,7 @@ export class VolumeBinder implements Storage {
       claims.map((claim) => offerFor(claim, this)),
       this,
     );
-    if (typeof provisions === 'string') throw new Error('binding volumes: another pod has taken the volume');
+    if (typeof provisions === 'string') throw new Error('binding volumes: the volume was claimed for another pod');
     const own = provisions.filter(({ claim, volume }) => !volume && this.#isLocal(claim)).map(({ claim }) => claim.metadata.name);
     const together = own.length > 1 ? own.join() : null;
     const taken = provisions.map(({ claim, volume }) => volume && takenFor(claim, volume));
@@ -143,11 +143,11 @@ export class VolumeBinder implements Storage {
     return new Promise<void>((resolve, reject) => {
       const look = () => {
         const claim = this.#claims.get(namespace, name);
-        if (claim?.metadata.uid !== uid) return reject(failed('no claim any more'));
+        if (claim?.metadata.uid !== uid) return reject(failed('the claim no longer exists'));
         if (isBound(claim)) {
           // Another pod of the claim may have taken a volume for it elsewhere at the same time.
           const bound = this.volume(claim.spec?.volumeName ?? '');
-          return bound && !isReachable(bound, node) ? reject(failed('a volume on another node')) : resolve();
+          return bound && !isReachable(bound, node) ? reject(failed('the bound volume is on another node')) : resolve();
         }
         const named = claim.metadata.annotations?.[selectedNode];
         if (!volume && wasNamed && named !== nodeName) {

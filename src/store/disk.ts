@@ -99,7 +99,7 @@ export class StoreDisk {
     if (state.format !== storageFormat) {
       throw new StoreError(
         'StorageFormat',
-        `the store's directory has format ${state.format}, this version knows ${storageFormat}`,
+        `the store directory has format ${state.format}, but this version supports ${storageFormat}`,
       );
     }
     const { generation, index, term, revision, hash, firstRequest } = state as DiskState;
@@ -112,7 +112,7 @@ export class StoreDisk {
     await this.#each(requestPrefix, (key, value) => {
       const first = Number.parseInt(key.slice(requestPrefix.length), 16);
       const group = unpackGroup(value);
-      if (!group) throw new StoreError('StorageFormat', `the store's directory holds unreadable requests at ${key}`);
+      if (!group) throw new StoreError('StorageFormat', `the store directory has unreadable request records at ${key}`);
       this.#groups.push({ first, next: first + group.length });
       requests.push(...group.slice(Math.max(0, firstRequest - first)));
     });

@@ -139,17 +139,17 @@ export async function readSnapshot(chunks: AsyncIterable<Uint8Array>, visitor: S
     for (;;) {
       if (rest.length < blockHeaderBytes) break;
       const length = rest.readUInt32BE(0);
-      if (length === 0 || length > payloadBytesMax) throw invalid('a block has an impossible length');
+      if (length === 0 || length > payloadBytesMax) throw invalid('invalid block length');
       if (rest.length < blockHeaderBytes + length) break;
       const payload = rest.subarray(blockHeaderBytes, blockHeaderBytes + length);
-      if (crc32(payload) !== rest.readUInt32BE(4)) throw invalid('a block has a wrong checksum');
+      if (crc32(payload) !== rest.readUInt32BE(4)) throw invalid('block checksum mismatch');
       // Many small items take longer than one large one, so other work gets its turn in between.
       while (parser.add(payload)) await new Promise<void>((resolve) => setImmediate(resolve));
       if (parser.records.length > 0) await visitor.onRecords(parser.records.splice(0));
       rest = rest.subarray(blockHeaderBytes + length);
     }
   }
-  if (rest.length > 0 || !parser.ended) throw invalid('it is cut off');
+  if (rest.length > 0 || !parser.ended) throw invalid('it is truncated');
 }
 
 class ItemParser {
@@ -181,7 +181,7 @@ class ItemParser {
       }
       const length = itemLength(bytes, at);
       if (length === undefined || at + length > bytes.length) break;
-      if (this.ended) throw invalid('something follows its end');
+      if (this.ended) throw invalid('trailing data after its end');
       this.#item(bytes, at, at + length);
       at += length;
     }
@@ -203,7 +203,7 @@ class ItemParser {
         break;
       case tag.request: {
         const request = unpackRequest(unpackItem(bytes, start, end));
-        if (!request) throw invalid('a request has a wrong shape');
+        if (!request) throw invalid('malformed request record');
         this.#requestCount++;
         this.#visitor.onRequest(request);
         break;
@@ -214,10 +214,10 @@ class ItemParser {
   }
 
   #header(content: unknown): void {
-    if (!Array.isArray(content) || content[0] !== snapshotFormat) throw invalid('its format is unknown');
+    if (!Array.isArray(content) || content[0] !== snapshotFormat) throw invalid('unknown format');
     const numbers = content.slice(1) as unknown[];
     if (numbers.length !== 3 || !numbers.every((value) => Number.isSafeInteger(value) && (value as number) >= 0)) {
-      throw invalid('its header has a wrong shape');
+      throw invalid('malformed header');
     }
     const [index, term, revision] = numbers as [number, number, number];
     this.#started = true;
@@ -238,9 +238,9 @@ class ItemParser {
 
   #end(item: Buffer): void {
     if (item.readUInt32BE(1) !== this.#recordCount || item.readUInt32BE(5) !== this.#requestCount) {
-      throw invalid('its counts are wrong');
+      throw invalid('item count mismatch');
     }
-    if (!this.#hash.digest().equals(item.subarray(9))) throw invalid('its checksum is wrong');
+    if (!this.#hash.digest().equals(item.subarray(9))) throw invalid('checksum mismatch');
     this.ended = true;
   }
 }
@@ -258,7 +258,7 @@ function itemLength(bytes: Buffer, at: number): number | undefined {
     if (bytes.length < at + 5) return undefined;
     length = 5 + bytes.readUInt32BE(at + 1);
   } else {
-    throw invalid('an item of unknown kind');
+    throw invalid('unknown item type');
   }
   if (length > itemBytesMax) throw invalid('an item is too long');
   return length;

@@ -33,7 +33,7 @@ export type { LogPosition, StoreOptions, StoreStats } from './store-options.ts';
 
 /** Peers may be this many hashes apart and still have one in common. */
 const hashesMax = 8;
-const damagedOnDisk = 'the state on disk does not have the hash that was written with it';
+const damagedOnDisk = 'the state on disk does not match its stored hash';
 
 export class Store implements StoreReader {
   readonly #options: StoreOptions;
@@ -195,7 +195,7 @@ export class Store implements StoreReader {
    */
   async restore(meta: LogPosition, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     this.#check();
-    assert(!this.#restoring, 'one restore at a time');
+    assert(!this.#restoring, 'another restore is in progress');
     this.#restoring = true;
     try {
       await this.#recorder?.beforeRestore();
@@ -313,7 +313,7 @@ export class Store implements StoreReader {
     await readSnapshot(chunks, {
       onHeader: (header: SnapshotHeader) => {
         if (header.index !== meta.index || header.term !== meta.term) {
-          throw new StoreError('SnapshotInvalid', `the snapshot is of index ${header.index}, announced was ${meta.index}`);
+          throw new StoreError('SnapshotInvalid', `the snapshot has index ${header.index}, expected ${meta.index}`);
         }
         applied = header;
       },

@@ -112,7 +112,7 @@ export class SupposedState implements ClusterStore {
 
   #elsewhere(revision: number): StoreError {
     const code = revision > this.revision ? 'FutureRevision' : 'Compacted';
-    return new StoreError(code, `this copy of the state is at revision ${this.revision}, not ${revision}`, {
+    return new StoreError(code, `this view of the state is at revision ${this.revision}, not ${revision}`, {
       revision,
       compactedRevision: this.#since,
       currentRevision: this.revision,

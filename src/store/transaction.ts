@@ -26,7 +26,7 @@ function invalid(reason: string): StoreError {
 
 function checkKey(key: unknown): asserts key is string {
   if (typeof key !== 'string' || key.length === 0 || key.length > keyLengthMax || !key.isWellFormed()) {
-    throw invalid(`a key must be well-formed text of 1 to ${keyLengthMax} characters`);
+    throw invalid(`a key must be a well-formed string of 1 to ${keyLengthMax} characters`);
   }
 }
 
@@ -35,12 +35,12 @@ const fewKeys = 8;
 
 function checkUnique(items: readonly { key: string }[], what: string): void {
   if (items.length > fewKeys) {
-    if (new Set(items.map(({ key }) => key)).size !== items.length) throw invalid(`${what} name a key twice`);
+    if (new Set(items.map(({ key }) => key)).size !== items.length) throw invalid(`${what} contain a duplicate key`);
     return;
   }
   for (let one = 1; one < items.length; one++) {
     for (let other = 0; other < one; other++) {
-      if (items[one]!.key === items[other]!.key) throw invalid(`${what} name a key twice`);
+      if (items[one]!.key === items[other]!.key) throw invalid(`${what} contain a duplicate key`);
     }
   }
 }
@@ -50,12 +50,12 @@ function check(transaction: Transaction): Transaction {
   if (typeof requestId !== 'string' || requestId.length === 0 || requestId.length > requestIdLengthMax) {
     throw invalid(`the request id must have 1 to ${requestIdLengthMax} characters`);
   }
-  if (!requestId.isWellFormed()) throw invalid('the request id is not well-formed text');
+  if (!requestId.isWellFormed()) throw invalid('the request id is not a well-formed string');
   if (operations.length > operationsMax) throw invalid(`more than ${operationsMax} operations`);
   if (conditions.length > operationsMax) throw invalid(`more than ${operationsMax} conditions`);
   for (const { key, modRevision } of conditions) {
     checkKey(key);
-    if (!Number.isSafeInteger(modRevision) || modRevision < 0) throw invalid(`the revision of ${key} is not a whole number`);
+    if (!Number.isSafeInteger(modRevision) || modRevision < 0) throw invalid(`the revision of ${key} is not an integer`);
   }
   for (const operation of operations) {
     checkKey(operation.key);

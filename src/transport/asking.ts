@@ -30,10 +30,10 @@ export async function askOver(
   signal: AbortSignal,
   logger: Logger,
 ): Promise<Uint8Array> {
-  if (request.length > askBytesMax) throw new TransportError('AskFailed', `a question of ${request.length} bytes is too long`);
+  if (request.length > askBytesMax) throw new TransportError('AskFailed', `a request of ${request.length} bytes is too large`);
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]);
   const duplex = toDuplex(await connection.newStream(askProtocol, { signal: bounded }));
-  duplex.on('error', (error) => logger.debug({ error: errorMessage(error) }, 'a question was cut'));
+  duplex.on('error', (error) => logger.debug({ error: errorMessage(error) }, 'the request was truncated'));
   try {
     duplex.write(encodeFrame(request));
     const reply = await readFrame(duplex, 1 + askBytesMax, bounded);
@@ -61,7 +61,7 @@ export class Answerer {
   async accept(stream: Stream, connection: Connection): Promise<void> {
     const from = connection.remotePeer.toString();
     const duplex = toDuplex(stream);
-    duplex.on('error', (error) => this.#logger.debug({ peer: from, error: errorMessage(error) }, 'an answer was cut'));
+    duplex.on('error', (error) => this.#logger.debug({ peer: from, error: errorMessage(error) }, 'the response was truncated'));
     const signal = AbortSignal.timeout(askTimeoutMs);
     this.#underWay++;
     try {
@@ -70,7 +70,7 @@ export class Answerer {
       duplex.end(encodeFrame(answer));
       duplex.resume();
     } catch (error) {
-      this.#logger.debug({ peer: from, error: errorMessage(error) }, 'a request of another machine could not be read');
+      this.#logger.debug({ peer: from, error: errorMessage(error) }, 'failed to read a request from a peer');
       duplex.destroy();
     } finally {
       this.#underWay--;
@@ -82,10 +82,10 @@ export class Answerer {
     if (!this.#handler || this.#underWay > asksMax) return failed;
     try {
       const answer = await abortable(this.#handler(from, request), signal);
-      if (answer.length > askBytesMax) throw new TransportError('AskFailed', `an answer of ${answer.length} bytes is too long`);
+      if (answer.length > askBytesMax) throw new TransportError('AskFailed', `a response of ${answer.length} bytes is too large`);
       return Buffer.concat([Uint8Array.of(outcome.answered), answer]);
     } catch (error) {
-      this.#logger.warn({ peer: from, error }, 'a request of another machine could not be answered');
+      this.#logger.warn({ peer: from, error }, 'failed to respond to a request from a peer');
       return failed;
     }
   }

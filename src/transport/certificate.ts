@@ -52,19 +52,19 @@ export async function peerOfCertificate(raw: Uint8Array): Promise<PeerId> {
   try {
     const certificate = new X509Certificate(raw);
     const now = new Date();
-    if (now < certificate.validFromDate || now > certificate.validToDate) throw new Error('it is not good at this time');
+    if (now < certificate.validFromDate || now > certificate.validToDate) throw new Error('it has expired or is not yet valid');
     if (certificate.issuer !== certificate.subject || !certificate.verify(certificate.publicKey))
-      throw new Error('it is not signed by its own key');
+      throw new Error('it is not self-signed');
     const [identity, signature] = proofIn(raw);
     // The key is taken as OpenSSL reads it, which has checked by it that the other side holds the key.
     const key = certificate.publicKey.export({ type: 'spki', format: 'der' });
-    if (!identity || !signature) throw new Error('it proves no identity');
+    if (!identity || !signature) throw new Error('it carries no peer identity');
     const publicKey = publicKeyFromProtobuf(identity.content);
     if (!(await publicKey.verify(signedWith(key), signature.content)))
-      throw new Error('the identity in it has not signed its key');
+      throw new Error('its key is not signed by its peer identity');
     return peerIdFromPublicKey(publicKey);
   } catch (error) {
-    throw new TransportError('BadCertificate', 'the certificate of the other side proves no identity', {}, error);
+    throw new TransportError('BadCertificate', 'the peer certificate does not prove a peer identity', {}, error);
   }
 }
 

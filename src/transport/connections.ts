@@ -140,12 +140,12 @@ export class Connections {
     const nowMs = this.#options.nowMs();
     for (const { connection, openedMs, asks } of [...this.#strangers.values()]) {
       if (asks > 0 || nowMs - openedMs <= strangerIdleMs) continue;
-      abortConnection(connection, new TransportError('NotMember', 'an idle stranger'));
+      abortConnection(connection, new TransportError('NotMember', 'idle connection from a non-member'));
     }
     for (const guest of [...this.#guests.values()]) {
       if (guest.connection.streams.length > 0) guest.usedMs = nowMs;
       if (nowMs - guest.usedMs <= guestIdleMs && nowMs - guest.openedMs <= guestMsMax) continue;
-      abortConnection(guest.connection, new TransportError('NotConnected', 'the time of a guest is over'));
+      abortConnection(guest.connection, new TransportError('NotConnected', 'the guest connection expired'));
     }
   }
 

@@ -117,5 +117,5 @@ export function toDuplex(stream: Stream): Duplex {
 }
 
 function reset(cause: unknown): TransportError {
-  return new TransportError('StreamReset', 'the stream was cut before its end', {}, cause);
+  return new TransportError('StreamReset', 'the stream was reset before its end', {}, cause);
 }

@@ -100,7 +100,7 @@ export class FrameWriter {
     if (!this.#awaitsSign) return;
     this.#silentTicks++;
     if (this.#silentTicks > silentTicksMax[patience]) {
-      this.close(new TransportError('Silent', 'the other side does not respond'));
+      this.close(new TransportError('Silent', 'the peer is not responding'));
     }
   }
 
@@ -113,7 +113,8 @@ export class FrameWriter {
     this.#silentTicks = 0;
     this.#awaitsSign = false;
     const first = event.data.subarray(0, 1)[0];
-    if (first === reply.refused) this.#end(new TransportError('NotMember', 'the other side does not know this peer as a member'));
+    if (first === reply.refused)
+      this.#end(new TransportError('NotMember', 'the peer does not recognize this node as a cluster member'));
     else this.#accepted.resolve();
   }
 

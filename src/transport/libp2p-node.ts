@@ -170,7 +170,7 @@ export function withOpenStreams(connection: Connection): Connection {
     stream.addEventListener('remoteCloseWrite', () => endStream(stream), { once: true });
     if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed') {
       endStream(stream);
-      throw new TransportError('StreamReset', 'the stream was over when it was opened');
+      throw new TransportError('StreamReset', 'the stream closed while it was being opened');
     }
     return stream;
   };
@@ -186,6 +186,6 @@ export function withOpenStreams(connection: Connection): Connection {
 /** Closes the stream gracefully, or aborts it when that fails. */
 function endStream(stream: Stream): void {
   stream.close().catch((error: unknown) => {
-    stream.abort(new TransportError('StreamReset', 'the stream could not be closed', {}, error));
+    stream.abort(new TransportError('StreamReset', 'failed to close a stream', {}, error));
   });
 }

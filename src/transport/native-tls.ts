@@ -94,7 +94,8 @@ async function secure(
   try {
     await abortable(secured(encrypted), signal);
     const remotePeer = await peerOfCertificate(encrypted.getPeerCertificate().raw);
-    if (expected && !expected.equals(remotePeer)) throw new UnexpectedPeerError(`${remotePeer} answers in place of ${expected}`);
+    if (expected && !expected.equals(remotePeer))
+      throw new UnexpectedPeerError(`reached peer ${remotePeer}, expected ${expected}`);
     const streamMuxer = muxers.get(encrypted.alpnProtocol || noMuxer);
     return {
       remotePeer,
@@ -110,7 +111,7 @@ async function secure(
 
 /** Takes the socket away from a connection. Data that the connection has already read is put back and comes first. */
 function takeSocket({ socket, readBuffer }: SocketConnection): Socket {
-  assert(socket, 'connections are over TCP');
+  assert(socket, 'only TCP connections are supported');
   socket.pause();
   socket.removeAllListeners('data');
   if (readBuffer.byteLength > 0) {
@@ -138,6 +139,6 @@ function secured(socket: TLSSocket): Promise<void> {
   return new Promise((resolve, reject) => {
     socket.once('secure', resolve);
     socket.on('error', reject);
-    socket.once('close', () => reject(new TransportError('StreamReset', 'the connection closed while it was encrypted')));
+    socket.once('close', () => reject(new TransportError('StreamReset', 'the connection closed during the TLS handshake')));
   });
 }

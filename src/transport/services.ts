@@ -46,7 +46,8 @@ export class Services {
     try {
       duplex.write(encodeFrame(Buffer.from(service)));
       const [code] = await readFrame(duplex, 1, bounded);
-      if (code === answer.refused) throw new TransportError('NotMember', 'the other side does not know this peer as a member');
+      if (code === answer.refused)
+        throw new TransportError('NotMember', 'the peer does not recognize this node as a cluster member');
       if (code !== answer.accepted) throw new TransportError('NoSuchService', `the peer has no service ${service}`, { service });
       return duplex;
     } catch (error) {
@@ -74,7 +75,7 @@ export class Services {
       duplex.resume();
     } catch (error) {
       // Whoever opens a stream may give up, and a lost connection cuts all its streams at once.
-      if (errorCode(error) !== 'StreamReset') this.#logger.warn({ peer: from, error }, 'a stream could not be accepted');
+      if (errorCode(error) !== 'StreamReset') this.#logger.warn({ peer: from, error }, 'failed to accept a stream');
       duplex.destroy();
     }
   }
@@ -88,7 +89,7 @@ export class Services {
     this.#streams.add(duplex);
     duplex.once('close', () => this.#streams.delete(duplex));
     // The connection may be lost before the stream's user listens for errors, which must not crash the process.
-    duplex.on('error', (error) => this.#logger.debug({ error: errorMessage(error) }, 'a stream was cut'));
+    duplex.on('error', (error) => this.#logger.debug({ error: errorMessage(error) }, 'a stream was reset'));
     return duplex;
   }
 }

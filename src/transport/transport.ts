@@ -99,7 +99,7 @@ export class Transport {
       clock,
       intervalMs: tickMs,
       run: () => this.#tick(),
-      onError: (error) => logger.error({ error }, 'a tick of the transport failed'),
+      onError: (error) => logger.error({ error }, 'transport tick failed'),
     });
   }
 
@@ -191,7 +191,7 @@ export class Transport {
 
   /** Drops all connections to a member and dials it again at once. Everything open on them is reset. */
   reconnect(peer: PeerId): void {
-    this.#connections.abortMember(peer, new TransportError('StreamReset', 'the connection is made anew'));
+    this.#connections.abortMember(peer, new TransportError('StreamReset', 'reconnecting to the peer'));
   }
 
   /** Members that were reached, but do not accept this peer as a member. */
@@ -206,7 +206,7 @@ export class Transport {
     for (const peer of this.#signs.keys()) this.#sign('along', peer);
     this.#started.services.pubsub.publish(topic, this.#envelopes.write(data)).catch((error: unknown) => {
       // Gossip may lose messages, so senders repeat what matters.
-      this.#logger.debug({ topic, error: errorMessage(error) }, 'a message could not be published');
+      this.#logger.debug({ topic, error: errorMessage(error) }, 'failed to publish a gossip message');
     });
   }
 
@@ -243,7 +243,7 @@ export class Transport {
   callGuest(peer: PeerId): void {
     if (this.#closed || this.#connections.guests.has(peer)) return;
     this.#guests.dial(peer, AbortSignal.timeout(dialTimeoutMs)).catch((error: unknown) => {
-      this.#logger.debug({ peer, error: errorMessage(error) }, 'a guest could not be reached');
+      this.#logger.debug({ peer, error: errorMessage(error) }, 'a guest peer is unreachable');
     });
   }
 
@@ -267,7 +267,7 @@ export class Transport {
       if (error instanceof TransportError && error.code === 'NotMember' && !this.#members.has(to)) this.dismiss(to);
       // The other end closes the connection at this moment.
       if (!(error instanceof Error) || error.name !== 'UnexpectedEOFError') throw error;
-      throw new TransportError('NotConnected', `the connection to peer ${to} ends`, { peer: to }, error);
+      throw new TransportError('NotConnected', `the connection to peer ${to} is closing`, { peer: to }, error);
     }
   }
 
@@ -289,7 +289,7 @@ export class Transport {
       return { from: connection.remotePeer.toString(), answer: await askOver(connection, request, bounded, this.#logger) };
     } finally {
       this.#connections.askEnded(connection);
-      abortConnection(connection, new TransportError('AskFailed', 'the request has ended'));
+      abortConnection(connection, new TransportError('AskFailed', 'the request has completed'));
     }
   }
 
@@ -373,7 +373,7 @@ export class Transport {
         try {
           this.#frameHandlers.get(purpose)?.(from, frame);
         } catch (error) {
-          this.#logger.error({ peer: from, purpose, error }, 'a frame could not be handled; its stream is reset');
+          this.#logger.error({ peer: from, purpose, error }, 'failed to handle a frame, resetting its stream');
           throw error;
         }
       },
@@ -406,7 +406,7 @@ export class Transport {
     try {
       return handler(envelope.from, envelope.data, by) ? TopicValidatorResult.Accept : TopicValidatorResult.Ignore;
     } catch (error) {
-      this.#logger.error({ peer: envelope.from, topic, error }, 'a gossip message could not be handled');
+      this.#logger.error({ peer: envelope.from, topic, error }, 'failed to handle a gossip message');
       return TopicValidatorResult.Ignore;
     }
   }

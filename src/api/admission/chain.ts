@@ -24,7 +24,7 @@ export class AdmissionChain {
   async mutate(request: AdmissionRequest, context: AdmissionContext, settle: (object: KubeObject) => void): Promise<KubeObject> {
     let changed = await this.#change(request, context);
     if (request.again) changed = (await this.#change(request, context)) || changed;
-    assert(request.object, 'admission took the object away');
+    assert(request.object, 'admission returned no object');
     // Fields that a webhook adds to a custom resource are pruned by its schema, like those from a caller.
     const [error] = (request.again && request.target.resolved.version.decode?.(request.object).errors) || [];
     if (error) throw internalError(error);

@@ -57,7 +57,7 @@ function admitNodeWrite(request: AdmissionRequest, context: AdmissionContext): v
   }
   if (operation === 'CONNECT' && kind.plural === 'nodes') {
     if (movesTo(node, written as ProxyOptions, context)) return;
-    throw refuse('can only read volumes of other machines that move to it');
+    throw refuse('can only read volumes of other nodes while they are moving to it');
   }
   if (kind.plural === 'persistentvolumes') {
     const volume = written as PersistentVolume;

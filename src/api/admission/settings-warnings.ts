@@ -30,11 +30,11 @@ export const settingsWarnings: AdmissionPlugin = {
     const pool = new AddressPool(next.loadBalancer?.addresses);
     const nodes = store.list('/registry/core/nodes/').records.map((record) => objectOf(record) as Node);
     const [lent, ...more] = nodes.flatMap((node) =>
-      addressesOfNode(node).flatMap((ip) => (pool.has(ip) ? [`${ip} is the address of ${node.metadata.name}`] : [])),
+      addressesOfNode(node).flatMap((ip) => (pool.has(ip) ? [`${ip} is the IP address of node ${node.metadata.name}`] : [])),
     );
     if (lent === undefined) return;
-    const others = more.length > 0 ? `, and ${more.length} more are those of machines` : '';
-    const cure = 'a service with such an address fails with that machine; name addresses that nobody has';
+    const others = more.length > 0 ? `, and ${more.length} more are node IP addresses` : '';
+    const cure = 'a Service with such an IP address is unreachable when that node is down; use unassigned IP addresses';
     warn(request, `spec.loadBalancer.addresses: ${lent}${others}: ${cure}`);
   },
 };

@@ -22,15 +22,15 @@ export const isMirrored = (volume: KubeObject | undefined): boolean =>
 /** Why the machine may not write this; undefined: it may. `after` is missing when it deletes the volume. */
 export function refusalOf(machine: string, before: PersistentVolume, after: PersistentVolume | undefined): string | undefined {
   const copies = copiesOf(before);
-  if (!copies) return 'cannot begin to mirror a volume';
+  if (!copies) return 'cannot enable replication for a volume';
   const answers = localVolumeOf(before)?.node === machine;
-  if (!answers && !holdersOf(copies).includes(machine)) return 'has no copy of this volume';
+  if (!answers && !holdersOf(copies).includes(machine)) return 'has no replica of this volume';
   if (!answers && !(after && sameJson(withoutCopies(after), withoutCopies(before)))) {
-    return 'can only change the record of the copies, as another machine answers for this volume';
+    return 'can only update the replica record, because another node is responsible for this volume';
   }
   const next = after && readable(after);
   if (!after || sameJson(next, copies)) return undefined;
-  return next && isOwnChange(machine, copies, next) ? undefined : 'can only change the copies as they are its own';
+  return next && isOwnChange(machine, copies, next) ? undefined : 'can only make replica changes that concern itself';
 }
 
 /** What a status update can change, but for the record. */

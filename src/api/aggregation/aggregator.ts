@@ -96,7 +96,7 @@ export class Aggregator {
     });
     const answer = JSON.parse(body.toString('utf8')) as { message?: string };
     if (code === 200) return answer;
-    throw serviceUnavailable(answer.message ?? `the server of ${group} answered with code ${code}`);
+    throw serviceUnavailable(answer.message ?? `the extension API server of ${group} responded with status ${code}`);
   }
 
   /** All groups and versions, local and remote, by priority. */
@@ -144,7 +144,7 @@ export class Aggregator {
           end();
         } catch (error) {
           // A policy or webhook may have refused, for example. The other services are checked all the same.
-          logger.warn({ error }, 'some API services could not be checked, trying again');
+          logger.warn({ error }, 'failed to check some APIServices, retrying');
           soon = true;
         }
         await delay(clock, roundMsMin, signal);
@@ -168,7 +168,7 @@ export class Aggregator {
     const { clock } = this.#options;
     const { group, version } = service.spec;
     const found: Availability = this.#servedHere(group, version)
-      ? { status: 'True', reason: 'Local', message: 'this server serves the group and version itself' }
+      ? { status: 'True', reason: 'Local', message: 'this group and version is served by the built-in API server' }
       : await availabilityOf(service, { ...this.#options, signal });
     if (!this.#news.isNews(service, found)) return found.status === 'True';
     const before = service.status?.conditions?.find(({ type }) => type === 'Available');

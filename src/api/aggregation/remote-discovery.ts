@@ -80,7 +80,10 @@ export class RemoteDiscovery {
         return isObject(document) ? [document] : [];
       } catch (error) {
         const { name } = service.metadata;
-        this.#surroundings.logger.debug({ error, apiService: name }, 'an extension server did not send its OpenAPI document');
+        this.#surroundings.logger.debug(
+          { error, apiService: name },
+          'failed to fetch the OpenAPI document of an extension API server',
+        );
         return [];
       }
     });
@@ -116,7 +119,7 @@ export class RemoteDiscovery {
       const resources = aggregatedForm(listed, { group, version });
       this.#known.set(name, { uid, askedMs: clock.monotonicMs(), fresh: true, resources, openApi });
     } catch (error) {
-      logger.debug({ error, apiService: name }, 'an extension API server did not say what it serves');
+      logger.debug({ error, apiService: name }, 'discovery failed for an extension API server');
       const { resources = [], openApi } = before ?? {};
       this.#known.set(name, { uid, askedMs: clock.monotonicMs(), fresh: false, resources, openApi });
     }
@@ -132,7 +135,7 @@ export class RemoteDiscovery {
       bytesMax: answerBytesMax,
       signal: AbortSignal.timeout(askMs),
     });
-    if (code !== 200) throw new RangeError(`${path} was answered with ${code}`);
+    if (code !== 200) throw new RangeError(`${path} returned status ${code}`);
     return JSON.parse(body.toString('utf8'));
   }
 }

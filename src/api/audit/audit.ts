@@ -171,7 +171,7 @@ export class RequestAudit {
   }
 
   #outcome(code: number | undefined): object {
-    if (code === undefined) return { message: 'the client has gone' };
+    if (code === undefined) return { message: 'the client disconnected' };
     const { status, reason, message, details } = this.#failure ?? {};
     // Notes may repeat parts of the body.
     const said = this.#isConfidential() ? {} : { ...(message && { message }), ...(details && { details }) };

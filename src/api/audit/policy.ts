@@ -103,8 +103,8 @@ export function parsePolicy(value: unknown): { policy: AuditPolicy; problems: st
   unknownFields(fields, ['apiVersion', 'kind', 'metadata', 'rules', 'omitStages', 'omitManagedFields'], '', warnings);
   const omitStages = stageList(fields.omitStages, 'omitStages', problems);
   const rules = Array.isArray(fields.rules) ? fields.rules : [];
-  if (rules.length === 0) problems.push('rules must name at least one rule');
-  if (rules.length > rulesMax) problems.push(`rules must be at most ${rulesMax}`);
+  if (rules.length === 0) problems.push('rules must contain at least one rule');
+  if (rules.length > rulesMax) problems.push(`rules must have at most ${rulesMax} items`);
   const parsed = rules.slice(0, rulesMax).map((rule, index) => parseRule(rule, `rules[${index}]`, problems, warnings));
   const common = flag(fields.omitManagedFields, 'omitManagedFields', problems) ?? false;
   return {
@@ -133,7 +133,7 @@ function parseRule(value: unknown, at: string, problems: string[], warnings: str
     const where = `${at}.resources[${index}]`;
     const { group = '', resources: of, resourceNames, ...others } = isObject(entry) ? entry : {};
     unknownFields(others, [], `${where}.`, warnings);
-    if (typeof group !== 'string') problems.push(`${where}.group must be text`);
+    if (typeof group !== 'string') problems.push(`${where}.group must be a string`);
     const one = {
       group: String(group),
       resources: texts(of, `${where}.resources`, problems),
@@ -151,7 +151,7 @@ function parseRule(value: unknown, at: string, problems: string[], warnings: str
   }
   const namespaces = names('namespaces');
   if (nonResourceURLs.length > 0 && (resources.length > 0 || namespaces.length > 0)) {
-    problems.push(`${at} cannot name both resources and nonResourceURLs`);
+    problems.push(`${at} cannot specify both resources and nonResourceURLs`);
   }
   return {
     level: level ?? ('None' as const),
@@ -168,21 +168,21 @@ function parseRule(value: unknown, at: string, problems: string[], warnings: str
 
 function flag(value: unknown, at: string, problems: string[]): boolean | undefined {
   if (value === undefined || value === null || typeof value === 'boolean') return value ?? undefined;
-  problems.push(`${at} must be true or false; it is ${JSON.stringify(value)}`);
+  problems.push(`${at} must be true or false; got ${JSON.stringify(value)}`);
   return undefined;
 }
 
 function texts(value: unknown, at: string, problems: string[]): string[] {
   if (value === undefined || value === null) return [];
   if (Array.isArray(value) && value.every((entry) => typeof entry === 'string')) return value;
-  problems.push(`${at} must be a list of texts`);
+  problems.push(`${at} must be a list of strings`);
   return [];
 }
 
 function stageList(value: unknown, at: string, problems: string[]): AuditStage[] {
   return texts(value, at, problems).filter((stage): stage is AuditStage => {
     const known = (stages as readonly string[]).includes(stage);
-    if (!known) problems.push(`${at} must be of ${stages.join(', ')}`);
+    if (!known) problems.push(`${at} must contain only ${stages.join(', ')}`);
     return known;
   });
 }

@@ -82,7 +82,7 @@ export class FollowedAnswers {
 
   #close(key: string, question: Question): void {
     if (this.#open.get(key) === question) this.#open.delete(key);
-    question.end.abort(new Error('nobody asks any more'));
+    question.end.abort(new Error('no clients are left'));
   }
 
   /** Ends only by an error, or by the question's signal. */
@@ -92,7 +92,7 @@ export class FollowedAnswers {
     let changed = new AbortController();
     const watch = store.watch('/registry/', store.revision, {
       onEvents: (events) => events.some(matters) && changed.abort(),
-      onEnd: () => end.abort(serviceUnavailable('this machine has got a new copy of the state: ask again')),
+      onEnd: () => end.abort(serviceUnavailable('this node has loaded a new snapshot of the cluster state: retry the request')),
     });
     try {
       for (;;) {

@@ -34,10 +34,10 @@ export interface UsageSources {
 export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSources) {
   return async (user: User, query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer> => {
     const kind = query.get('of') as UsageKind;
-    if (!usageKinds.includes(kind)) throw badRequest(`of=${kind ?? ''} is unknown: ask for ${usageKinds.join(', ')}`);
+    if (!usageKinds.includes(kind)) throw badRequest(`unknown value of=${kind ?? ''}: use ${usageKinds.join(', ')}`);
     const name = query.get('name') || undefined;
     const namespace = kind === 'nodes' ? undefined : query.get('namespace') || undefined;
-    if (name && kind !== 'nodes' && !namespace) throw badRequest('an object of a namespace needs namespace=');
+    if (name && kind !== 'nodes' && !namespace) throw badRequest('a namespaced object requires namespace=');
     const sinceSeconds = amount(query, 'sinceSeconds', daySeconds, sinceSecondsMax);
     const most = amount(query, 'points', name ? points.one : points.each, points.max);
     const attributes = { user, verb: name ? 'get' : 'list', group: '', resource: resources[kind] };
@@ -83,6 +83,6 @@ function amount(query: URLSearchParams, name: string, usual: number, most: numbe
   if (text === null) return usual;
   const value = Number(text);
   if (!Number.isInteger(value) || value < 1 || value > most)
-    throw badRequest(`${name}=${text} is no whole number from 1 to ${most}`);
+    throw badRequest(`${name}=${text} is not an integer from 1 to ${most}`);
   return value;
 }

@@ -83,7 +83,7 @@ export class DefinedKinds {
     try {
       return customKinds(definition, this.#conversion);
     } catch (error) {
-      this.#logger.error({ error, definition: definition.metadata.name }, 'a definition cannot be served');
+      this.#logger.error({ error, definition: definition.metadata.name }, 'failed to serve a CRD');
       return [];
     }
   }

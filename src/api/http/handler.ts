@@ -257,7 +257,7 @@ export class RequestHandler {
       const elsewhere = route.resolved ? undefined : aggregator.forwarding(exchange.path, searchOf(exchange.request), user);
       // Proxied requests and deletecollection are not one write, so they cannot be retried safely.
       const once = !elsewhere && route.subresource !== 'proxy' && verb !== 'deletecollection';
-      if (exchange.relayed && exchange.relayed.attempt > 1 && !once) throw unknownFate('it cannot be asked for again');
+      if (exchange.relayed && exchange.relayed.attempt > 1 && !once) throw unknownFate('it cannot be retried safely');
       if (elsewhere) {
         // Nobody here knows when another server's watch has sent its first objects.
         if (long) leave?.();
@@ -332,7 +332,7 @@ export class RequestHandler {
     try {
       await sendStatus(exchange, status);
     } catch (cause) {
-      this.#options.logger.debug({ error: cause, path: exchange.path }, 'an error could not be reported to the client');
+      this.#options.logger.debug({ error: cause, path: exchange.path }, 'failed to send an error response to the client');
       exchange.destroy();
     }
   }

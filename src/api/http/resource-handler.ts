@@ -288,7 +288,7 @@ export class ResourceHandler {
       }
       exchange.end();
     } catch (error) {
-      this.#logger.debug({ error, pod: target.name }, 'a log ended early');
+      this.#logger.debug({ error, pod: target.name }, 'a log stream ended early');
       exchange.destroy();
     }
   }

@@ -110,7 +110,7 @@ export class Listeners {
    * connections there: their clients find another machine now.
    */
   async serveAt(address: string): Promise<() => void> {
-    if (!this.#main) throw new Error('this server does not listen yet');
+    if (!this.#main) throw new Error('this server is not listening yet');
     const { server, host } = this.#main;
     const { port } = server.address() as AddressInfo;
     const isServed = host === '::' || host === address || (host === '0.0.0.0' && isIPv4(address));
@@ -150,7 +150,7 @@ export class Listeners {
       // Connections through other machines may be half open. Their watches would outlive the client, and gather events for it.
       session.socket.allowHalfOpen = false;
       session.on('close', () => this.#sessions.delete(session));
-      session.on('error', (error) => this.#logger.debug({ error }, 'a connection broke'));
+      session.on('error', (error) => this.#logger.debug({ error }, 'client connection error'));
       // The session's handshake has ended too late. Otherwise requests would come until all connections are broken.
       if (this.#closing) session.close();
       else endWhenIdle(session, this.#clock);
@@ -180,7 +180,7 @@ export class Listeners {
     const key = names.join();
     const known = this.#forClients.get(key);
     if (known) return known;
-    if (!this.#certificateFor) throw new Error('this server has no certificates for other machines');
+    if (!this.#certificateFor) throw new Error('this server has no certificates for other nodes');
     const made = this.#certificateFor(names).then((tls) => {
       const server = this.#secureServer(tls);
       // The client's address is what the machine says: the connection itself comes from there.
@@ -326,7 +326,7 @@ export class Listeners {
       this.#service.upgrade({ request, socket, head }, authenticate(request, socket));
     });
     events.on('clientError', (error: Error, socket: Duplex) => {
-      this.#logger.debug({ error }, 'a connection did not send HTTP');
+      this.#logger.debug({ error }, 'a connection sent invalid HTTP');
       socket.destroy();
     });
     events.on('connection', (socket: Socket) => {

@@ -48,8 +48,8 @@ export async function handleUpgrade(
   const { request, socket, head } = upgrade;
   const { handler, agents, logger, closing } = options;
   const gone = new AbortController();
-  socket.on('close', () => gone.abort(new Error('the client has gone')));
-  socket.on('error', (error) => logger.debug({ error }, 'a stream connection broke'));
+  socket.on('close', () => gone.abort(new Error('the client disconnected')));
+  socket.on('error', (error) => logger.debug({ error }, 'stream connection error'));
   const signal = AbortSignal.any([gone.signal, closing]);
   const line = requestLine(request);
   const audit = handler.audit(line, request);

@@ -122,9 +122,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     for (const bytes of writes) exchange.writeAtOnce(bytes);
     if (behind || exchange.pendingBytes <= pendingBytesMax + initialBytes) return;
     behind = true;
-    exchange.writeAtOnce(
-      errorLine(expired('the watch has ended (its client does not read as fast as objects change): list again')),
-    );
+    exchange.writeAtOnce(errorLine(expired('the watch was closed (the client is too slow to keep up with changes): list again')));
     finish();
   };
   const flushInTurn = () => {

@@ -44,13 +44,13 @@ export class SignIn {
       return sendJson(exchange, 200, { code });
     }
     if (method === 'DELETE' && path === '/ui/session') return this.#signOut(exchange, user);
-    throw failure(405, 'MethodNotAllowed', `${path} does not take ${method}`);
+    throw failure(405, 'MethodNotAllowed', `${path} does not support ${method}`);
   }
 
   /** Opens a session for a code or a token. StatusError. */
   async begin(exchange: Exchange): Promise<void> {
     // Otherwise a foreign page could sign a browser in as somebody else.
-    if (!isFromPage(exchange.request)) throw badRequest('only the web page signs in here');
+    if (!isFromPage(exchange.request)) throw badRequest('this sign-in endpoint is only for the dashboard');
     const { signal } = exchange;
     const { code, token } = credentials(await readBody(exchange));
     await this.#slowDown(signal);
@@ -112,7 +112,7 @@ export class SignIn {
     const [first = Number.NEGATIVE_INFINITY] = this.#failedMs;
     const waitMs = first + failureMs - this.#clock.monotonicMs();
     if (this.#failedMs.length < failuresMax || waitMs <= 0) return;
-    if (this.#waiting >= waitingMax) throw failure(429, 'TooManyRequests', 'too many sign-ins fail: try again in a second');
+    if (this.#waiting >= waitingMax) throw failure(429, 'TooManyRequests', 'too many failed sign-ins: try again in a second');
     this.#waiting++;
     try {
       await delay(this.#clock, waitMs, signal);
@@ -123,7 +123,11 @@ export class SignIn {
 }
 
 function codeRefused(): StatusError {
-  return failure(401, 'Unauthorized', 'this link was used already, or is older than 15 minutes: get a new one with "kontiki ui"');
+  return failure(
+    401,
+    'Unauthorized',
+    'this link was already used or has expired (after 15 minutes): get a new one with "kontiki ui"',
+  );
 }
 
 function credentials(body: Buffer): { code: string; token?: undefined } | { token: string; code?: undefined } {

@@ -29,9 +29,9 @@ export async function beforeDeletion(
     const earlier =
       moment &&
       `. An earlier one was deleted at ${new Date(moment.atMs).toISOString()}; to restore that: --at ${moment.revision}`;
-    throw failure(409, 'Conflict', `${title} exists, so say as of when, for example --at 1h${earlier ?? ''}`);
+    throw failure(409, 'Conflict', `${title} still exists: specify a point in time, for example --at 1h${earlier ?? ''}`);
   }
   if (moment) return moment;
-  const where = namespace ? ` in the namespace ${namespace}` : '';
+  const where = namespace ? ` in namespace ${namespace}` : '';
   throw failure(404, 'NotFound', `the history has no deletion of ${title}${where}`);
 }

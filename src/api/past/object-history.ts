@@ -22,9 +22,9 @@ export interface NamedObject {
 /** `of` is a kind by any of kubectl's names, and the object's own name: `deploy/web`. StatusError 400 or 404. */
 export function namedObject(table: KindTable, of: string, namespace: string): NamedObject {
   const [, word = '', name = ''] = /^([^/]+)\/([^/]+)$/.exec(of) ?? [];
-  if (name === '') throw badRequest(`${JSON.stringify(of)} names no object; write for example deploy/web`);
+  if (name === '') throw badRequest(`${JSON.stringify(of)} does not name an object: use TYPE/NAME, for example deploy/web`);
   const resolved = kindNamed(table, word.toLowerCase());
-  if (!resolved) throw failure(404, 'NotFound', `the server has no kind ${JSON.stringify(word)}`);
+  if (!resolved) throw failure(404, 'NotFound', `unknown resource type ${JSON.stringify(word)}`);
   const { kind } = resolved;
   const title = `${kind.plural}${kind.group ? `.${kind.group}` : ''}/${name}`;
   return { resolved, name, namespace: kind.namespaced ? namespace || 'default' : undefined, title };
@@ -74,10 +74,10 @@ export async function objectHistory(
     if (first) changes.push(first);
   }
   if (!isKnown) {
-    const where = namespace ? ` in the namespace ${namespace}` : '';
+    const where = namespace ? ` in namespace ${namespace}` : '';
     const [part] = missing;
-    const gap = part ? `; a part of it is missing, from ${part.from} ${part.to ? `to ${part.to}` : 'until now'}` : '';
-    throw failure(404, 'NotFound', `the history knows no ${title}${where}${gap}`);
+    const gap = part ? `; the history has a gap from ${part.from} ${part.to ? `to ${part.to}` : 'until now'}` : '';
+    throw failure(404, 'NotFound', `no history found for ${title}${where}${gap}`);
   }
   return { object: title, ...(namespace && { namespace }), changes, more, ...(missing.length > 0 && { missing }) };
 }

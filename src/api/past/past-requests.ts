@@ -68,9 +68,7 @@ export class PastRequests {
       return Promise.reject(failure(400, 'BadRequest', `${pastRoot} must be followed by a revision`));
     }
     if (this.#waiting >= waitingMax) {
-      return Promise.reject(
-        failure(429, 'TooManyRequests', 'too many former states are asked for at once', { retryAfterSeconds: 5 }),
-      );
+      return Promise.reject(failure(429, 'TooManyRequests', 'too many concurrent point-in-time reads', { retryAfterSeconds: 5 }));
     }
     this.#waiting++;
     // One after the other, since each takes a processor and much memory.
@@ -112,12 +110,12 @@ const presentOnly = /\/(log|exec|attach|portforward|proxy)(\/|$)/;
 /** Why the past cannot answer; undefined when it can. */
 function refusal({ method, path, query }: Exchange): StatusError | undefined {
   const refuse = (why: string) => failure(405, 'MethodNotAllowed', why);
-  if (path.startsWith('/apis/metrics.k8s.io/v1')) return refuse('this is a former state of the cluster: it has no metrics');
+  if (path.startsWith('/apis/metrics.k8s.io/v1')) return refuse('this is a point-in-time view of the cluster: it has no metrics');
   if (/^\/api\/v1\//.test(path) && presentOnly.test(path)) {
-    return refuse('this is a former state of the cluster: its containers cannot be reached, nor their logs');
+    return refuse('this is a point-in-time view of the cluster: containers and their logs are not available');
   }
   if (method === 'GET' || method === 'HEAD' || query.get('dryRun') === 'All' || reviews.test(path)) return undefined;
-  return refuse('this is a former state of the cluster: it can only be read. To bring objects back: kontiki restore');
+  return refuse('this is a point-in-time view of the cluster: it is read-only. To restore objects, run kontiki restore');
 }
 
 /** Errors of the history are about what the caller asked for. */

@@ -35,7 +35,7 @@ export function objectIn(query: URLSearchParams, user: User, { table, authorizer
 export async function momentIn(query: URLSearchParams, { source }: PastContext): Promise<Moment> {
   const [revision, atMs] = [query.get('revision'), query.get('at')];
   const number = Number(revision ?? atMs ?? Number.NaN);
-  if (!Number.isSafeInteger(number) || number < 0) throw badRequest('a revision is needed, or a time in milliseconds: at');
+  if (!Number.isSafeInteger(number) || number < 0) throw badRequest('a revision, or a time in milliseconds (at), is required');
   if (revision === null) return source.momentAt(number);
   return { revision: number, atMs: await source.timeOf(number) };
 }

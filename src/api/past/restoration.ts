@@ -87,7 +87,7 @@ export async function planRestoration(
     const key = keyOf(kind, former.metadata.namespace, former.metadata.name);
     if (index > 0 && makesItself(former)) continue;
     if (leftOut.has(key)) {
-      notes.push(`${named(kind, former).title} is left out`);
+      notes.push(`${named(kind, former).title} is skipped`);
       continue;
     }
     const record = present.get(key);
@@ -95,7 +95,7 @@ export async function planRestoration(
     if (record && data?.state === 'trashed') {
       const { name } = former.metadata;
       const fix = 'stop its pods, delete it, and restore again with the same --at';
-      notes.push(`PVC ${name} exists with another volume, so its former data stays in the trash of ${data.node}: ${fix}`);
+      notes.push(`PVC ${name} is now bound to another volume, so its old data stays in the trash of ${data.node}: ${fix}`);
       remarks.withoutData.push(name);
       continue;
     }
@@ -114,7 +114,7 @@ export async function planRestoration(
 function keyAmong(wanted: readonly Found[], { resolved: { kind }, namespace, name, title }: NamedObject): string {
   const key = keyOf(kind, namespace, name);
   if (wanted.some((one) => keyOf(one.kind, one.object.metadata.namespace, one.object.metadata.name) === key)) return key;
-  throw badRequest(`${title} cannot be left out: it is not among what goes with the object`);
+  throw badRequest(`${title} cannot be skipped: it is not part of this restore`);
 }
 
 function objectsIn(
@@ -130,7 +130,7 @@ function objectsIn(
   return kinds.flatMap((kind) => {
     const { records } = store.list(prefixOf(kind, namespace));
     if (records.length > 0 && !mayRead(kind)) {
-      notes.push(`${kind.plural} are left out: you may not read them`);
+      notes.push(`${kind.plural} are skipped: you are not allowed to read them`);
       return [];
     }
     return records.map((record) => ({ kind, object: objectOf(record) }));
@@ -184,7 +184,7 @@ function creation(found: Found, present: StoreReader, data: FormerData | undefin
   if (data?.state === 'trashed') {
     const { volume, node, deletedAt } = data;
     const { name: volumeName } = volume.metadata;
-    remarks.notes.push(`PVC ${name} gets its data back from the trash of ${node}, as it was when deleted (${deletedAt})`);
+    remarks.notes.push(`the data of PVC ${name} is restored from the trash of ${node}, as it was when deleted (${deletedAt})`);
     const claim = asNew(object) as Claim;
     const title = `persistentvolumes/${volumeName}`;
     return [
@@ -195,7 +195,7 @@ function creation(found: Found, present: StoreReader, data: FormerData | undefin
   const volume = volumeOf(object, present);
   if (volume) return [...freed(volume), create(asNew(object, true))];
   if (data || (object as Claim).spec?.volumeName) {
-    remarks.notes.push(`the volume of claim ${name} ${lossText(object, data, present)}: it gets a new, empty one`);
+    remarks.notes.push(`the volume of PVC ${name} ${lossText(object, data, present)}: it gets a new, empty one`);
     remarks.withoutData.push(name);
   }
   return [create(asNew(object))];
@@ -207,7 +207,7 @@ function lossText(claim: Claim, data: FormerData | undefined, present: StoreRead
   if (data)
     return 'is gone, but its file was kept outside the trash (see LeftBehind in kontiki volume list, and kontiki volume import)';
   const other = present.get(volumeKey(claim));
-  return other && !objectOf(other).metadata.deletionTimestamp ? 'has another claim now' : 'is gone';
+  return other && !objectOf(other).metadata.deletionTimestamp ? 'is now bound to another PVC' : 'is gone';
 }
 
 const volumeKey = (claim: Claim) => `/registry/core/persistentvolumes/${claim.spec?.volumeName}`;
@@ -244,7 +244,7 @@ function update({ kind, object }: Found, present: KubeObject, notes: string[]): 
   const next = asBefore(object, present);
   if (changes.length === 0) return [];
   if (!next) {
-    notes.push(`${named(kind, object).title} stays as it is: objects of its kind cannot be changed back`);
+    notes.push(`${named(kind, object).title} is left unchanged: objects of this kind cannot be reverted`);
     return [];
   }
   return [{ verb: 'update', ...named(kind, object), object: next, present, changes }];

@@ -92,7 +92,7 @@ export class Restorations {
     const wait = delay(clock, answerMs, AbortSignal.any([signal, end.signal]));
     await Promise.race([wait, running?.over ?? wait]).finally(() => end.abort());
     const run = running?.run ?? this.#stored(id);
-    if (run?.user !== user.name) throw failure(404, 'NotFound', 'there is no such restoration');
+    if (run?.user !== user.name) throw failure(404, 'NotFound', 'restore not found');
     return this.#shown(run);
   };
 
@@ -122,13 +122,15 @@ export class Restorations {
   async #begin(id: string, exchange: Exchange, user: User): Promise<Running> {
     const { planning, clock, store } = this.#options;
     if (this.#running.size >= runningMax)
-      throw failure(429, 'TooManyRequests', `${runningMax} restorations are under way on this machine`, { retryAfterSeconds: 5 });
+      throw failure(429, 'TooManyRequests', `${runningMax} restores are already in progress on this node`, {
+        retryAfterSeconds: 5,
+      });
     const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(lastsMsMax)]);
     const plan = await planning(user, exchange.query, signal);
     const first = await plan();
     const agreed = exchange.query.get('plan');
     if (agreed !== null && agreed !== first.plan)
-      throw failure(409, 'Conflict', 'something has changed since. Look again what would be written now');
+      throw failure(409, 'Conflict', 'objects have changed since the restore was planned: review the new plan and retry');
     // Unlike other clashes, nothing would refuse this one later: the PVC would just be empty.
     const unavailable = first.clashes?.find(({ reason }) => reason === 'volume');
     if (unavailable) throw failure(409, 'Conflict', clashText(unavailable));
@@ -183,7 +185,7 @@ export class Restorations {
       if (failed && failed.left.length > 0) run.left = failed.left.slice(0, leftNamedMax);
     } catch (error) {
       run.state = 'interrupted';
-      logger.warn({ error: errorMessage(error), object: run.object, written: run.written }, 'a restoration was interrupted');
+      logger.warn({ error: errorMessage(error), object: run.object, written: run.written }, 'a restore was interrupted');
     }
     end.abort();
     await told;
@@ -204,7 +206,7 @@ export class Restorations {
   async #write(run: Stored, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     await store.write({ conditions: [], operations: [put(run)] }, signal).catch((error: unknown) => {
-      if (run.state !== 'running') logger.warn({ error, object: run.object }, 'the end of a restoration was not recorded');
+      if (run.state !== 'running') logger.warn({ error, object: run.object }, 'failed to record the result of a restore');
     });
   }
 

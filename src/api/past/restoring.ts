@@ -191,9 +191,9 @@ class Restoring {
       if (volume && isMade(volume)) return;
       // The PV controller deletes a volume that has failed.
       if (!volume || volume.status?.phase === 'Failed')
-        throw refusal(volume?.status?.message ?? 'its node could not take the data out of the trash');
+        throw refusal(volume?.status?.message ?? 'its node failed to restore the data from the trash');
     }
-    throw refusal('its node has not taken the data out of the trash in time');
+    throw refusal('timed out waiting for its node to restore the data from the trash');
   }
 
   async #send(step: RestoreStep, object: KubeObject, dryRun: boolean): Promise<KubeObject> {

@@ -86,7 +86,7 @@ export class BundledWatches {
         for (const event of events) if (event.record.key === key) for (const { sink } of bundles) tell(sink, event);
       },
       onEnd: (reason) => {
-        for (const bundle of bundles) this.#end(bundle, expired(`the watch has ended (${reason}): list again`));
+        for (const bundle of bundles) this.#end(bundle, expired(`the watch was closed (${reason}): list again`));
       },
     });
     const followed = { key, watch, bundles };

@@ -289,7 +289,7 @@ export function tooLarge(wanted: number, current: number): StatusError {
 /** The error contains a token that continues at the same place in the present state. */
 function expiredToken(startAfter: string): StatusError {
   const { status } = expired(
-    'The continue token is too old to go on with the same state. Start again without it, or use the token in this answer for the rest of the list as it is now.',
+    'The continue token is too old for a consistent list. Start a new list without it, or use the token in this response to get the rest of the list from the current state.',
   );
   const metadata = { continue: encodeContinue({ revision: undefined, startAfter }) };
   return new StatusError({ ...status, metadata: metadata as unknown as Record<string, never> });

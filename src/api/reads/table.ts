@@ -19,8 +19,8 @@ export function columnDefinitions(kind: KindDefinition): object[] {
 
 const scaleColumns = [
   nameColumn,
-  integerColumn<Scale>('Desired', ({ spec }) => spec?.replicas ?? 0, 'How many instances are wanted.'),
-  integerColumn<Scale>('Available', ({ status }) => status?.replicas ?? 0, 'How many instances there are.'),
+  integerColumn<Scale>('Desired', ({ spec }) => spec?.replicas ?? 0, 'The desired number of replicas.'),
+  integerColumn<Scale>('Available', ({ status }) => status?.replicas ?? 0, 'The current number of replicas.'),
   ageColumn,
 ] as KindDefinition['columns'];
 

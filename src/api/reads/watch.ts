@@ -21,7 +21,7 @@ import { WatchTimers, type WatchTiming } from './watch-timers.ts';
  */
 const waitingRecordsMax = 50_000;
 /** Shared, because a thousand watches may end at once and creating their stacks would take most of that time. */
-const stopped = new Error('the watch is over');
+const stopped = new Error('the watch is closed');
 
 export interface WatchContext extends ReadContext {
   table: KindTable;
@@ -141,7 +141,7 @@ class WatchSession {
       if (this.#stopped) return;
       const watch = this.#open(after, {
         onEvents: (events) => this.#onEvents(events),
-        onEnd: (reason) => this.#end(expired(`the watch has ended (${reason}): list again`)),
+        onEnd: (reason) => this.#end(expired(`the watch was closed (${reason}): list again`)),
       });
       if (this.#stopped) watch.cancel();
       else {
@@ -260,7 +260,7 @@ class WatchSession {
     }
     this.#waiting += records.length;
     if (this.#waiting > waitingRecordsMax) {
-      this.#end(expired('the changes come faster than they can be told: list again'));
+      this.#end(expired('changes arrive faster than they can be sent: list again'));
       return;
     }
     const run = async () => {

@@ -50,7 +50,7 @@ export class BodyRoom {
         reject(error);
       };
       const onError = (error: Error) => settle(() => broken(error));
-      const onClose = () => onError(new Error('the connection broke'));
+      const onClose = () => onError(new Error('the connection was lost'));
       if (message.readableEnded) return onEnd();
       message.on('data', onData);
       message.once('end', onEnd);

@@ -124,7 +124,7 @@ class Relaying {
     this.#underWay++;
     if (isTrue(exchange.query.get('watch')) || isTrue(exchange.query.get('follow'))) this.#lasting.add(exchange);
     try {
-      if (this.#underWay > relayedMax) throw serviceUnavailable(`more than ${relayedMax} requests are under way on this machine`);
+      if (this.#underWay > relayedMax) throw serviceUnavailable(`more than ${relayedMax} requests are in flight on this node`);
       const headers = headersFor(request, await authenticate(exchange.signal));
       if (onlyReads(exchange)) await this.#pass(exchange, response, headers);
       else await this.#write(exchange, response, headers);
@@ -178,7 +178,7 @@ class Relaying {
       const answer = await this.#ask(exchange, { host: 'kontiki' }, { to, whole: true, fresh: attempt > 1 });
       answer.resume();
       const revision = answer.headers[revisionHeader];
-      if (revision === undefined) throw serviceUnavailable('the machine that serves this one does not tell its revision');
+      if (revision === undefined) throw serviceUnavailable('the upstream control-plane node did not report its revision');
       this.#seen = { revision: Number(revision), atMs: nowMs };
     });
     return exchange.signal.aborted ? undefined : this.#seen?.revision;
@@ -200,7 +200,7 @@ class Relaying {
         return await run(attempt);
       } catch (error) {
         if (exchange.signal.aborted) return;
-        this.#logger.debug({ error: errorMessage(error), path: exchange.path, attempt }, 'a request was not answered');
+        this.#logger.debug({ error: errorMessage(error), path: exchange.path, attempt }, 'failed to relay a request');
         // Remember this error: even if the next attempt is not sent at all, this one may have taken effect.
         if (error instanceof StatusError) lost = error;
         else if (!onlyReads(exchange)) throw lost ?? error;
@@ -223,7 +223,7 @@ class Relaying {
     const way = socket ? { createConnection: () => socket } : { agent: this.#connections };
     return await new Promise((resolve, reject) => {
       const outgoing = http.request({ ...way, ...to, headers });
-      const onAbort = () => outgoing.destroy(new Error('the client has gone'));
+      const onAbort = () => outgoing.destroy(new Error('the client disconnected'));
       signal.addEventListener('abort', onAbort, { once: true });
       outgoing.once('close', () => signal.removeEventListener('abort', onAbort));
       let sent = false;
@@ -245,7 +245,7 @@ class Relaying {
     try {
       await sendStatus(exchange, asStatus(error));
     } catch (cause) {
-      this.#logger.debug({ error: cause, path: exchange.path }, 'an error could not be reported to the client');
+      this.#logger.debug({ error: cause, path: exchange.path }, 'failed to send an error response to the client');
       exchange.destroy();
     }
   }

@@ -45,7 +45,7 @@ export class SharedConnection {
         resolve(Object.defineProperty(answer, 'complete', { get: isWhole }));
       });
       stream.on('error', reject);
-      stream.once('close', () => reject(new Error('the connection broke')));
+      stream.once('close', () => reject(new Error('the connection was lost')));
     });
   }
 
@@ -85,7 +85,7 @@ export class SharedConnection {
         session.setLocalWindowSize(allBytesMax);
         return session;
       }
-      if (++this.#refusals === 1) throw new Error('the connection broke');
+      if (++this.#refusals === 1) throw new Error('the connection was lost');
       this.#refusedUntilMs = this.#clock.monotonicMs() + refusedMs;
       return undefined;
     } catch (error) {

@@ -21,7 +21,7 @@ const aheadBytesMax = 256 * 1024;
 type Http2Parts = { stream?: { session?: (Http2Session & { socket: Socket }) | undefined; writableLength: number } };
 
 /** The abort reason of all finished requests. One shared error, since creating one with a stack takes time and tells nothing. */
-const gone = new Error('the client has gone');
+const gone = new Error('the client disconnected');
 
 /** The parsed first line of a request. */
 export interface RequestLine {
@@ -82,8 +82,8 @@ export class Exchange implements RequestLine {
     this.path = pathOf(request);
     response.on('close', () => this.#finish(gone));
     // A broken connection is handled on 'close', but without this listener the error would be uncaught.
-    response.on('error', () => this.#finish(new Error('the connection broke')));
-    request.on('error', () => this.#finish(new Error('the connection broke')));
+    response.on('error', () => this.#finish(new Error('the connection was lost')));
+    request.on('error', () => this.#finish(new Error('the connection was lost')));
   }
 
   /** Parsed on demand: with a thousand requests in one packet, each should take little time before its turn. */

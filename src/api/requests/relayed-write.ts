@@ -28,12 +28,14 @@ export function relayedWrite({ headers }: IncomingMessage): RelayedWrite | undef
   const value = headers[relayedWriteHeader];
   if (value === undefined) return undefined;
   const [, id, attempt, since] = /^([0-9a-f-]{1,64}) ([1-9][0-9]?) ([0-9]{1,15})$/.exec(String(value)) ?? [];
-  if (id === undefined) throw badRequest(`${relayedWriteHeader} makes no sense`);
+  if (id === undefined) throw badRequest(`invalid ${relayedWriteHeader} header`);
   return { id, attempt: Number(attempt), since: Number(since) };
 }
 
 export const unknownFate = (why: string): StatusError =>
-  serviceUnavailable(`the machine that was to answer was lost; the request may still have taken effect: ${why}`);
+  serviceUnavailable(
+    `the node that was handling the request became unreachable; the request may still have taken effect: ${why}`,
+  );
 
 /**
  * The transaction ids of a relayed write. Each is used only after the one before it has failed, so at most one succeeds. A machine that

@@ -42,7 +42,7 @@ export async function openAgentDownload(target: AgentTarget): Promise<IncomingMe
   const answer = await ask(target, 'GET', { connection: 'close' });
   if ('stream' in answer) {
     answer.stream.destroy();
-    throw serviceUnavailable('the node answered a request for bytes with another protocol');
+    throw serviceUnavailable('the node upgraded the connection to an unexpected protocol');
   }
   const { response } = answer;
   if (response.statusCode !== 200) throw await statusErrorOf(response);
@@ -67,7 +67,7 @@ async function ask(target: AgentTarget, method: string, headers: Record<string, 
   } catch (error) {
     connection.destroy();
     if (signal.aborted || error instanceof StatusError) throw error;
-    throw serviceUnavailable(`node ${nodeName} cannot be reached: ${(error as Error).message}`);
+    throw serviceUnavailable(`node ${nodeName} is unreachable: ${(error as Error).message}`);
   }
 }
 
@@ -103,7 +103,7 @@ async function statusErrorOf(response: IncomingMessage): Promise<StatusError> {
   const status = parseStatus(text);
   if (status?.status === 'Failure') return new StatusError(status);
   const code = response.statusCode ?? 500;
-  return failure(code >= 400 ? code : 502, 'InternalError', `the node answered ${code}: ${text.slice(0, 1024)}`);
+  return failure(code >= 400 ? code : 502, 'InternalError', `the node responded with ${code}: ${text.slice(0, 1024)}`);
 }
 
 export function parseStatus(text: string): Status | undefined {

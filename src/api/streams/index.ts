@@ -88,7 +88,7 @@ async function openSession(upgrade: Upgrade, kind: 'exec' | 'attach'): Promise<v
   } catch (error) {
     agent.destroy();
     if (error instanceof StatusError) throw error;
-    logger.debug({ error, pod: pod.metadata.name }, 'a client left before its session began');
+    logger.debug({ error, pod: pod.metadata.name }, 'the client disconnected before its session started');
     upgrade.socket.destroy();
     return;
   }

@@ -45,7 +45,7 @@ export async function servePortForward(socket: Duplex, context: ForwardContext):
   try {
     await connection.run();
   } catch (error) {
-    if (!signal.aborted) logger.debug({ error, pod: context.pod.metadata.name }, 'a port-forward connection broke');
+    if (!signal.aborted) logger.debug({ error, pod: context.pod.metadata.name }, 'port-forward connection error');
   } finally {
     signal.removeEventListener('abort', onAbort);
     over.abort(new Error('the client has closed the port-forward'));

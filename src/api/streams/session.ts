@@ -68,7 +68,7 @@ export async function runSession(
   try {
     status = await forwardOutput(client, agent, options);
   } catch (error) {
-    if (!gone && !signal.aborted) logger.warn({ error }, 'the stream from the node broke');
+    if (!gone && !signal.aborted) logger.warn({ error }, 'the stream from the node failed');
   }
   agent.destroy();
   if (!gone) await client.finish(status ?? internalError('the connection to the node was lost').status);

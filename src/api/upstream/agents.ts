@@ -27,10 +27,12 @@ export async function askAgent(upstreams: Upstreams, asked: AgentQuestion): Prom
     signal: AbortSignal.timeout(timeoutMs),
   };
   const answer = await upstreams.ask(server, request).catch((error: unknown) => {
-    throw serviceUnavailable(`the agent of node ${nodeName} does not answer: ${errorMessage(error)}`);
+    throw serviceUnavailable(`the agent of node ${nodeName} is not responding: ${errorMessage(error)}`);
   });
   const text = answer.body.toString('utf8');
   if (answer.code === 200) return JSON.parse(text);
   const status = parseStatus(text);
-  throw status ? new StatusError(status) : serviceUnavailable(`the agent of node ${nodeName} answered with code ${answer.code}`);
+  throw status
+    ? new StatusError(status)
+    : serviceUnavailable(`the agent of node ${nodeName} responded with status ${answer.code}`);
 }

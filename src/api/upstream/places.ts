@@ -52,7 +52,9 @@ export function podOfService({ store, random }: Surroundings, service: ServiceAd
     place.type === 'pod' ? (runningPlace(store, place) ?? []) : [],
   );
   if (pods.length > 0) return anyOf(pods, random);
-  throw serviceUnavailable(`no endpoints available for service "${service.name}": the proxy leads only to pods of its namespace`);
+  throw serviceUnavailable(
+    `no endpoints available for service "${service.name}": the proxy forwards only to pods in its namespace`,
+  );
 }
 
 /** The place on the machine that the pod itself names. */

@@ -120,7 +120,7 @@ export class Upstreams {
     let size = 0;
     for await (const chunk of response as AsyncIterable<Buffer>) {
       size += chunk.length;
-      if (size > asked.bytesMax) throw new RangeError(`the answer is longer than ${asked.bytesMax} bytes`);
+      if (size > asked.bytesMax) throw new RangeError(`the response exceeds ${asked.bytesMax} bytes`);
       chunks.push(chunk);
     }
     return { code: response.statusCode ?? 0, body: Buffer.concat(chunks, size) };
@@ -164,7 +164,7 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
 /** Connects to the place. Rejects after 10 s. */
 async function dial(place: Place, { agents, clock, closing }: UpstreamOptions): Promise<Duplex> {
   const late = new AbortController();
-  const timer = clock.setTimer(dialMs, () => late.abort(new Error(`no connection within ${dialMs / 1000} s`)));
+  const timer = clock.setTimer(dialMs, () => late.abort(new Error(`connection timed out after ${dialMs / 1000} s`)));
   const signal = AbortSignal.any([closing, late.signal]);
   try {
     if (place.type === 'address') return await connected(place, signal);

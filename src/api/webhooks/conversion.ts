@@ -34,7 +34,7 @@ export function createConversion({ client, random }: { client: Pick<HookClient, 
     const version = hook.reviewVersions.find((name) => spokenVersions.includes(name));
     if (!version) {
       const wanted = spokenVersions.join(', ');
-      throw failed(`conversionReviewVersions of ${hook.crdName} has none of the versions that are known (${wanted})`);
+      throw failed(`conversionReviewVersions of ${hook.crdName} includes no supported version (${wanted})`);
     }
     const uid = newUid(random);
     const request = { uid, desiredAPIVersion: apiVersion, objects: sent };
@@ -101,7 +101,7 @@ function check(original: KubeObject, converted: unknown, { index, apiVersion }: 
     const member: unknown = object.metadata[field];
     if (member == null) continue;
     const texts = isObject(member) && Object.values(member).every((value) => typeof value === 'string');
-    if (!texts) throw refused(`${at}: metadata.${field} is not a map of texts`);
+    if (!texts) throw refused(`${at}: metadata.${field} is not a map of strings`);
   }
 }
 

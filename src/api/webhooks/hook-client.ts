@@ -103,7 +103,9 @@ function shownUrl(url: URL, { service }: ClientConfig): string {
 /** The text that Kubernetes' client has for an unsuccessful answer. */
 function refusalText({ code, body }: { code: number; body: Buffer }): string {
   if (code === 404) return 'the server could not find the requested resource';
-  const text = JSON.stringify(body.subarray(0, shownBytesMax).toString('utf8').trim() || `the answer had the code ${code}`);
+  const text = JSON.stringify(
+    body.subarray(0, shownBytesMax).toString('utf8').trim() || `the webhook responded with status ${code}`,
+  );
   return `an error on the server (${text}) has prevented the request from succeeding`;
 }
 
@@ -111,6 +113,6 @@ function decode(body: Buffer): unknown {
   try {
     return readJson(body.toString('utf8'));
   } catch (error) {
-    throw new ApiError('HookFailed', `the answer could not be decoded as JSON: ${errorMessage(error)}`, {}, error);
+    throw new ApiError('HookFailed', `failed to decode the response as JSON: ${errorMessage(error)}`, {}, error);
   }
 }

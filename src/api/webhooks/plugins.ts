@@ -119,7 +119,7 @@ async function applyAnswer(
 ): Promise<boolean> {
   const { kind } = request.target.resolved;
   const refuse = (why: string) => internalError(`admission webhook ${JSON.stringify(webhook.name)} ${why}`);
-  if (patchType !== 'JSONPatch') throw refuse(`answered with an unsupported patch type ${JSON.stringify(patchType)}`);
+  if (patchType !== 'JSONPatch') throw refuse(`returned an unsupported patch type ${JSON.stringify(patchType)}`);
   if (!request.object || !shown) throw refuse('attempted to modify the object, which is not supported for this operation');
   const own = hasOwnForm(request);
   const resolved = { kind, version };

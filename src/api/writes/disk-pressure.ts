@@ -30,5 +30,5 @@ export function checkDiskPressure(
   const { kind } = target.resolved;
   if (next.object.metadata.deletionTimestamp || kind.group === 'coordination.k8s.io') return;
   if (before !== undefined && (target.subresource === 'status' || next.bytes <= before + growthAllowedBytes)) return;
-  throw failure(507, 'ServiceUnavailable', `${refusal}: nothing new is stored until there is room; deleting works`);
+  throw failure(507, 'ServiceUnavailable', `${refusal}: new data is rejected until disk space is freed; deletes still work`);
 }

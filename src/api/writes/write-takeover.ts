@@ -38,12 +38,12 @@ export function checkFence(result: TransactionResult): void {
   if (result.ok) return;
   checkForgotten(result.failed.key);
   if (!result.failed.key.startsWith(fencePrefix)) return;
-  throw serviceUnavailable('another machine has taken this request over');
+  throw serviceUnavailable('another node has taken over this request');
 }
 
 function checkForgotten(failedKey: string): void {
   if (failedKey !== forgottenRequestKey) return;
-  throw serviceUnavailable('the request may have taken effect: too much was written since to tell');
+  throw serviceUnavailable('the request may have taken effect: too many writes have happened since to determine its outcome');
 }
 
 /** What the transaction at that revision did to the target, or to the object with a generated name. */
@@ -77,4 +77,4 @@ function eventsAt(store: ClusterStore, prefix: string, revision: number): readon
   return found;
 }
 
-const forgotten = () => serviceUnavailable('the request has taken effect, but what it did is remembered no more');
+const forgotten = () => serviceUnavailable('the request has taken effect, but its result is no longer available');

@@ -92,7 +92,7 @@ export class AcmeClient {
     for (const url of body.authorizations) await this.#prove(url, signal);
     await this.#finalize(location, body.finalize, { csr: encode(csr) }, signal);
     const done = await this.#until<Order>(location, ({ status }) => status === 'valid', signal);
-    if (!done.certificate) throw refused('the order has no certificate');
+    if (!done.certificate) throw refused('the ACME order has no certificate URL');
     const { text } = await this.#post(done.certificate, undefined, signal);
     return text;
   }
@@ -116,7 +116,7 @@ export class AcmeClient {
     // Companies and homes have authorities of their own.
     trustSystemAuthorities();
     const response = await fetch(this.#options.directory, { signal: bounded(signal) });
-    if (!response.ok) throw refused(`its directory answers with status ${response.status}`);
+    if (!response.ok) throw refused(`the ACME directory returned status ${response.status}`);
     this.#directory = (await response.json()) as Directory;
     if (this.#account) return this.#directory;
     const account = (await this.#existing(this.#directory, signal)) ?? (await this.#create(this.#directory, signal));
@@ -141,7 +141,7 @@ export class AcmeClient {
     const binding = await this.#options.binding(signal);
     if (!binding && meta?.externalAccountRequired) {
       throw refused(
-        `it requires an external account binding: name a Secret with yours in the annotation ${bindingAnnotation} of the class`,
+        `the CA requires external account binding (EAB): reference a Secret with your credentials in the annotation ${bindingAnnotation} of the class`,
       );
     }
     const account = {
@@ -156,7 +156,7 @@ export class AcmeClient {
     const { body } = await this.#post<Authorization>(url, undefined, signal);
     if (body.status === 'valid') return;
     const challenge = body.challenges.find(({ type }) => type === 'http-01');
-    if (!challenge) throw refused(`it offers no HTTP challenge for ${body.identifier.value}`);
+    if (!challenge) throw refused(`the CA offers no HTTP-01 challenge for ${body.identifier.value}`);
     await this.#post(challenge.url, {}, signal);
     await this.#until<Authorization>(url, ({ status }) => status === 'valid', signal);
   }
@@ -167,12 +167,12 @@ export class AcmeClient {
       if (isDone(body)) return body;
       if (body.status === 'invalid') {
         const { challenges = [], identifier } = body as unknown as Partial<Authorization>;
-        const why = challenges.find(({ error }) => error)?.error?.detail ?? 'it gives no reason';
+        const why = challenges.find(({ error }) => error)?.error?.detail ?? 'no reason given';
         throw refused(`${identifier?.value ?? 'the order'} was not validated: ${why}`);
       }
       await delay(this.#options.clock, lookMs, signal);
     }
-    throw refused('it did not finish in time');
+    throw refused('timed out waiting for the CA');
   }
 
   /** A request without a payload reads. A nonce that was too old is replaced, and so is an account that the authority has forgotten. */
@@ -190,7 +190,7 @@ export class AcmeClient {
       });
       this.#nonce = response.headers.get('replay-nonce') ?? undefined;
       const text = await response.text();
-      if (text.length > answerBytesMax) throw refused('its answer is too long');
+      if (text.length > answerBytesMax) throw refused('the response is too large');
       const isJson = /json/.test(response.headers.get('content-type') ?? '');
       const body = isJson ? JSON.parse(text) : undefined;
       if (response.ok) return { location: response.headers.get('location') ?? url, body: body as T, text };
@@ -234,7 +234,7 @@ export class AcmeClient {
 const bounded = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(requestPatienceMs)]);
 
 const refused = (why: string, type = '') =>
-  new ControllerError('AcmeRefused', `The certificate authority issued no certificate: ${why}`, { type });
+  new ControllerError('AcmeRefused', `Failed to obtain a certificate from the ACME CA: ${why}`, { type });
 
 const isRefusal = (error: unknown, type: string) =>
   error instanceof ControllerError && String(error.fields.type).endsWith(`:${type}`);

@@ -61,7 +61,7 @@ export function acmeController(context: ControllerContext): Controller {
         one.owner,
         'Normal',
         'CertificateIssued',
-        `The Secret ${name} has a new certificate for ${one.hosts.join(', ')}`,
+        `Stored a new certificate for ${one.hosts.join(', ')} in Secret ${name}`,
       );
       queue.addAfter(key, secretLookMs);
     } catch (error) {

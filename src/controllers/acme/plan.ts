@@ -42,9 +42,5 @@ export function bindingIn(name: string, secret: Secret | undefined): AccountBind
   const [keyId, hmacKey] = [text('key-id'), Buffer.from(text('hmac-key'), 'base64url')];
   if (keyId && hmacKey.length > 0) return { keyId, hmacKey };
   const why = secret ? 'lacks key-id or hmac-key' : 'does not exist';
-  throw new ControllerError(
-    'AcmeRefused',
-    `The external account binding is not possible: the Secret kube-system/${name} ${why}`,
-    {},
-  );
+  throw new ControllerError('AcmeRefused', `Cannot use external account binding: Secret kube-system/${name} ${why}`, {});
 }

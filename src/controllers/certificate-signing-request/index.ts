@@ -51,7 +51,7 @@ export function certificateSigningRequestController(context: ControllerContext):
       if (permission && (await isAllowed(spec, permission, signal))) await approve(request, signal);
       return;
     }
-    const refusal = asked ? refusalOf(spec, asked, certificates.reservedNames) : 'the request cannot be read';
+    const refusal = asked ? refusalOf(spec, asked, certificates.reservedNames) : 'the certificate request cannot be parsed';
     if (refusal !== undefined || !asked) {
       await update(request, 'status', [failed(refusal ?? '')], {}, signal);
       return;

@@ -116,7 +116,7 @@ export class DriverServices {
     request: RequestOf<Name>,
   ): Promise<AnswerOf<Name>> {
     const busy = this.#busy.get(driver) ?? 0;
-    if (busy >= callsMax) throw new GrpcError('Unavailable', `${busy} calls to the driver are under way`);
+    if (busy >= callsMax) throw new GrpcError('Unavailable', `too many in-flight calls to the CSI driver (${busy})`);
     this.#busy.set(driver, busy + 1);
     try {
       return await this.#ask(driver, node, name, request, callMs);

@@ -67,12 +67,12 @@ export class SideCarFinder {
       const isIts = ({ object }: Found) => serves(podSpecOf(object), signs);
       const own = found.filter(isIts);
       const [first] = own;
-      if (first && own.every(isIdle)) throw new Error(`${sideCar} does this, and ${nameOf(first)} is scaled to 0`);
+      if (first && own.every(isIdle)) throw new Error(`${sideCar} is responsible for this, but ${nameOf(first)} is scaled to 0`);
       if (first) return true;
       const doubtful = maybe.find(isIts) ?? found.find(({ object }) => this.#isBeside(object, driver));
       if (doubtful) {
         const cure = `if not, annotate the CSIDriver ${driver} with ${sideCarsAnnotation}=none`;
-        throw new Error(`${nameOf(doubtful)} may contain ${sideCar}, so the cluster leaves this work to it; ${cure}`);
+        throw new Error(`${nameOf(doubtful)} may contain ${sideCar}, so the built-in controller does not act; ${cure}`);
       }
     }
     return this.#isHeld(leaseOf(driver, sideCar));

@@ -118,7 +118,9 @@ export function customResourceDefinitionController(context: ControllerContext): 
       const errors = await destroy(`${batch.length} ${resource.resource}`, { reason, logger: context.logger }, () =>
         writeAll(batch, (object) => drop(resource, object, signal)),
       );
-      throwIfFailed(errors, `removing the objects of ${definition.metadata.name} failed`, { name: definition.metadata.name });
+      throwIfFailed(errors, `failed to delete the custom resources of ${definition.metadata.name}`, {
+        name: definition.metadata.name,
+      });
     }
     return items.length === 0 ? 0 : (await client.list(resource, { signal })).items.length;
   }

@@ -51,7 +51,7 @@ export function decisionRecordsController(context: ControllerContext): Controlle
       const probe = await askForProbe(client, pod, decision.container, signal);
       record(r.pods, pod, probe ? { ...decision, probe } : decision);
     } catch (error) {
-      logger.debug({ error, pod: pod.metadata.name }, 'it is not known which probe failed');
+      logger.debug({ error, pod: pod.metadata.name }, 'failed to determine which probe failed');
       record(r.pods, pod, decision);
     } finally {
       asked -= 1;

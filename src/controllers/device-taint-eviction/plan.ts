@@ -44,6 +44,6 @@ export function evictionCondition({ spec }: DeviceTaintRule, podCount: number) {
     type: 'EvictionInProgress',
     status: isEnding ? 'True' : 'False',
     reason: isEnding ? 'PodsPendingEviction' : 'NoPodsPendingEviction',
-    message: isEnding ? `${podCount} pods must go` : 'no pod must go',
+    message: isEnding ? `${podCount} pods are pending eviction` : 'no pods are pending eviction',
   };
 }

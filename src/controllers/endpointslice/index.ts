@@ -108,8 +108,14 @@ export function endpointSliceController(context: ControllerContext): Controller 
     const before = told.get(key) ?? {};
     for (const [family, why] of Object.entries(hints)) {
       if (before[family] === why) continue;
-      if (why) recorder.record(service, 'Warning', 'TopologyAwareHintsDisabled', `No hints for zones: ${why} (${family})`);
-      else recorder.record(service, 'Normal', 'TopologyAwareHintsEnabled', `Endpoints have hints for zones (${family})`);
+      if (why)
+        recorder.record(
+          service,
+          'Warning',
+          'TopologyAwareHintsDisabled',
+          `Topology aware hints are disabled: ${why} (${family})`,
+        );
+      else recorder.record(service, 'Normal', 'TopologyAwareHintsEnabled', `Topology aware hints are enabled (${family})`);
     }
     if (Object.keys(hints).length > 0) told.set(key, hints);
     else told.delete(key);

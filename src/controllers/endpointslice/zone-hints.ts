@@ -31,21 +31,21 @@ export function weightOf({ metadata: { labels = {} }, status }: Node): { zone: s
 
 export function zoneShares(nodes: readonly Node[]): ZoneShares {
   const weights = nodes.map(weightOf).filter((weight) => weight !== undefined);
-  if (weights.some(({ zone, cpuMilli }) => !zone || !cpuMilli)) return 'a ready node has no zone or no allocatable processors';
+  if (weights.some(({ zone, cpuMilli }) => !zone || !cpuMilli)) return 'a ready node has no zone label or no allocatable CPU';
   const total = weights.reduce((sum, { cpuMilli }) => sum + cpuMilli, 0);
   const byZone = new Map<string, number>();
   for (const { zone, cpuMilli } of weights) byZone.set(zone, (byZone.get(zone) ?? 0) + cpuMilli / total);
-  return byZone.size < 2 ? 'the ready nodes are not in several zones' : byZone;
+  return byZone.size < 2 ? 'the ready nodes do not span multiple zones' : byZone;
 }
 
 /** The zone whose clients each endpoint is for, or why none is for any. `zones`: where the ready endpoints are. */
 export function giveToZones(zones: readonly (string | undefined)[], shares: ZoneShares): readonly string[] | string {
   if (typeof shares === 'string') return shares;
   const count = zones.length;
-  const few = `${count} ready endpoints are too few for ${shares.size} zones of their sizes`;
+  const few = `${count} ready endpoints are too few to distribute proportionally over ${shares.size} zones`;
   if (count < shares.size) return few;
   const given = zones.filter((zone) => zone !== undefined);
-  if (given.length < count) return 'an endpoint is on a node without a zone';
+  if (given.length < count) return 'an endpoint is on a node without a zone label';
   const least = new Map([...shares].map(([zone, share]) => [zone, Math.ceil((share * count) / (1 + overload))]));
   if ([...least.values()].reduce((sum, each) => sum + each, 0) > count) return few;
 

@@ -35,7 +35,7 @@ export function followImageController(context: ControllerContext): Controller {
     const intervalMs = workload && !workload.metadata.deletionTimestamp ? intervalOf(workload) : undefined;
     if (!workload || !intervalMs || !options.movedTags) {
       lookedMs.delete(key);
-      if (workload && intervalMs === 0) tell(workload, `${followAnnotation} needs a time such as 10m`);
+      if (workload && intervalMs === 0) tell(workload, `${followAnnotation} must be a duration such as 10m`);
       return;
     }
     const leftMs = (lookedMs.get(key) ?? Number.NEGATIVE_INFINITY) + intervalMs - clock.monotonicMs();
@@ -50,7 +50,7 @@ export function followImageController(context: ControllerContext): Controller {
     queue.addAfter(key, intervalMs);
     if (changed.length === 0) return;
     const images = changed.map(({ image }) => ({ kind: 'image', name: image }));
-    recorder.record(workload, 'Normal', 'ImageChanged', `Replacing the pods, because ${changeText(images)}`);
+    recorder.record(workload, 'Normal', 'ImageChanged', `Rolling out new pods because ${changeText(images)}`);
     context.record(resource, workload, { type: 'reconfigured', changed: images });
   }
 
@@ -66,7 +66,7 @@ export function followImageController(context: ControllerContext): Controller {
   }
 
   function tell(workload: Workload, why: string): void {
-    recorder.record(workload, 'Warning', 'ImageNotFollowed', `It is not known whether the images have changed: ${why}`);
+    recorder.record(workload, 'Warning', 'ImageNotFollowed', `Failed to check for image updates: ${why}`);
   }
 
   return controller;

@@ -33,7 +33,7 @@ export function gatewayStatuses(
 
 function classStatus(object: GatewayClass, nowMs: number): StatusUpdate {
   const { metadata, spec, status } = object;
-  const message = 'The class takes no parameters';
+  const message = 'This GatewayClass does not support parameters';
   const accepted = holds('Accepted', spec.parametersRef && { reason: 'InvalidParameters', message });
   const conditions = stamped([accepted], status?.conditions, metadata.generation, nowMs);
   const features = supportedFeatures.map((name) => ({ name }));
@@ -54,27 +54,32 @@ function gatewayStatus(
   const foreign = wished.find(({ value }) => !machines.includes(value!));
   const addresses = wished.length > 0 ? wished.map(({ value }) => value!) : machines;
   const refused: Verdict | undefined =
-    (spec.infrastructure?.parametersRef && { reason: 'InvalidParameters', message: 'Gateways take no parameters' }) ||
+    (spec.infrastructure?.parametersRef && { reason: 'InvalidParameters', message: 'Gateway parameters are not supported' }) ||
     (odd && {
       reason: 'UnsupportedAddress',
-      message: `Addresses of the type ${odd.type} are not supported: name addresses of machines`,
+      message: `Address type ${odd.type} is not supported: use the IP addresses of nodes`,
     }) ||
     noneWorks(listeners);
   const idle: Verdict | undefined =
     (refused && { reason: 'Invalid', message: refused.message }) ||
-    (foreign && { reason: 'AddressNotUsable', message: `No machine that serves the class has the address ${foreign.value}` }) ||
-    (machines.length === 0 ? { reason: 'AddressNotAssigned', message: 'No machine that serves the class is ready' } : undefined);
+    (foreign && {
+      reason: 'AddressNotUsable',
+      message: `No node that serves this GatewayClass has the address ${foreign.value}`,
+    }) ||
+    (machines.length === 0
+      ? { reason: 'AddressNotAssigned', message: 'No node that serves this GatewayClass is ready' }
+      : undefined);
   const partly = listeners.some((one) => !works(one)) ? 'ListenersNotValid' : 'Accepted';
   const isOpen = listeners.some(
     ({ spec: { protocol, port } }) => protocol === 'HTTPS' && isInsecure(clientCheckAt(gateway, port)),
   );
-  const message = 'Clients without a valid certificate are allowed, too';
+  const message = 'Clients without a valid certificate are also allowed';
   const open: Judged = { type: 'InsecureFrontendValidationMode', status: 'True', reason: 'ConfigurationChanged', message };
   const identity = identityOf(view, gateway);
   const unresolved: Verdict | undefined =
     (identity && 'reason' in identity ? identity : undefined) ??
     (listeners.some((one) => one.unresolved)
-      ? { reason: 'ListenersNotResolved', message: 'Listeners have references that cannot be resolved; their conditions say why' }
+      ? { reason: 'ListenersNotResolved', message: 'Some listeners have unresolved references; see their conditions' }
       : undefined);
   const judged = [
     ...[holds('Accepted', refused, partly), holds('Programmed', idle), holds('ResolvedRefs', unresolved)],
@@ -94,7 +99,7 @@ function gatewayStatus(
 function noneWorks(listeners: readonly HeldListener[]): Verdict | undefined {
   const isAccepted = ({ refused, conflict }: HeldListener) => !refused && !conflict;
   if (listeners.some(isAccepted)) return undefined;
-  return { reason: 'ListenersNotValid', message: 'No listener can be served; their conditions say why' };
+  return { reason: 'ListenersNotValid', message: 'No listener is valid; see their conditions' };
 }
 
 function setStatus(
@@ -108,7 +113,7 @@ function setStatus(
   const against: Verdict | undefined =
     (!allowed && {
       reason: 'NotAllowed',
-      message: 'The Gateway allows no ListenerSets of this namespace: see its allowedListeners',
+      message: 'The Gateway does not allow ListenerSets from this namespace: see its allowedListeners',
     }) ||
     (parent && { reason: 'ParentNotAccepted', message: 'The Gateway is not accepted' }) ||
     noneWorks(listeners);

@@ -122,7 +122,7 @@ async function byPodMetric({ metric, target }: NonNullable<HpaMetric['pods']>, l
 async function byObject({ metric, target, describedObject }: NonNullable<HpaMetric['object']>, load: Load): Promise<Proposal> {
   const { kind, name } = describedObject;
   const resource = load.resourceOf(describedObject);
-  if (!resource) throw new Error(`unable to get metric ${metric.name}: ${kind} is of no known kind`);
+  if (!resource) throw new Error(`unable to get metric ${metric.name}: ${kind} is of an unknown kind`);
   const amount = await asked(metric, ` on ${kind} ${name}`, load.source.ofObject(metric as Metric, resource, name));
   const { replicas, current } = byAmount(load, amount, target);
   const status: HpaMeasured = { type: 'Object', object: { describedObject, metric, current } };

@@ -123,7 +123,7 @@ export function ingressController(context: ControllerContext): Controller {
       const status = { ...ingress.status, loadBalancer: { ingress: served } };
       await client.update(r.ingresses, { ...ingress, status }, { subresource: 'status', signal });
     }
-    const message = `The annotation ${machinesAnnotation} of the IngressClass ${own.metadata.name} is not a valid label selector, so no machine serves it`;
+    const message = `Annotation ${machinesAnnotation} of IngressClass ${own.metadata.name} is not a valid label selector, so no node serves the class`;
     const taken = ports.flatMap(({ taken }) => (taken ? [portProblem(taken)] : []));
     await tell(ingress, found ? taken : [{ reason: 'ClassNotServed', message }], signal);
   }

@@ -91,7 +91,7 @@ export function problemsOf(
     const found = whyUnserved(backend, findService(backend.namespace, backend.service), findSlices);
     if (!found) return [];
     const { why, ...cause } = found;
-    return { reason: 'BackendMissing', message: `${why}. Its clients get status 503`, ...cause };
+    return { reason: 'BackendMissing', message: `${why}. Requests get HTTP 503`, ...cause };
   });
   return [...problems.filter((problem) => problem.ingress === ingress), ...unserved];
 }
@@ -101,15 +101,15 @@ function whyUnserved(
   found: Service | undefined,
   findSlices: FindSlices,
 ): { why: string; cause?: Cause } | undefined {
-  if (!found) return { why: `The service ${service} does not exist`, cause: { type: 'service', name: service } };
+  if (!found) return { why: `Service ${service} does not exist`, cause: { type: 'service', name: service } };
   if (found.spec?.type === 'ExternalName')
-    return { why: `The service ${service} is of type ExternalName, which Ingresses cannot use` };
+    return { why: `Service ${service} is of type ExternalName, which is not supported as an Ingress backend` };
   const wanted = found.spec?.ports?.find((one) => one.name === port || one.port === port);
   if (!wanted) {
     const ports = (found.spec?.ports ?? []).map((one) => one.port);
-    return { why: `The service ${service} has no port ${port}`, cause: { type: 'port', service, ports } };
+    return { why: `Service ${service} has no port ${port}`, cause: { type: 'port', service, ports } };
   }
   const slices = found.spec?.selector ? [] : findSlices(namespace, service).filter(({ endpoints }) => endpoints?.length);
   if (slices.length === 0 || slices.some((slice) => leadsTo(slice, wanted))) return undefined;
-  return { why: `The service ${service} leads nowhere: ${otherName(wanted, slices).why}` };
+  return { why: `Service ${service} has no matching endpoints: ${otherName(wanted, slices).why}` };
 }

@@ -79,7 +79,7 @@ export function jobController(context: ControllerContext): Controller {
   }
 
   async function releaseAll(pods: readonly Pod[], signal: AbortSignal): Promise<void> {
-    throwIfFailed(await writeAll(pods, (pod) => release(client, pod, signal)), 'releasing pods failed', {});
+    throwIfFailed(await writeAll(pods, (pod) => release(client, pod, signal)), 'failed to release the pods of a Job', {});
   }
 
   async function writeStatus(job: Job, status: NonNullable<Job['status']>, signal: AbortSignal): Promise<boolean> {

@@ -73,7 +73,7 @@ export function kubernetesServiceController(context: ControllerContext): Control
     const present = slices.get(namespace, name)?.endpoints?.flatMap((endpoint) => endpoint.addresses) ?? [];
     const { subsets, slice } = planApiEndpoints(servingAddresses(addresses, present), service.spec?.ports?.[0]?.name ?? 'https');
     const errors = await writeAll([() => writeEndpoints(subsets, signal), () => writeSlice(slice, signal)], (write) => write());
-    throwIfFailed(errors, 'telling where the API answers failed', {});
+    throwIfFailed(errors, 'failed to update the endpoints of the kubernetes Service', {});
   }
 
   async function writeEndpoints(subsets: ReturnType<typeof planApiEndpoints>['subsets'], signal: AbortSignal): Promise<void> {

@@ -42,7 +42,7 @@ export function nodeIpamController(context: ControllerContext): Controller {
       const found = known.find((each) => familyOf(each) === familyOf(range)) ?? nextPodCidr(range, used);
       if (found) return found;
       recorder.record(node, 'Normal', 'CIDRNotAvailable', `Node ${name} status is now: CIDRNotAvailable`);
-      throw new ControllerError('PodNetworkFull', `no range of ${range} is left for node ${name}`, { name, clusterCidr: range });
+      throw new ControllerError('PodNetworkFull', `no free pod CIDR in ${range} for node ${name}`, { name, clusterCidr: range });
     });
     // Remembered before the write, whose answer may be lost although it succeeded.
     given.set(name, podCIDRs);

@@ -12,9 +12,7 @@ export function nextPodCidr(clusterCidr: string, used: ReadonlySet<string>): str
   const bits = text.includes(':') ? 128 : 32;
   const nodeBits = nodeMaskBits[bits];
   if (address === undefined || !/^\d+$/.test(bitsText) || prefixBits < prefixBitsMin[bits] || prefixBits > nodeBits) {
-    throw new RangeError(
-      `the pod network ${clusterCidr} is not an IPv4 range of at least a /24, or an IPv6 range from /48 to /64`,
-    );
+    throw new RangeError(`the pod CIDR ${clusterCidr} must be an IPv4 CIDR of /24 or larger, or an IPv6 CIDR from /48 to /64`);
   }
   const step = 1n << BigInt(bitsOf(address) - nodeBits);
   const last = BigInt(lastOf(address, prefixBits));

@@ -155,7 +155,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
 
   async function markPodsNotReady(nodeName: string, signal: AbortSignal): Promise<void> {
     const errors = await writeAll(pods.byIndex(nodeIndex, nodeName).filter(isReady), (pod) => markNotReady(pod, signal));
-    throwIfFailed(errors, `marking the pods of ${nodeName} failed`, { nodeName });
+    throwIfFailed(errors, `failed to mark the pods of ${nodeName} as not ready`, { nodeName });
   }
 
   async function markNotReady(pod: Pod, signal: AbortSignal): Promise<void> {

@@ -31,9 +31,9 @@ const ours = new Set<string>(Object.values(taints));
 export type Lost = 'machineSilent' | 'agentSilent' | 'neverHeard';
 
 const lostMessages: Record<Lost, string> = {
-  machineSilent: 'The machine has stopped sending heartbeats.',
-  agentSilent: 'The machine sends heartbeats, but its agent does not answer.',
-  neverHeard: 'The machine has sent no heartbeat since this leader started.',
+  machineSilent: 'The node has stopped sending heartbeats.',
+  agentSilent: 'The node sends heartbeats, but its agent is not responding.',
+  neverHeard: 'The node has sent no heartbeat since the current leader was elected.',
 };
 
 /** How long each kind of silence must last, in milliseconds. */

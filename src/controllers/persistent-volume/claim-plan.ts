@@ -144,7 +144,7 @@ function planMaking(volume: PersistentVolume, className: string, hasNode: Storag
   const { node = '' } = localVolumeOf(volume) ?? {};
   const isGone = !hasNode(node);
   if (phase !== 'Failed' && !isGone) return { step: 'phase', phase: 'Pending' };
-  const why = isGone ? `node "${node}" is gone` : message;
+  const why = isGone ? `node "${node}" no longer exists` : message;
   const news: News = { type: 'Warning', reason: 'ProvisioningFailed', message: failed(className, why) };
   return { step: 'reschedule', volume, news };
 }

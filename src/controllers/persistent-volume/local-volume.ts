@@ -22,18 +22,18 @@ export function whyNotLocal(
 ): string | undefined {
   const { spec } = claim;
   const foreign = spec?.accessModes?.find((mode) => !accessModes.includes(mode));
-  if (foreign) return `a volume on a machine's own disk can be ReadWriteOnce or ReadWriteOncePod, not ${foreign}`;
-  if (spec?.volumeAttributesClassName) return "a volume on a machine's own disk has no attributes of a VolumeAttributesClass";
+  if (foreign) return `node-local volumes support only ReadWriteOnce and ReadWriteOncePod, not ${foreign}`;
+  if (spec?.volumeAttributesClassName) return 'node-local volumes do not support VolumeAttributesClass';
   const source = dataSourceOf(claim);
-  if (source && !original) return `its source ${source.kind} "${source.name}" does not exist or is not ready`;
-  if (original && !localVolumeOf(original)) return `its source ${source?.name} is not on a machine's own disk`;
-  if (original && modeOf(original) !== modeOf(claim)) return `its source ${source?.name} has volumeMode ${modeOf(original)}`;
+  if (source && !original) return `data source ${source.kind} "${source.name}" does not exist or is not ready`;
+  if (original && !localVolumeOf(original)) return `data source ${source?.name} is not a node-local volume`;
+  if (original && modeOf(original) !== modeOf(claim)) return `the data source ${source?.name} has volumeMode ${modeOf(original)}`;
   const [asked, needed] = [spec?.resources?.requests?.storage ?? '0', original?.spec?.capacity?.storage ?? '0'];
   if (compareQuantities(asked, needed) < 0)
     return `requested volume size ${asked} is less than the size ${needed} for the source`;
   if (spec?.selector) return 'claim.Spec.Selector is not supported';
   if (storageClass.volumeBindingMode === 'WaitForFirstConsumer') return undefined;
-  return 'the class needs volumeBindingMode WaitForFirstConsumer, because the volume is created where its pod runs';
+  return 'the StorageClass must have volumeBindingMode WaitForFirstConsumer, because the volume is created on the node of its pod';
 }
 
 /** `original`: the volume whose content it gets. */

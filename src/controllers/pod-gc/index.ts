@@ -57,7 +57,7 @@ export function podGcController(context: ControllerContext): Controller {
       if (plan.unscheduled.includes(pod)) await markFailed(pod, 'PodGC: the pod was deleted before it had a node', signal);
       await remove(pod, signal);
     });
-    throwIfFailed(errors, 'removing pods failed', {});
+    throwIfFailed(errors, 'failed to garbage collect pods', {});
     if (doomed.length > removalsMax) controller.queue.add(key);
   }
 

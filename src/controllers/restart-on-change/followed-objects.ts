@@ -72,6 +72,6 @@ export class FollowedObjects {
     watch?.followers.delete(follower);
     if (!watch || watch.followers.size > 0) return;
     this.#watches.delete(key);
-    watch.end.abort(new Error('nobody follows it any more'));
+    watch.end.abort(new Error('no workload references the object any more'));
   }
 }

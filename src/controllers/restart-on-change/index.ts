@@ -63,7 +63,7 @@ export function restartOnChangeController(context: ControllerContext): Controlle
     if (!sameJson(seen, before)) await client.update(resource, withSeen(workload, seen, restart), { signal });
     gathered.delete(key);
     if (!restart) return;
-    recorder.record(workload, 'Normal', 'ConfigurationChanged', `Replacing the pods, because ${changeText(changed)}`);
+    recorder.record(workload, 'Normal', 'ConfigurationChanged', `Rolling out new pods because ${changeText(changed)}`);
     context.record(resource, workload, { type: 'reconfigured', changed });
   }
 

@@ -9,8 +9,7 @@ import { onCredentials, queueController } from '../queue-controller.ts';
 const name = 'kube-root-ca.crt';
 const concurrency = 2;
 const annotations = {
-  'kubernetes.io/description':
-    "The certificate that signs the certificates of this cluster's API. Kept up to date by the cluster.",
+  'kubernetes.io/description': 'The CA certificate for verifying the API server of this cluster. Managed automatically.',
 };
 
 export function rootCaPublisher(context: ControllerContext): Controller {

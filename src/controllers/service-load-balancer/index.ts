@@ -101,7 +101,8 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const uid = service.metadata.uid ?? '';
     const before = told.get(uid) ?? [];
     for (const message of unserved)
-      if (!before.includes(message)) recorder.record(service, 'Warning', 'PortUnavailable', `${message}. It is not served there`);
+      if (!before.includes(message))
+        recorder.record(service, 'Warning', 'PortUnavailable', `${message}. The Service is not served there`);
     told.set(uid, unserved);
   }
 
@@ -119,8 +120,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const others = taken(service, own, free);
     const found = of(free.filter((machine) => !others.some((one) => one.machines.includes(machine))));
     if (found.length === 0 && others.length > 0) return { hindrance: others.map(({ message }) => message).join('. ') };
-    if (found.length === 0 && served)
-      return { hindrance: `port ${served.port}/TCP of the machines is used by Ingresses or Gateways` };
+    if (found.length === 0 && served) return { hindrance: `host port ${served.port}/TCP is used by Ingresses or Gateways` };
     unserved.push(...others.map(({ message }) => message));
     return found;
   }

@@ -54,12 +54,11 @@ export function obstacle(service: Service, all: readonly Service[], machinePorts
     (other) => other.metadata.uid !== service.metadata.uid && isBalancedHere(other) && goesFirst(other, service),
   );
   for (const { port, protocol = 'TCP' } of service.spec?.ports ?? []) {
-    if (protocol === 'TCP' && machinePorts.has(port)) return `port ${port}/${protocol} is used by the machines themselves`;
+    if (protocol === 'TCP' && machinePorts.has(port)) return `host port ${port}/${protocol} is reserved by the nodes`;
     const rival = rivals.find(({ spec }) =>
       spec?.ports?.some((each) => each.port === port && (each.protocol ?? 'TCP') === protocol),
     );
-    if (rival)
-      return `port ${port}/${protocol} of the machines is used by service ${rival.metadata.namespace}/${rival.metadata.name}`;
+    if (rival) return `host port ${port}/${protocol} is used by Service ${rival.metadata.namespace}/${rival.metadata.name}`;
   }
   return undefined;
 }
@@ -112,11 +111,11 @@ export function pooledAddresses(
   const { spec } = service;
   const wished = spec?.loadBalancerIP ? canonical(spec.loadBalancerIP) : undefined;
   if (wished && !pool.has(wished)) return { hindrance: `${wished} is not in loadBalancer.addresses` };
-  if (wished && taken.has(wished)) return { hindrance: `${wished} belongs to another service` };
+  if (wished && taken.has(wished)) return { hindrance: `${wished} is assigned to another Service` };
   const present = addressesOf(service);
   const addresses = (spec?.ipFamilies ?? ['IPv4']).flatMap((family) => {
     const fits = (ip: string | undefined) => ip !== undefined && familyOf(ip) === family && pool.has(ip) && !taken.has(ip);
     return [wished, ...present].find(fits) ?? pool.free(family as Family, taken) ?? [];
   });
-  return addresses.length > 0 ? addresses : { hindrance: 'no address of loadBalancer.addresses is free' };
+  return addresses.length > 0 ? addresses : { hindrance: 'no free IP address in loadBalancer.addresses' };
 }

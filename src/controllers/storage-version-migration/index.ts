@@ -37,7 +37,7 @@ export function storageVersionMigrationController(context: ControllerContext): C
         ? r.definedResource(definition)
         : options.ownableResources.find((each) => each.group === group && each.resource === plural);
     if (!resource) {
-      const message = `no resource ${JSON.stringify(plural)} in group ${JSON.stringify(group)} is served`;
+      const message = `resource ${JSON.stringify(plural)} in group ${JSON.stringify(group)} is not served`;
       await tell(migration, {}, { type: 'Failed', reason: 'ResourceNotFound', message }, signal);
       return;
     }
@@ -48,7 +48,7 @@ export function storageVersionMigrationController(context: ControllerContext): C
     try {
       for (let start = 0; start < items.length; start += writesMax) {
         const errors = await writeAll(items.slice(start, start + writesMax), (object) => store(resource, object, signal));
-        throwIfFailed(errors, `writing ${plural} again failed`, { name });
+        throwIfFailed(errors, `failed to migrate ${plural}`, { name });
       }
     } catch (error) {
       signal.throwIfAborted();
@@ -56,7 +56,7 @@ export function storageVersionMigrationController(context: ControllerContext): C
       throw error;
     }
     if (definition) await forgetVersions(definition, signal);
-    const message = `${items.length} objects are stored in the present version`;
+    const message = `${items.length} objects are stored in the current storage version`;
     await tell(begun, {}, { type: 'Succeeded', reason: 'StorageVersionMigrationSucceeded', message }, signal);
   }
 

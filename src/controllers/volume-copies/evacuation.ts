@@ -31,11 +31,11 @@ export class Evacuation {
   async advance(volume: PersistentVolume, copies: Copies, next: CopiesStep, signal: AbortSignal): Promise<string | undefined> {
     switch (next.step) {
       case 'lack':
-        return `no other node can take a replica, and it wants ${copies.wanted}: add or uncordon a node, or lower the number (kontiki volume mirror --copies)`;
+        return `no other node can host a replica, and the replica count is ${copies.wanted}: add or uncordon a node, or lower the count (kontiki volume mirror --replicas)`;
       case 'no-source':
-        return `its in-sync replicas are on ${listed(copies.current)}, not Ready`;
+        return `its in-sync replicas are on nodes that are not Ready: ${listed(copies.current)}`;
       case 'hold':
-        return 'it is not known which replica has the latest writes: kontiki why on its PVC says what to do';
+        return 'it is not known which replica has the latest writes: run kontiki why on its PVC for next steps';
       case 'evict':
         return this.#evict(volume, copies, next.from, signal);
       default:

@@ -115,7 +115,7 @@ export function volumeCopiesController(context: ControllerContext): Controller {
     if (next.step !== 'lack') return;
     controller.queue.addAfter(name, lackMs);
     if (leaving.length > 0) return;
-    const message = `The volume has ${next.has} of ${copies.wanted} copies, and no other machine can take one`;
+    const message = `The volume has ${next.has} of ${copies.wanted} replicas, and no other node can host one`;
     users.tell(volume, 'Warning', 'NoPlaceForCopy', message);
   }
 

@@ -35,11 +35,11 @@ export class VolumeUsers {
   obstacle(users: readonly Pod[], to: string, isCopying: boolean): string | undefined {
     const { nodes, clock } = this.#context;
     const node = nodes.get(undefined, to);
-    if (!node) return `there is no node ${to}`;
+    if (!node) return `node ${to} does not exist`;
     const awayMs = unreadyMs(node, clock.wallMs());
     if (awayMs !== undefined && (!isCopying || awayMs > returnMs)) return `node ${to} is not ready`;
     const lonely = users.find((pod) => !controllerOf(pod));
-    return lonely && `pod ${lonely.metadata.name} uses it and has no controller that would create it again; delete the pod first`;
+    return lonely && `pod ${lonely.metadata.name} uses it and has no controller to recreate it; delete the pod first`;
   }
 
   /** Repeated until the pod is gone. Returns why the eviction was refused, if it was. */
@@ -53,7 +53,7 @@ export class VolumeUsers {
     if (metadata.deletionTimestamp) return undefined;
     try {
       await evictPod(this.#context.client, pod, signal);
-      const message = `Evicted because its volume moves to node ${to}`;
+      const message = `Evicted because its volume is moving to node ${to}`;
       this.#recorder.record({ ...r.pods, apiVersion: 'v1', metadata }, 'Normal', 'VolumeMoving', message);
       return undefined;
     } catch (error) {

@@ -60,7 +60,7 @@ function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSna
 
 export const contentNameOf = ({ metadata }: VolumeSnapshot): string => `snapcontent-${metadata.uid}`;
 
-const onlyOfClaims = 'this driver takes snapshots of claims only: name a persistentVolumeClaimName';
+const onlyOfClaims = 'this driver can only snapshot PVCs: set persistentVolumeClaimName';
 
 /** What stands for the snapshot: its content, and the volume that holds it. */
 export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }: Source) {

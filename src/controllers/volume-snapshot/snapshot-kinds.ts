@@ -79,7 +79,7 @@ export class SnapshotKinds {
       await informer.synced(both).then(tellAll, () => undefined);
       await this.#until(() => !this.#isDefined(kind), signal);
       this.#followed.delete(kind.resource);
-      stop.abort(new Error('the kind is gone'));
+      stop.abort(new Error('the CRD was deleted'));
       await ended;
     }
   }

@@ -56,6 +56,6 @@ export function sourceOf({ spec }: VolumeSnapshot, { classes, claims, volumes }:
   const snapshotClass = named ?? classes.find((each) => each.driver === driver && isDefault(each));
   if (!snapshotClass) return { message: 'cannot find default snapshot class' };
   if (snapshotClass.driver !== driver)
-    return { message: `the volume of ${claimName} is not of the driver ${snapshotClass.driver}` };
+    return { message: `the volume of ${claimName} does not belong to driver ${snapshotClass.driver}` };
   return { snapshotClass, original };
 }

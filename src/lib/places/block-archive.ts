@@ -124,7 +124,8 @@ const lockedFor = async (owner: ArchiveOwner | undefined, content: Buffer): Prom
 async function writeChecked(place: BackupPlace, name: string, content: Uint8Array): Promise<void> {
   const digest = sha256(content);
   await place.write(name, one(content), async (written) => {
-    if (sha256(await readAll(written)) !== digest) throw new PlaceError('Damaged', `${name} is read back with other content`);
+    if (sha256(await readAll(written)) !== digest)
+      throw new PlaceError('Damaged', `verification of ${name} failed: the data read back differs from the data written`);
   });
 }
 
@@ -137,7 +138,7 @@ async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
   let length = 0;
   for await (const piece of bytes) {
     length += piece.length;
-    if (length > listMax) throw new PlaceError('Damaged', 'a part of the backup is far too long');
+    if (length > listMax) throw new PlaceError('Damaged', 'a part of the backup exceeds the size limit');
     pieces.push(piece);
   }
   return Buffer.concat(pieces);
@@ -165,10 +166,11 @@ export async function readBlockList(place: BackupPlace, name: string): Promise<B
   try {
     list = JSON.parse((await readAll(place.read(name))).toString()) as BlockList;
   } catch (error) {
-    if (error instanceof SyntaxError) throw new PlaceError('Damaged', `${name} is no backup, or damaged: ${errorMessage(error)}`);
+    if (error instanceof SyntaxError)
+      throw new PlaceError('Damaged', `${name} is not a backup, or is corrupt: ${errorMessage(error)}`);
     throw error;
   }
-  if (list.format !== 1) throw new PlaceError('Damaged', `${name} is in a format that this version does not know`);
+  if (list.format !== 1) throw new PlaceError('Damaged', `${name} has a format that this version does not support`);
   return list;
 }
 
@@ -201,5 +203,5 @@ async function readBlock(place: BackupPlace, name: string, digest: string, secre
   const packed = await readAll(readable(place.read(name), secrets));
   const content = await decompress(packed).catch(() => undefined);
   if (content && sha256(content) === digest) return content;
-  throw new PlaceError('Damaged', `${name} is damaged`);
+  throw new PlaceError('Damaged', `${name} is corrupt`);
 }

@@ -80,7 +80,7 @@ export async function* encrypted(content: AsyncIterable<Uint8Array>, recipient: 
 export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: readonly string[]): AsyncGenerator<Uint8Array> {
   const { head, whole } = await begun(content, (read) => headerEnd(read) > 0 || read.length > headerBytesMax);
   const end = headerEnd(head);
-  if (end === 0) throw new PlaceError('Damaged', 'the beginning of the encrypted backup is damaged');
+  if (end === 0) throw new PlaceError('Damaged', 'the header of the encrypted backup is corrupt');
   const { Decrypter } = await library();
   const decrypter = new Decrypter();
   for (const secret of secrets) {
@@ -88,17 +88,17 @@ export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: re
       decrypter.addIdentity(secret);
     } catch {
       // The library's message repeats the key.
-      throw new PlaceError('WrongKey', 'the recovery key is mistyped: its checksum is wrong');
+      throw new PlaceError('WrongKey', 'invalid recovery key: checksum mismatch, check it for typos');
     }
   }
   const fileKey = await decrypter.decryptHeader(head.subarray(0, end)).catch((error: unknown) => {
-    const problem = 'this recovery key does not open the backup: it was encrypted for another one, or its beginning is damaged';
+    const problem = 'this recovery key cannot decrypt the backup: it was encrypted for another key, or its header is corrupt';
     throw new PlaceError('WrongKey', problem, {}, error);
   });
   const rest = await begun(without(whole, end), (read) => read.length >= nonceBytes);
   const key = contentKey(fileKey, rest.head.subarray(0, nonceBytes));
   yield* inChunks(without(rest.whole, nonceBytes), chunkBytes + tagBytes, (chunk, number, isLast) => {
-    if (chunk.length < tagBytes) throw new PlaceError('Damaged', 'the encrypted backup is cut off');
+    if (chunk.length < tagBytes) throw new PlaceError('Damaged', 'the encrypted backup is truncated');
     const open = (flag: boolean) => {
       const lock = createDecipheriv(cipher, key, chunkNonce(number, flag), { authTagLength: tagBytes });
       lock.setAuthTag(chunk.subarray(-tagBytes));
@@ -108,7 +108,7 @@ export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: re
       return open(isLast);
     } catch (error) {
       const near = number * (chunkBytes + tagBytes) + end + nonceBytes;
-      const problem = `the encrypted backup is damaged near byte ${near}, or was cut off`;
+      const problem = `the encrypted backup is corrupt near byte ${near}, or truncated`;
       throw new PlaceError('Damaged', problem, {}, error);
     }
   });

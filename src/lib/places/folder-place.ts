@@ -34,13 +34,13 @@ export class FolderPlace implements BackupPlace {
     if (!onRootDisk && dev === (await rootDevice())) {
       throw new PlaceError(
         'OnRootDisk',
-        `${folder} is on the system disk of this machine: mount the backup disk there, or set backup.onRootDisk: true`,
+        `${folder} is on the root disk of this node: mount the backup disk there, or set backup.onRootDisk: true`,
       );
     }
     await access(folder, constants.W_OK).catch((error: unknown) => {
       const isReadOnly = errorCode(error) === 'EROFS';
-      const why = isReadOnly ? 'its disk is mounted read-only' : `root may not write there (${errorCode(error)})`;
-      throw new PlaceError('NotWritable', `nothing can be written to ${folder}: ${why}`, {}, error);
+      const why = isReadOnly ? 'the file system is mounted read-only' : `root has no write permission (${errorCode(error)})`;
+      throw new PlaceError('NotWritable', `cannot write to ${folder}: ${why}`, {}, error);
     });
   }
 
@@ -72,7 +72,7 @@ export class FolderPlace implements BackupPlace {
       yield* createReadStream(this.#path(name), { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>;
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw error;
-      throw new PlaceError('NoSuchBackup', `there is no ${name} in ${this.#options.folder}`, {}, error);
+      throw new PlaceError('NoSuchBackup', `${name} not found in ${this.#options.folder}`, {}, error);
     }
   }
 
@@ -90,12 +90,7 @@ export class FolderPlace implements BackupPlace {
       );
     } catch (error) {
       if (!['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '')) throw error;
-      throw new PlaceError(
-        'Full',
-        `there is no room left in ${this.#options.folder}: make some, or keep fewer backups`,
-        {},
-        error,
-      );
+      throw new PlaceError('Full', `no space left in ${this.#options.folder}: free some space, or keep fewer backups`, {}, error);
     }
   }
 
@@ -118,8 +113,8 @@ export class FolderPlace implements BackupPlace {
     const { folder } = this.#options;
     const found = await stat(folder).catch(ifMissing(undefined));
     if (found?.isDirectory()) return found;
-    const what = found ? `${folder} is no folder` : `there is no folder ${folder}`;
-    throw new PlaceError('NoPlace', `${what}: mount its disk, or make it there with mkdir`);
+    const what = found ? `${folder} is not a directory` : `directory ${folder} does not exist`;
+    throw new PlaceError('NoPlace', `${what}: mount the backup disk, or create the directory with mkdir`);
   }
 }
 

@@ -19,7 +19,7 @@ export async function openPlace({ to, onRootDisk, s3 }: PlaceSettings, clock: Cl
   if (!isBucket(to)) return new FolderPlace({ folder: to, onRootDisk });
   // Servers tell `a//b` from `a/b`; nobody means to.
   const [bucket, ...path] = to.slice('s3://'.length).split('/').filter(Boolean);
-  if (!bucket) throw new PlaceError('NoPlace', `${to} names no bucket: write s3://BUCKET/PREFIX`);
+  if (!bucket) throw new PlaceError('NoPlace', `${to} has no bucket name: use s3://BUCKET/PREFIX`);
   const client = new S3Client({ bucket, settings: s3, credentials: await readCredentials(s3), clock });
   return new S3Place({ client, prefix: path.map((part) => `${part}/`).join('') });
 }

@@ -11,7 +11,7 @@ export async function demandDecision({ to }: PlaceSettings, place: BackupPlace):
   if (files.length + folders.length > 0) return;
   throw new PlaceError(
     'Undecided',
-    `${to} has no backups yet, and others may read what comes there: kontiki backup key create makes the key that opens them, ` +
-      'kontiki backup key off stores them openly',
+    `${to} has no backups yet, and others may be able to read it. Run kontiki backup key create to encrypt backups, ` +
+      'or kontiki backup key off to store them unencrypted',
   );
 }

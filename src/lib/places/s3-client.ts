@@ -122,7 +122,7 @@ export class S3Client {
     };
     return new Promise((resolve, reject) => {
       const call = send(options, resolve);
-      call.on('timeout', () => call.destroy(new Error(`no answer for ${silenceMsMax / 1000} s`)));
+      call.on('timeout', () => call.destroy(new Error(`no response for ${silenceMsMax / 1000} s`)));
       call.on('error', reject);
       call.end(body);
     });
@@ -131,15 +131,10 @@ export class S3Client {
   #failure(error: unknown): PlaceError {
     const { origin } = this.#url;
     if (isOfUnknownAuthority(error)) {
-      const cure = 'set backup.s3.caFile to the certificate of its authority';
-      return new PlaceError(
-        'Credentials',
-        `this machine does not know who signed the certificate of ${origin}: ${cure}`,
-        {},
-        error,
-      );
+      const cure = 'set backup.s3.caFile to its CA certificate';
+      return new PlaceError('Credentials', `the certificate of ${origin} is signed by an unknown CA: ${cure}`, {}, error);
     }
-    return new PlaceError('Server', `${origin} cannot be reached: ${errorMessage(error) || errorCode(error)}`, {}, error);
+    return new PlaceError('Server', `${origin} is unreachable: ${errorMessage(error) || errorCode(error)}`, {}, error);
   }
 
   /** Only the server's code and message: the rest of its answer may repeat what was signed. */
@@ -148,18 +143,20 @@ export class S3Client {
     const text = await readText(answer).catch(() => '');
     const [[code = ''], [message = '']] = [textsOf(text, 'Code'), textsOf(text, 'Message')];
     if (code === 'NoSuchBucket') return new PlaceError('NoPlace', `${this.#url.origin} has no bucket ${bucket}`);
-    if (answer.statusCode === 404) return new PlaceError('NoSuchBackup', `there is no such object in the bucket ${bucket}`);
-    const told = [`${this.#url.origin} answered ${answer.statusCode}`, code, message].filter((part) => part !== '').join(': ');
+    if (answer.statusCode === 404) return new PlaceError('NoSuchBackup', `no such object in bucket ${bucket}`);
+    const told = [`${this.#url.origin} responded with ${answer.statusCode}`, code, message]
+      .filter((part) => part !== '')
+      .join(': ');
     return new PlaceError(answer.statusCode === 501 ? 'Unsupported' : 'Server', `${told}${ownOf(cures, code) ?? ''}`);
   }
 }
 
 const cures: Record<string, string> = {
-  SignatureDoesNotMatch: '; is the secret access key right?',
-  InvalidAccessKeyId: '; is the access key id right?',
-  RequestTimeTooSkewed: "; is this machine's clock right?",
-  AuthorizationHeaderMalformed: '; is backup.s3.region right?',
-  PermanentRedirect: '; is backup.s3.region right?',
+  SignatureDoesNotMatch: '; check the secret access key',
+  InvalidAccessKeyId: '; check the access key ID',
+  RequestTimeTooSkewed: '; check the clock of this node',
+  AuthorizationHeaderMalformed: '; check backup.s3.region',
+  PermanentRedirect: '; check backup.s3.region',
 };
 
 async function readText(answer: IncomingMessage): Promise<string> {
@@ -167,7 +164,7 @@ async function readText(answer: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const piece of answer as AsyncIterable<Buffer>) {
     bytes += piece.length;
-    if (bytes > answerBytesMax) throw new PlaceError('Server', 'the answer of the S3 server is too long');
+    if (bytes > answerBytesMax) throw new PlaceError('Server', 'the response of the S3 server is too large');
     pieces.push(piece);
   }
   return Buffer.concat(pieces).toString();

@@ -34,7 +34,7 @@ export async function readCredentials(
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: sessionToken } = given;
   if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken ? { sessionToken } : {}) };
   const cure =
-    'give backup.s3.accessKeyId and secretAccessKey, name a file with aws_access_key_id and aws_secret_access_key as backup.s3.credentialsFile';
+    'set backup.s3.accessKeyId and secretAccessKey, point backup.s3.credentialsFile to a file with aws_access_key_id and aws_secret_access_key';
   const where = file === undefined ? 'no credentials for the S3 server' : `${file} lacks credentials for the S3 server`;
   throw new PlaceError('Credentials', `${where}: ${cure}, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
 }
@@ -45,12 +45,12 @@ async function valuesOf(file: string, profile: string): Promise<Record<string, s
   try {
     const { mode } = await stat(file);
     if (mode & readableByAll) {
-      throw new PlaceError('Credentials', `everybody on this machine can read the credentials in ${file}: chmod 600 ${file}`);
+      throw new PlaceError('Credentials', `the credentials file ${file} is world-readable: run chmod 600 ${file}`);
     }
     text = await readFile(file, 'utf8');
   } catch (error) {
     if (error instanceof PlaceError) throw error;
-    throw new PlaceError('Credentials', `the credentials cannot be read: ${errorMessage(error)}`, {}, error);
+    throw new PlaceError('Credentials', `failed to read the credentials: ${errorMessage(error)}`, {}, error);
   }
   const found: Record<string, string> = {};
   let section = profile;

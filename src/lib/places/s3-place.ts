@@ -62,7 +62,7 @@ export class S3Place implements BackupPlace {
       yield page;
       next = textsOf(page, 'NextContinuationToken')[0];
       if (next === undefined && textsOf(page, 'IsTruncated')[0] === 'true')
-        throw new PlaceError('Unsupported', 'the S3 server shows only a part of the bucket: it does not know ListObjectsV2');
+        throw new PlaceError('Unsupported', 'the S3 server returned an incomplete listing: it does not support ListObjectsV2');
     }
   }
 
@@ -75,7 +75,7 @@ export class S3Place implements BackupPlace {
       const answer = await this.#client.send({ method: 'GET', key, headers });
       if (at > 0 && answer.statusCode !== 206) {
         answer.destroy();
-        throw new PlaceError('Server', `the connection to the S3 server broke, and it cannot go on in the middle of ${name}`);
+        throw new PlaceError('Server', `the connection to the S3 server was lost, and the download of ${name} cannot be resumed`);
       }
       etag = answer.headers.etag;
       const end = at + Number(answer.headers['content-length']);
@@ -142,7 +142,7 @@ export class S3Place implements BackupPlace {
       return;
     }
     const [uploadId] = textsOf(await this.#client.text({ method: 'POST', key, query: { uploads: '' } }), 'UploadId');
-    if (!uploadId) throw new PlaceError('Server', 'the S3 server has begun no upload');
+    if (!uploadId) throw new PlaceError('Server', 'the S3 server did not start the multipart upload');
     try {
       const tags: string[] = [];
       const send = async (body: Uint8Array) => {

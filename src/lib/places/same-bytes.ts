@@ -25,7 +25,8 @@ export function sameBytes(content: AsyncIterable<Uint8Array>) {
     passed: passed(),
     async check(written: AsyncIterable<Uint8Array>): Promise<Measure> {
       const found = await measured(written);
-      if (found.sha256 !== given?.sha256) throw new PlaceError('Damaged', 'what was written is read back with other content');
+      if (found.sha256 !== given?.sha256)
+        throw new PlaceError('Damaged', 'verification failed: the data read back differs from the data written');
       return found;
     },
   };

@@ -179,7 +179,7 @@ export class WorkQueue {
       } else if (!signal.aborted) {
         // A conflict with another writer is normal with optimistic concurrency, so it is not logged.
         if (isReason(error, 'Conflict')) logger.debug({ key, error }, 'conflict, retrying');
-        else logger.warn({ key, error }, 'sync failed, retrying');
+        else logger.warn({ code: 'SyncFailed', key, error }, 'sync failed, retrying');
         this.retry(key);
       }
     } finally {

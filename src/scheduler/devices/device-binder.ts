@@ -146,7 +146,7 @@ export class DeviceBinder implements Devices {
     const offer = { pools: this.pools(), usage: this.usage(), deviceClass: (name: string) => this.deviceClass(name) };
     const unmade = served && extendedClaim(pod, served.requests);
     const found = allocate(unmade ? [...waiting, unmade] : waiting, node, offer);
-    if (!Array.isArray(found)) throw new Error(`no device for request ${found.request} any more`);
+    if (!Array.isArray(found)) throw new Error(`no device is available for request ${found.request} any more`);
     const facts = { node, now: timestamp(clock.wallMs()), uuid: () => uuidOf(random) };
     const { name, uid = '' } = pod.metadata;
     const next = claims.map((claim) => {
@@ -202,7 +202,7 @@ export class DeviceBinder implements Devices {
       let claim = await client.get(r.resourceClaims, name, { namespace, signal });
       const { allocation = planned.status?.allocation, reservedFor = [] } = claim.status ?? {};
       if (claim.metadata.uid !== uid || !sameJson(allocation, planned.status?.allocation)) {
-        throw conflict({ group: r.devicesGroup, resource: 'resourceclaims' }, name, 'it has got other devices');
+        throw conflict({ group: r.devicesGroup, resource: 'resourceclaims' }, name, 'it was allocated other devices');
       }
       if (claim.status?.allocation && isReservedFor(claim, pod)) return claim;
       try {
@@ -226,7 +226,7 @@ export class DeviceBinder implements Devices {
     return new Promise<void>((resolve, reject) => {
       const look = () => {
         const claim = this.claim(metadata.namespace ?? '', metadata.name);
-        if (claim?.metadata.uid !== metadata.uid) return reject(failed('it is gone'));
+        if (claim?.metadata.uid !== metadata.uid) return reject(failed('it was deleted'));
         const state = claim ? preparedState(claim) : 'ready';
         if (state === 'ready') resolve();
         else if (state !== 'waiting') reject(failed(state.failed));

@@ -40,7 +40,7 @@ function evaluate({ device, driver, id }: OfferedDevice, expression: string): bo
     const result = programOf(expression).evaluate({ device: deviceValue(facts) }, new CelBudget(celCosts.perCall));
     return typeof result === 'boolean'
       ? result
-      : new SelectorError(`selector ${expression} gives no truth value for device ${id}`);
+      : new SelectorError(`selector ${expression} does not evaluate to a boolean for device ${id}`);
   } catch (error) {
     if (!(error instanceof CelError)) throw error;
     return new SelectorError(`selector ${expression} fails for device ${id}: ${error.message}`);

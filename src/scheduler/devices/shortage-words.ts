@@ -4,23 +4,23 @@ import type { DeviceShortage } from '../../machinery/decisions.ts';
 export function deviceShortageWords(shortage: DeviceShortage, count: number): { why: string; cure: string } {
   const { request, claim, deviceClass, matching, free, tainted, wanted, incomplete, error } = shortage;
   const have = count === 1 ? 'has' : 'have';
-  const asked = `request ${request} of its claim ${claim}`;
+  const asked = `request ${request} of ResourceClaim ${claim}`;
   if (error !== undefined) {
     return {
       why: `cannot be checked for ${asked}: ${error}`,
-      cure: 'ask in the selector only for what all these devices have (has())',
+      cure: 'guard attributes that some devices lack with has() in the selector',
     };
   }
   if (matching === 0) {
-    const driver = incomplete ? ', or wait until a driver has told all devices of its pool' : '';
+    const driver = incomplete ? ', or wait until the driver has published all devices of its pool' : '';
     return {
       why: `${have} no device of class ${deviceClass} for ${asked}`,
-      cure: `let the driver of such devices offer one (kubectl get resourceslices)${driver}`,
+      cure: `check that a DRA driver publishes such devices (kubectl get resourceslices)${driver}`,
     };
   }
   if (tainted === matching) {
     return {
-      why: `${have} only devices with taints for ${asked}`,
+      why: `${have} only tainted devices for ${asked}`,
       cure: 'remove the taints of these devices, or tolerate them in the request',
     };
   }
@@ -28,11 +28,11 @@ export function deviceShortageWords(shortage: DeviceShortage, count: number): { 
   if (wanted !== 'all' && free >= wanted) {
     return {
       why: `${have} no combination of free devices for ${asked}`,
-      cure: 'allow other combinations in its constraints, or free other devices',
+      cure: 'relax the constraints of the claim, or free other devices',
     };
   }
   return {
     why: `${have} too few free devices of class ${deviceClass} for ${asked} (it needs ${needs}, at most ${free} of ${matching} are free)`,
-    cure: 'end a pod that has such a device',
+    cure: 'delete a pod that uses such a device',
   };
 }

@@ -28,11 +28,11 @@ export function awaitedCopy(
   const others = current.filter((name) => !isAway(name));
   if (writer !== undefined ? !isAway(writer) : others.length > 0) return undefined;
   if (writer !== undefined && others.length > 0) {
-    const why = `volume "${volume}" is in use on node "${writer}", which is not ready and has not certainly stopped`;
+    const why = `volume "${volume}" is in use on node "${writer}", which is not ready and not yet fenced`;
     return { ...failure(why, { type: 'writer-silent', volume, node: writer, copies: others }), passing: true };
   }
   const older = Object.keys(behind).filter((name) => !behind[name]?.mixed && !isAway(name));
-  const why = `volume "${volume}" has its latest writes only on node(s) "${current.join('", "')}", not ready or gone`;
+  const why = `volume "${volume}" has in-sync replicas only on node(s) "${current.join('", "')}", not ready or removed`;
   const claim = persistentVolume.spec?.claimRef?.name ?? '';
   return failure(why, { type: 'copies-away', volume, claim, nodes: [...current], older });
 }

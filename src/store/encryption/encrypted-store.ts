@@ -177,7 +177,7 @@ export class EncryptedStore extends DecryptingReader implements ClusterStore {
       if (result.ok || result.failed.key !== encryptionKeysKey || requestId !== undefined) return result;
       // This peer has applied the new keys before this write, so the key ring already knows them.
     }
-    throw new StoreError('KeysUnsettled', 'the keys of encrypted values keep changing: try again later');
+    throw new StoreError('KeysUnsettled', 'the encryption keys keep changing: try again later');
   }
 
   barrier(signal?: AbortSignal): Promise<void> {
@@ -201,7 +201,7 @@ export class EncryptedStore extends DecryptingReader implements ClusterStore {
 const compacted = (revision: number, compactedRevision: number, cause: unknown) =>
   new StoreError(
     'Compacted',
-    `revision ${revision} was encrypted with a key that is gone`,
+    `revision ${revision} was encrypted with a key that no longer exists`,
     { revision, compactedRevision },
     cause,
   );

@@ -72,7 +72,7 @@ const boundTo = (id: string, recordKey: string) => Buffer.from(`${magic}${id}\0$
 const broken = (key: string, cause?: unknown) =>
   new StoreError(
     'DecryptionFailed',
-    `the encrypted value of ${key} cannot be decrypted: it was changed, or moved from another record`,
+    `cannot decrypt the value of ${key}: it was modified, or moved from another record`,
     { key },
     cause,
   );

@@ -30,14 +30,14 @@ export function firstKeys(clusterSecret: Buffer): EncryptionKeysRecord {
 /** Throws StoreError 'ClusterKeyMissing' when this machine lacks the cluster key that wraps the others. */
 export function clusterSecretOf(clusterKeys: ClusterKeys, { clusterKey: name }: EncryptionKeysRecord): Buffer {
   const secret = clusterKeys(name);
-  if (!secret) throw new StoreError('ClusterKeyMissing', `this machine does not have the cluster key ${name} yet`, { name });
+  if (!secret) throw new StoreError('ClusterKeyMissing', `this node does not have the cluster key ${name} yet`, { name });
   return secret;
 }
 
 /** Adds a new key before the others. Throws StoreError 'TooManyKeys'. */
 export function withNewKey(clusterSecret: Buffer, { clusterKey, keys }: EncryptionKeysRecord): EncryptionKeysRecord {
   if (keys.length >= encryptionKeysMax) {
-    const message = `there are ${encryptionKeysMax} keys already: wait until the values of the older ones are rewritten`;
+    const message = `there are already ${encryptionKeysMax} encryption keys: wait until values under the older keys are re-encrypted`;
     throw new StoreError('TooManyKeys', message, { keys: keys.length });
   }
   const { id, secret } = newEncryptionKey();

@@ -35,7 +35,7 @@ export class KeyRing {
   /** The key that encrypts now, and the revision of its record. Throws StoreError 'NoEncryptionKey' or 'ClusterKeyMissing'. */
   get current(): { key: EncryptionKey; modRevision: number } {
     this.#refresh();
-    if (!this.#current) throw new StoreError('NoEncryptionKey', 'there is no key to encrypt values with');
+    if (!this.#current) throw new StoreError('NoEncryptionKey', 'no encryption key is available');
     return this.#current;
   }
 
@@ -48,7 +48,8 @@ export class KeyRing {
     if (id === undefined) return value;
     if (!this.#seen.has(id)) this.#refresh();
     const encryptionKey = this.#seen.get(id);
-    if (!encryptionKey) throw new StoreError('NoEncryptionKey', `the key ${id} that encrypted ${key} is gone`, { key, id });
+    if (!encryptionKey)
+      throw new StoreError('NoEncryptionKey', `the key ${id} that encrypted ${key} no longer exists`, { key, id });
     return decrypt(encryptionKey, key, value);
   }
 

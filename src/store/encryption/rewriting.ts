@@ -22,7 +22,7 @@ export async function rotateEncryptionKey(cluster: ClusterStore, clusterKeys: Cl
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     await cluster.barrier(signal);
     const record = cluster.get(encryptionKeysKey);
-    if (!record) throw new StoreError('NoEncryptionKey', 'there is no key to encrypt values with');
+    if (!record) throw new StoreError('NoEncryptionKey', 'no encryption key is available');
     const present = decodeKeys(record.value);
     const keys = withNewKey(clusterSecretOf(clusterKeys, present), present);
     const result = await cluster.write(
@@ -34,7 +34,7 @@ export async function rotateEncryptionKey(cluster: ClusterStore, clusterKeys: Cl
     );
     if (result.ok) return keys.keys[0]?.id ?? '';
   }
-  throw new StoreError('KeysUnsettled', 'the keys of encrypted values keep changing: try again later');
+  throw new StoreError('KeysUnsettled', 'the encryption keys keep changing: try again later');
 }
 
 export interface RewritingOptions {
@@ -65,7 +65,7 @@ export async function rewriteOnce(
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     await cluster.barrier(signal);
     const record = cluster.get(encryptionKeysKey);
-    if (!record) throw new StoreError('NoEncryptionKey', 'there is no key to encrypt values with');
+    if (!record) throw new StoreError('NoEncryptionKey', 'no encryption key is available');
     const { clusterKey, keys } = decodeKeys(record.value);
     const newest = keys[0]?.id;
     let found = 0;
@@ -94,7 +94,7 @@ export async function rewriteOnce(
     );
     if (result.ok) return { rewritten, forgotten: keys.length - 1 };
   }
-  throw new StoreError('KeysUnsettled', 'records of older keys keep appearing: the next pass goes on');
+  throw new StoreError('KeysUnsettled', 'records encrypted with older keys keep appearing: continuing in the next pass');
 }
 
 /**

@@ -115,7 +115,7 @@ export class Archive {
 
   async add(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<PastFile> {
     const file = parseName(name, 0);
-    if (!file) throw new RangeError(`${name} is no file of the history`);
+    if (!file) throw new RangeError(`${name} is not a history file`);
     file.bytes = await this.#folder.write(name, content);
     this.#files = [...this.#files.filter((other) => other.name !== name), file];
     this.#sort();
@@ -153,7 +153,7 @@ export class Archive {
       // Whoever meets the damage at the same time waits as well.
       if (!isGone) this.#mending ??= this.#mend(file, errorCode(error) === 'EIO');
       await this.#mending;
-      throw new StoreError('PastFileGone', 'a file of the history on this machine is gone', { file: file.name }, error);
+      throw new StoreError('PastFileGone', 'a history file on this node is missing', { file: file.name }, error);
     }
   }
 

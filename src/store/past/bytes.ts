@@ -84,7 +84,7 @@ export class ByteReader {
   /** A view. */
   bytes(length: number): Buffer {
     const end = this.#at + length;
-    if (end > this.#buffer.length) throw new RangeError('the bytes end too early');
+    if (end > this.#buffer.length) throw new RangeError('unexpected end of data');
     this.#at = end;
     return this.#buffer.subarray(end - length, end);
   }

@@ -166,4 +166,4 @@ async function expanded(bytes: Buffer): Promise<Buffer> {
   }
 }
 
-const damaged = (cause?: unknown) => new StoreError('SnapshotInvalid', 'a file of the history is damaged', {}, cause);
+const damaged = (cause?: unknown) => new StoreError('SnapshotInvalid', 'a history file is corrupt', {}, cause);

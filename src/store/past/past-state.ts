@@ -49,7 +49,7 @@ export class PastState implements ClusterStore {
   }
 
   async write(): Promise<TransactionResult> {
-    throw new StoreError('Closed', 'the past cannot be changed');
+    throw new StoreError('Closed', 'a point-in-time view is read-only');
   }
 
   async barrier(): Promise<void> {}

@@ -194,15 +194,15 @@ export class PastReader {
 
   #tooEarly(revision?: number): StoreError {
     const { first } = this;
-    const begins = first ? `begins ${new Date(first.atMs).toISOString()}, at revision ${first.revision}` : 'has not begun yet';
-    return new StoreError('Compacted', `the history on this machine ${begins}`, { revision, compactedRevision: first?.revision });
+    const begins = first ? `starts at ${new Date(first.atMs).toISOString()}, revision ${first.revision}` : 'is empty';
+    return new StoreError('Compacted', `the history on this node ${begins}`, { revision, compactedRevision: first?.revision });
   }
 
   #missing(revision: number, last: number): StoreError {
     if (revision > (this.#recent().at(-1)?.revision ?? this.#archive.last ?? 0)) {
-      return new StoreError('FutureRevision', `there is no revision ${revision} yet`, { revision, currentRevision: last });
+      return new StoreError('FutureRevision', `revision ${revision} does not exist yet`, { revision, currentRevision: last });
     }
-    return new StoreError('Compacted', `the history on this machine has a gap after revision ${last}`, { revision });
+    return new StoreError('Compacted', `the history on this node has a gap after revision ${last}`, { revision });
   }
 }
 

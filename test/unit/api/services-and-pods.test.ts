@@ -211,7 +211,7 @@ test('no service gets the node port at which packets of other machines come', as
   const { client } = await testRegistry({ nodePortRange: { from: 8471, to: 8472 } });
   const make = (name: string, port: object = {}) =>
     client.create(services, service(name, { type: 'NodePort', ports: [{ port: 53, protocol: 'UDP', ...port }] }), inDefault);
-  assert.match((await failureOf(make('a', { nodePort: 8472 }))).message, "the pod network's tunnel has this port");
+  assert.match((await failureOf(make('a', { nodePort: 8472 }))).message, 'this port is used by the pod network tunnel');
   assert.is((await make('b')).spec?.ports?.[0]?.nodePort, 8471);
   assert.is((await failureOf(make('c'))).code, 500);
   await make('d', { protocol: 'TCP', nodePort: 8472 });

@@ -79,7 +79,7 @@ test('what a leader appended is never sent under a term that it learned meanwhil
     [2],
   );
   assert.is(core.role, 'follower');
-  assert.throws(() => core.propose(Buffer.from('y')), /does not lead/);
+  assert.throws(() => core.propose(Buffer.from('y')), /is not the leader/);
 });
 
 test('pre-vote: a longer log of a lower term and a higher term with a shorter log do not block each other', () => {

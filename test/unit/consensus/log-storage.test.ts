@@ -141,9 +141,9 @@ test('a record in the place of another one is refused, and so is one that was lo
   const bytes = files.get('0000000001.log')!;
   const second = Buffer.from(bytes.subarray(512, 1024));
   bytes.copyWithin(512, 1024, 1536);
-  assert.match((await refusal(folderOf(files))).message, 'record 3 where 2 belongs, at byte 512');
+  assert.match((await refusal(folderOf(files))).message, 'found record 3, expected 2, at byte 512');
   bytes.fill(0, 512, 1024);
-  assert.match((await refusal(folderOf(files))).message, 'a record without a header before intact ones, at byte 512');
+  assert.match((await refusal(folderOf(files))).message, 'a record without a header precedes intact records, at byte 512');
   second.copy(bytes, 512);
   assert.equal((await loaded(folderOf(files)))?.entries, entries(1, 4, 1));
 });
@@ -159,16 +159,16 @@ test('files that are missing, short or blank are refused', async () => {
     return (await refusal(folderOf(files))).message;
   };
   assert.match(await without((files) => files.delete(names[0]!)), 'entries 1 to 7 are missing');
-  assert.match(await without((files) => files.delete(names[1]!)), 'a file before it is missing');
+  assert.match(await without((files) => files.delete(names[1]!)), 'an earlier segment file is missing');
   assert.match(
     await without((files) => {
       files.delete(names[2]!);
       files.delete(names[3]!);
     }),
-    'the last file is missing',
+    'the last segment file is missing',
   );
   for (const name of names) {
-    assert.match(await without((files) => files.set(name, files.get(name)!.subarray(0, 3584))), 'shorter than it was made');
+    assert.match(await without((files) => files.set(name, files.get(name)!.subarray(0, 3584))), 'a segment file is truncated');
   }
   for (const name of names.slice(0, 3)) {
     assert.type(await without((files) => files.set(name, Buffer.alloc(4096))), 'string');

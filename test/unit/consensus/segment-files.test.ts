@@ -24,7 +24,7 @@ test('a write of which nothing or only a part was taken goes on, unless nothing 
     assert.equal(await readFile(path), Buffer.from('\0abc'));
     taken = [];
     const refusal = await writeAt(file, Buffer.from('d'), 4).catch(({ message }) => message);
-    assert.is(refusal, 'the system wrote nothing');
+    assert.is(refusal, 'short write: 0 bytes written');
   } finally {
     fs.write = write;
     syncBuiltinESMExports();

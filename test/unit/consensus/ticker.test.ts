@@ -105,7 +105,7 @@ test('a connection that ends after the ticker has stopped, or while it stops, as
   const clock = new ManualClock();
   let calls = 0;
   const stopped = () => {
-    throw new Error('consensus does not run');
+    throw new Error('consensus is not running');
   };
   const ticker = new Ticker({
     clock,

@@ -117,7 +117,8 @@ test('topology-mode gives zones endpoints by their processors, or tells why it d
     }) as unknown as Node;
   const three = [node('a', '4'), node('b', '4'), node('c', '4')];
   const controlPlane = { 'node-role.kubernetes.io/control-plane': '' };
-  const few = (count: number, zones: number) => `${count} ready endpoints are too few for ${zones} zones of their sizes`;
+  const few = (count: number, zones: number) =>
+    `${count} ready endpoints are too few to distribute proportionally over ${zones} zones`;
   const table: [what: string, nodes: Node[], endpoints: string, expected: string][] = [
     ['one in each', three, 'abc', 'abc'],
     ['zones without give nothing away', three, 'aaabbbccc', 'aaabbbccc'],
@@ -125,10 +126,10 @@ test('topology-mode gives zones endpoints by their processors, or tells why it d
     ['by processors', [node('a', '8'), node('b', '4')], 'bbbaaa', 'abbaaa'],
     ['fewer than zones', three, 'ab', few(2, 3)],
     ['too unequal zones', [node('a', '1'), node('b', '9')], 'abb', few(3, 2)],
-    ['one zone', [node('a', '4'), node('b', '4', { ready: 'False' })], 'aa', 'the ready nodes are not in several zones'],
+    ['one zone', [node('a', '4'), node('b', '4', { ready: 'False' })], 'aa', 'the ready nodes do not span multiple zones'],
     ['control planes do not count', [...three, node('', '4', { labels: controlPlane })], 'abc', 'abc'],
-    ['a node without a zone', [...three, node('', '4')], 'abc', 'a ready node has no zone or no allocatable processors'],
-    ['an endpoint without a zone', three, 'abc-', 'an endpoint is on a node without a zone'],
+    ['a node without a zone', [...three, node('', '4')], 'abc', 'a ready node has no zone label or no allocatable CPU'],
+    ['an endpoint without a zone', three, 'abc-', 'an endpoint is on a node without a zone label'],
     ['an endpoint in a zone without ready nodes', three, 'abcaxx', 'abcacb'],
   ];
   for (const [what, nodes, endpoints, expected] of table) {
@@ -151,7 +152,7 @@ test('topology-mode gives zones endpoints by their processors, or tells why it d
   };
   const mode = 'service.kubernetes.io/topology-mode';
   assert.equal(planned({ [mode]: 'Auto' }), ['a,a,b,b', { IPv4: '' }]);
-  assert.equal(planned({ [mode]: 'Auto' }, three.slice(0, 1)), [',,,', { IPv4: 'the ready nodes are not in several zones' }]);
+  assert.equal(planned({ [mode]: 'Auto' }, three.slice(0, 1)), [',,,', { IPv4: 'the ready nodes do not span multiple zones' }]);
   assert.equal(planned({ [mode]: 'Disabled' }, []), ['a,b,b,b', undefined], 'trafficDistribution counts');
 });
 
@@ -327,7 +328,7 @@ test('ranges for nodes are the lowest that are free, until none is', () => {
   assert.is(nextPodCidr('10.42.0.0/16', new Set(['10.42.0.0/24', '10.42.2.0/24'])), '10.42.1.0/24');
   assert.is(nextPodCidr('10.42.7.0/23', new Set(['10.42.6.0/24'])), '10.42.7.0/24');
   assert.is(nextPodCidr('10.42.6.0/23', new Set(['10.42.6.0/24', '10.42.7.0/24'])), undefined);
-  assert.throws(() => nextPodCidr('10.42.0.0/28', new Set()), /not an IPv4 range/);
+  assert.throws(() => nextPodCidr('10.42.0.0/28', new Set()), /must be an IPv4 CIDR/);
   assert.is(nextPodCidr('fd42::/56', new Set(['fd42::/64'])), 'fd42:0:0:1::/64');
   assert.is(nextPodCidr('fd42::/64', new Set(['fd42::/64'])), undefined);
 });

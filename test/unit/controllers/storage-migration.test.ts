@@ -42,7 +42,7 @@ test('a migration of what nobody serves fails', () =>
     await client.create(r.storageVersionMigrations, { metadata: { name: 'rings' }, spec } as never);
     await clock.advance(5_000);
     const [condition] = (await client.get(r.storageVersionMigrations, 'rings')).status?.conditions ?? [];
-    assert.equal([condition?.type, condition?.message], ['Failed', 'no resource "rings" in group "example.com" is served']);
+    assert.equal([condition?.type, condition?.message], ['Failed', 'resource "rings" in group "example.com" is not served']);
   }));
 
 test.run();

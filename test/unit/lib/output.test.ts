@@ -80,7 +80,7 @@ test('a pipe is written to, and a folder refused', async () => {
   assert.ok(lstatSync(at('pipe')).isFIFO());
   await write(at('kept'), bytes('x')).then(
     () => assert.unreachable(),
-    ({ message }: Error) => assert.match(message, /is a folder/),
+    ({ message }: Error) => assert.match(message, /is a directory/),
   );
 });
 

@@ -60,20 +60,21 @@ function told(copies: Partial<Copies>, away: string) {
 
 test('it waits a moment for a silent writer when there is another copy', () =>
   assert.equal(told({ writer: 'a' }, 'a'), [
-    '3 machines looked at: all wait until a, which does not answer, has certainly stopped writing to its volume v',
-    'wait a few seconds, until the copy on b takes over',
+    '3 nodes checked: all wait until a, which is unreachable, is fenced from its volume v',
+    'wait a few seconds for failover to the replica on b',
     true,
   ]));
 
 test('it waits for the machine with the latest writes, and hears of older copies that could be used', () => {
   const alone = { current: ['a'], behind: { b: { since }, c: { since, mixed: true } } };
-  const why = '3 machines looked at: all cannot have its volume v: only a has its latest writes';
-  const loss = 'bring a back, or use the copy on b without the latest writes (kontiki volume accept-loss db)';
+  const why = '3 nodes checked: all cannot use its volume v: only a has an in-sync replica';
+  const loss =
+    'bring a back online, or use the out-of-sync replica on b and lose the latest writes (kontiki volume accept-loss db)';
   assert.equal(told({ ...alone, writer: 'a' }, 'a'), [why, loss, false]);
   assert.equal(told(alone, 'a'), [why, loss, false]);
-  assert.equal(told(alone, 'ab'), [why, 'bring a back', false]);
-  const both = '3 machines looked at: all cannot have its volume v: only a and b have its latest writes';
-  assert.equal(told({}, 'ab'), [both, 'bring a or b back', false]);
+  assert.equal(told(alone, 'ab'), [why, 'bring a back online', false]);
+  const both = '3 nodes checked: all cannot use its volume v: only a and b have an in-sync replica';
+  assert.equal(told({}, 'ab'), [both, 'bring a or b back online', false]);
 });
 
 test.run();

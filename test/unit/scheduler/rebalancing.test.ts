@@ -32,7 +32,7 @@ const noted = (pod: Pod) => {
 };
 
 const table: [what: string, placed: [Pod, string][], expected: string][] = [
-  ['two of a kind on one node', trio(), 'web1 to new: node a runs 2 pods of its controller, node new 0'],
+  ['two of a kind on one node', trio(), 'web1 to new: node a runs 2 pods of the same controller, node new runs 0'],
   ['evenly spread', trio().slice(1), 'undefined'],
   ['one that is not ready', [...trio().slice(0, 2), [podOf('web3', {}, 'web'), 'b']], 'unsettled'],
   ['of a StatefulSet', trio(owned('StatefulSet')), 'undefined'],
@@ -47,7 +47,7 @@ const table: [what: string, placed: [Pod, string][], expected: string][] = [
       [ready(`${owner}1`, owner, asking('1500m')), 'a'],
       [ready(`${owner}2`, owner, asking('1500m')), 'b'],
     ]),
-    'x1 to new: pods ask for 75 % of node a, and for 0 % of node new',
+    'x1 to new: pod requests are at 75 % on node a and 0 % on node new',
   ],
   ['a full machine of pods without siblings', [[ready('x1', 'x', asking('3')), 'a']], 'undefined'],
   ['pods without a controller', [1, 2, 3].map((each): [Pod, string] => [ready(`p${each}`), 'a']), 'undefined'],

@@ -325,7 +325,7 @@ test('hints in the event of a pod name nobody of another namespace', () => {
   const refusal = { filter: 'NodePorts', reason: 'taken', count: 2, machines: [], holders };
   const placement = { type: 'unplaced', machines: 2, refusals: [refusal] } as const;
   const [hint = ''] = curesOf(podOf('p'), { ...placement, refusals: [refusal] });
-  assert.is(hint, 'free port 80 from another pod, free port 80 from pod default/old or ask for another host port');
+  assert.is(hint, 'free port 80 from another pod, free port 80 from pod default/old or use another host port');
 });
 
 test.run();

@@ -67,7 +67,7 @@ test('a pod that fits nowhere says so, waits without asking again and again, and
     const message = `${why} preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling.`;
     assert.is(condition('big'), message);
     const events = client.all(r.events).filter(({ reason }) => reason === 'FailedScheduling');
-    assert.is(events.at(-1)?.message, `${message} To fix it: ask for less cpu, or add a larger machine.`);
+    assert.is(events.at(-1)?.message, `${message} To fix it: request less cpu, or add a larger node.`);
     await clock.advance(60_000);
     assert.is(decisionsOn('big').length, 1, 'nothing changed, so nothing was tried');
     const large = nodeNamed('large');

@@ -65,7 +65,7 @@ test('after a machine has come back, pods go there one at a time, as their budge
       await clock.advance(1_000);
       const { items } = await client.list(r.events, { namespace: 'default' });
       const told = items.filter(({ reason }) => reason === 'Rebalanced').map(({ message }) => message);
-      const gain = /^Evicted to make use of node three: node (one|two) runs 3 pods of its controller, node three 0$/;
+      const gain = /^Evicted to rebalance onto node three: node (one|two) runs 3 pods of the same controller, node three runs 0$/;
       assert.ok(told.length === 2 && told.some((message) => gain.test(message ?? '')), told.join());
     },
     9,

@@ -37,6 +37,6 @@ export class ExpiryNotices {
     if (this.#toldMs.size >= toldMax) this.#toldMs.clear();
     this.#toldMs.set(id, nowMs);
     const lastDay = new Date(untilMs).toISOString().slice(0, 10);
-    return `the certificate of ${name} in your kubeconfig ends on ${lastDay}; an administrator gets a new one with: kontiki access renew ${name}`;
+    return `the client certificate of ${name} in your kubeconfig expires on ${lastDay}; an administrator can renew it with: kontiki access renew ${name}`;
   }
 }

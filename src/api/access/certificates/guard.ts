@@ -69,7 +69,7 @@ export class CertificateGuard {
   #endRevoked(): void {
     for (const { user, connections } of [...this.#held.values()]) {
       if (!this.#registry.refuses(user)) continue;
-      this.#logger.info({ user: user.name, connections: connections.size }, 'a certificate was revoked; its connections end');
+      this.#logger.info({ user: user.name, connections: connections.size }, 'certificate revoked, closing its connections');
       for (const connection of [...connections]) connection.destroy();
     }
   }
@@ -79,7 +79,7 @@ export class CertificateGuard {
     try {
       await this.#registry.noteUse(user, AbortSignal.timeout(noteMsMax), address);
     } catch (error) {
-      this.#logger.debug({ error, user: user.name }, 'the use of a certificate could not be noted yet');
+      this.#logger.debug({ error, user: user.name }, 'failed to record the use of a certificate');
     } finally {
       this.#noting.delete(id);
     }

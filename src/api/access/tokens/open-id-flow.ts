@@ -87,8 +87,8 @@ export class OpenIdFlow {
     if (claims?.nonce !== nonce) throw unauthorized();
     const { usernameClaim } = this.#openId.settings;
     if (typeof claims[usernameClaim] === 'string') return tokens;
-    const cure = 'let the provider put it into the ID token, or change openId.usernameClaim';
-    throw failure(401, 'Unauthorized', `the provider's token does not have the claim ${usernameClaim}: ${cure}`);
+    const cure = 'configure the provider to include it in the ID token, or change openId.usernameClaim';
+    throw failure(401, 'Unauthorized', `the ID token of the OIDC provider has no claim ${usernameClaim}: ${cure}`);
   }
 
   /** StatusError 401 when the person's rights have ended there. */
@@ -102,9 +102,9 @@ export class OpenIdFlow {
 
   async #ask(form: Record<string, string>): Promise<ProviderTokens> {
     const { code, answer } = await this.#exchange(form);
-    if (code >= 500) throw unreachable(`it answers ${code}`);
+    if (code >= 500) throw unreachable(`it responded with ${code}`);
     if (code !== 200 || typeof answer.id_token !== 'string') {
-      throw refusal(textOf(answer.error) || 'it gave no id_token', textOf(answer.error_description));
+      throw refusal(textOf(answer.error) || 'it returned no id_token', textOf(answer.error_description));
     }
     return { token: answer.id_token, ...(typeof answer.refresh_token === 'string' && { refreshToken: answer.refresh_token }) };
   }
@@ -121,7 +121,7 @@ export class OpenIdFlow {
       this.#secretWay = way;
       return given;
     }
-    throw unreachable('it knows no way to send the secret of this client that we know');
+    throw unreachable('it offers no supported client authentication method');
   }
 
   async #about(): Promise<About> {
@@ -134,7 +134,7 @@ export class OpenIdFlow {
 }
 
 const textOf = (value: unknown) => (typeof value === 'string' ? value : '');
-const unreachable = (why: string) => failure(503, 'ServiceUnavailable', `the OpenID provider cannot be asked: ${why}`);
+const unreachable = (why: string) => failure(503, 'ServiceUnavailable', `the request to the OIDC provider failed: ${why}`);
 
 const wordsMax = 500;
 
@@ -144,5 +144,5 @@ function refusal(error: string, description: string) {
     .filter(Boolean)
     .join(': ')
     .replace(/[\s\p{Cc}]+/gu, ' ');
-  return failure(401, 'Unauthorized', `the OpenID provider refuses the sign-in: ${cutText(why, wordsMax)}`);
+  return failure(401, 'Unauthorized', `the OIDC provider rejected the sign-in: ${cutText(why, wordsMax)}`);
 }

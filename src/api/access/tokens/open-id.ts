@@ -92,7 +92,9 @@ export class OpenId {
     const { clock, logger } = this.#around;
     if (!this.#reading && clock.monotonicMs() - this.#readMs < askedAgainMs) return;
     this.#reading ??= this.#fetchKeys()
-      .catch((error: unknown) => logger.warn({ error, issuer: this.settings.issuerUrl }, 'the keys of the issuer cannot be read'))
+      .catch((error: unknown) =>
+        logger.warn({ error, issuer: this.settings.issuerUrl }, 'failed to fetch the signing keys of the OIDC issuer'),
+      )
       .finally(() => {
         this.#reading = undefined;
         this.#readMs = clock.monotonicMs();
@@ -104,7 +106,7 @@ export class OpenId {
   async about(): Promise<Record<string, unknown>> {
     const { issuerUrl } = this.settings;
     const about = await this.#get(`${issuerUrl.replace(/\/$/, '')}/.well-known/openid-configuration`);
-    if (about.issuer !== issuerUrl) throw new Error(`it calls itself ${about.issuer}`);
+    if (about.issuer !== issuerUrl) throw new Error(`issuer mismatch: the discovery document has ${about.issuer}`);
     return about;
   }
 
@@ -117,7 +119,10 @@ export class OpenId {
         return [{ id: jwk.kid, key: createPublicKey({ key: jwk, format: 'jwk' }) }];
       } catch (error) {
         // The key may have an unsupported curve, for example. The other keys still work.
-        this.#around.logger.warn({ error, issuer: this.settings.issuerUrl, key: jwk.kid }, 'a key of the issuer cannot be used');
+        this.#around.logger.warn(
+          { error, issuer: this.settings.issuerUrl, key: jwk.kid },
+          'ignoring an unusable signing key of the OIDC issuer',
+        );
         return [];
       }
     });
@@ -125,7 +130,7 @@ export class OpenId {
 
   async #get(address: string): Promise<Record<string, unknown>> {
     const { code, answer } = await this.ask(address);
-    if (code !== 200) throw new Error(`${address} answers ${code}`);
+    if (code !== 200) throw new Error(`${address} responded with ${code}`);
     return answer;
   }
 
@@ -137,7 +142,7 @@ export class OpenId {
   ): Promise<{ code: number; answer: Record<string, unknown> }> {
     const { ca } = this.settings;
     const { protocol, hostname, host, port, pathname, search } = new URL(address);
-    if (protocol !== 'https:') throw new Error(`${address} is not safe: only https is`);
+    if (protocol !== 'https:') throw new Error(`${address} is insecure: https is required`);
     const place = (): Place => ({ type: 'address', host: hostname, port: Number(port || 443) });
     const server = { key: `issuer:${host}`, place, tls: { serverName: hostname, ...(ca ? { ca: ca() } : {}) } };
     const { code, body } = await this.#around.upstreams.ask(server, {

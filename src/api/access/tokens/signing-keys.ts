@@ -45,7 +45,7 @@ export class SigningKeys {
   /** StatusError 503 until the first leader has created one. */
   get newest(): { id: string; privateKey: KeyObject } {
     const [key] = this.#keys();
-    if (!key) throw serviceUnavailable('the keys of service account tokens do not exist yet');
+    if (!key) throw serviceUnavailable('the service account signing keys do not exist yet');
     return key;
   }
 
@@ -86,7 +86,7 @@ export class SigningKeys {
       );
       if (result.ok) return;
     }
-    throw serviceUnavailable('others keep changing the keys of service account tokens');
+    throw serviceUnavailable('too many conflicts while updating the service account signing keys');
   }
 
   #keys(): Ring['keys'] {

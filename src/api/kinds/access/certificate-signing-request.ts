@@ -117,14 +117,14 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
   columns: [
     nameColumn,
     ageColumn,
-    column('SignerName', ({ spec }) => spec.signerName || '<none>', 'Who shall sign it.'),
-    column('Requestor', ({ spec }) => spec.username ?? '', 'Who asks.'),
+    column('SignerName', ({ spec }) => spec.signerName || '<none>', 'The requested signer.'),
+    column('Requestor', ({ spec }) => spec.username ?? '', 'The requesting user.'),
     column(
       'RequestedDuration',
       ({ spec }) => (spec.expirationSeconds == null ? '<none>' : humanDuration(Number(spec.expirationSeconds) * 1000)),
-      'How long the certificate shall be good.',
+      'The requested validity of the certificate.',
     ),
-    column('Condition', conditionCell, 'What has been decided.'),
+    column('Condition', conditionCell, 'The approval and issuance status.'),
   ],
 
   selectableFields: { 'spec.signerName': ({ spec }) => spec?.signerName ?? '' },

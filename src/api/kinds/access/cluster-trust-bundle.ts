@@ -31,7 +31,10 @@ export const clusterTrustBundleKind: KindDefinition<ClusterTrustBundle> = {
 
   validateUpdate: (next, previous) => checkImmutable('spec.signerName', next.spec.signerName, previous.spec.signerName),
 
-  columns: [nameColumn, column('SignerName', ({ spec }) => spec.signerName || '<none>', 'Whose certificates it verifies.')],
+  columns: [
+    nameColumn,
+    column('SignerName', ({ spec }) => spec.signerName || '<none>', 'The signer that the bundle belongs to.'),
+  ],
 
   selectableFields: { 'spec.signerName': ({ spec }) => spec.signerName ?? '' },
 };

@@ -48,10 +48,10 @@ export const podCertificateRequestKind: KindDefinition<PodCertificateRequest> = 
   columns: [
     nameColumn,
     column('PodName', ({ spec }) => spec.podName, 'The pod that gets the certificate.'),
-    column('ServiceAccountName', ({ spec }) => spec.serviceAccountName, 'The account of the pod.'),
-    column('NodeName', ({ spec }) => spec.nodeName, 'The machine that asks.'),
-    column('SignerName', ({ spec }) => spec.signerName, 'Who shall sign it.'),
-    column('State', ({ status }) => outcomeOf(status) ?? 'Pending', 'What has been decided.'),
+    column('ServiceAccountName', ({ spec }) => spec.serviceAccountName, 'The service account of the pod.'),
+    column('NodeName', ({ spec }) => spec.nodeName, 'The requesting node.'),
+    column('SignerName', ({ spec }) => spec.signerName, 'The requested signer.'),
+    column('State', ({ status }) => outcomeOf(status) ?? 'Pending', 'The issuance status.'),
     column(
       'UnverifiedUserAnnotations',
       ({ spec }) =>
@@ -59,7 +59,7 @@ export const podCertificateRequestKind: KindDefinition<PodCertificateRequest> = 
           .map(([key, value]) => `${key}=${value}`)
           .sort()
           .join(',') || '<none>',
-      'What the pod tells the signer.',
+      'Unverified annotations from the pod for the signer.',
     ),
   ],
 

@@ -12,7 +12,7 @@ import { ageColumn, nameColumn } from '../../objects/columns.ts';
 const openApi: JsonSchema = {
   type: 'object',
   description: 'Has no effect: Kubernetes has removed it. Label namespaces with pod-security.kubernetes.io/enforce instead.',
-  properties: { spec: { type: 'object', description: 'Kept as it is written.' } },
+  properties: { spec: { type: 'object', description: 'Stored as given, and not interpreted.' } },
 };
 const anything: JsonSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
 

@@ -15,11 +15,11 @@ import {
 
 const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
   nameColumn,
-  column('Role', roleText, 'The role that is given.'),
+  column('Role', roleText, 'The role that is granted.'),
   ageColumn,
-  wideColumn('Users', (binding) => subjectsText(binding, 'User'), 'Users that have it.'),
-  wideColumn('Groups', (binding) => subjectsText(binding, 'Group'), 'Groups that have it.'),
-  wideColumn('ServiceAccounts', (binding) => subjectsText(binding, 'ServiceAccount'), 'Service accounts that have it.'),
+  wideColumn('Users', (binding) => subjectsText(binding, 'User'), 'The users bound to the role.'),
+  wideColumn('Groups', (binding) => subjectsText(binding, 'Group'), 'The groups bound to the role.'),
+  wideColumn('ServiceAccounts', (binding) => subjectsText(binding, 'ServiceAccount'), 'The service accounts bound to the role.'),
 ];
 
 export const roleBindingKind: KindDefinition<RoleBinding> = {

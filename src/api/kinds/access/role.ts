@@ -13,7 +13,7 @@ const columns: Column<KubeObject>[] = [
     name: 'Created At',
     type: 'date',
     priority: 0,
-    description: 'When the object was made.',
+    description: 'When the object was created.',
     cell: ({ metadata }) => metadata.creationTimestamp ?? '<unknown>',
   },
 ];

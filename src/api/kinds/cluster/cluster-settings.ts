@@ -21,12 +21,12 @@ import { notPermitted } from '../../objects/field-errors.ts';
 
 const openApi: JsonSchema = {
   type: 'object',
-  description: 'What is true for the whole cluster. Only the object with the name cluster counts.',
+  description: 'Cluster-wide settings. Only the object named cluster takes effect.',
   properties: {
     spec: {
       ...served(settingsSchema),
       description:
-        "The sections have the keys of a machine's configuration file. A section that is here counts on all machines, whatever their files say.",
+        'The sections have the same keys as the node configuration file. A section set here applies to all nodes and overrides their files.',
     },
   },
 };
@@ -89,15 +89,24 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
   validateCreate: ({ metadata }) =>
     metadata.name === settingsName
       ? []
-      : [notPermitted('metadata.name', `only ${settingsName} counts: kubectl edit clustersettings ${settingsName}`)],
+      : [
+          notPermitted(
+            'metadata.name',
+            `only the object named ${settingsName} takes effect: kubectl edit clustersettings ${settingsName}`,
+          ),
+        ],
   warnings(next, previous) {
     const encrypts = ({ spec }: ClusterSettings) => encryptsSecrets(spec?.encryption);
     if (encrypts(next) || (previous && !encrypts(previous))) return [];
-    return ['spec.encryption.resources: from now on Secrets are stored readable; to encrypt them, add secrets'];
+    return ['spec.encryption.resources: Secrets will now be stored unencrypted; to encrypt them at rest, add secrets'];
   },
   columns: [
     nameColumn,
-    column('Sections', ({ spec = {} }) => Object.keys(spec).sort().join(','), 'What the cluster decides, and not the files.'),
+    column(
+      'Sections',
+      ({ spec = {} }) => Object.keys(spec).sort().join(','),
+      'The sections that override the node configuration files.',
+    ),
     ageColumn,
   ],
 };

@@ -17,8 +17,8 @@ export const componentStatusKind: KindDefinition<ComponentStatus> = {
   generationFields: [],
   columns: [
     nameColumn,
-    column('Status', (status) => healthWords[health(status)?.status ?? ''] ?? 'Unknown', 'Whether the component works.'),
-    column('Message', (status) => health(status)?.message ?? '', 'What it says.'),
-    column('Error', (status) => health(status)?.error ?? '', 'Why it does not work.'),
+    column('Status', (status) => healthWords[health(status)?.status ?? ''] ?? 'Unknown', 'Whether the component is healthy.'),
+    column('Message', (status) => health(status)?.message ?? '', 'The health check message.'),
+    column('Error', (status) => health(status)?.error ?? '', 'The health check error.'),
   ],
 };

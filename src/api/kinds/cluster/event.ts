@@ -40,23 +40,23 @@ export const eventKind: KindDefinition<Event> = {
   validate: (event) => (event.eventTime ? [] : validateNamespace(event)),
 
   columns: [
-    column('Last Seen', lastSeen, 'Time since it was seen last.'),
+    column('Last Seen', lastSeen, 'Time since the last occurrence.'),
     column('Type', ({ type }) => type ?? '', 'Normal or Warning.'),
     column('Reason', ({ reason }) => reason ?? '', 'Why it happened, in one word.'),
     column(
       'Object',
       ({ involvedObject: about }) => `${(about.kind ?? '').toLowerCase()}/${about.name ?? ''}`,
-      'What it is about.',
+      'The involved object.',
     ),
-    wideColumn('Subobject', ({ involvedObject }) => involvedObject.fieldPath ?? '', 'The part of the object it is about.'),
-    wideColumn('Source', sourceCell, 'Who reports it.'),
+    wideColumn('Subobject', ({ involvedObject }) => involvedObject.fieldPath ?? '', 'The field path within the involved object.'),
+    wideColumn('Source', sourceCell, 'The reporting component.'),
     column('Message', ({ message }) => (message ?? '').trim(), 'What happened.'),
     wideColumn(
       'First Seen',
       ({ firstTimestamp, eventTime }, nowMs) => ageOf(firstTimestamp || eventTime, nowMs),
-      'Time since it was seen first.',
+      'Time since the first occurrence.',
     ),
-    wideColumn('Count', ({ series, count }) => series?.count || count || 1, 'How often it was seen.'),
+    wideColumn('Count', ({ series, count }) => series?.count || count || 1, 'The number of occurrences.'),
     { ...nameColumn, priority: 1 },
   ],
 

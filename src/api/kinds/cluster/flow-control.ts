@@ -29,11 +29,15 @@ export const flowSchemaKind: KindDefinition<FlowSchema> = {
   rowOrder: (a, b) => (a.spec?.matchingPrecedence ?? 0) - (b.spec?.matchingPrecedence ?? 0),
   columns: [
     nameColumn,
-    column('PriorityLevel', ({ spec }) => spec?.priorityLevelConfiguration?.name ?? '', 'The level of its requests.'),
-    column('MatchingPrecedence', ({ spec }) => spec?.matchingPrecedence ?? 0, 'The smallest that fits wins.'),
-    column('DistinguisherMethod', ({ spec }) => spec?.distinguisherMethod?.type ?? '<none>', 'What tells flows apart.'),
+    column(
+      'PriorityLevel',
+      ({ spec }) => spec?.priorityLevelConfiguration?.name ?? '',
+      'The priority level of matching requests.',
+    ),
+    column('MatchingPrecedence', ({ spec }) => spec?.matchingPrecedence ?? 0, 'The matching precedence; the lowest value wins.'),
+    column('DistinguisherMethod', ({ spec }) => spec?.distinguisherMethod?.type ?? '<none>', 'The flow distinguisher method.'),
     ageColumn,
-    column('MissingPL', danglingCell, 'Whether its level does not exist.'),
+    column('MissingPL', danglingCell, 'Whether the priority level is missing.'),
   ],
 };
 
@@ -74,11 +78,15 @@ export const priorityLevelConfigurationKind: KindDefinition<PriorityLevelConfigu
 
   columns: [
     nameColumn,
-    column('Type', ({ spec }) => spec?.type ?? '', 'Whether it is limited.'),
-    column('NominalConcurrencyShares', ({ spec }) => spec?.limited?.nominalConcurrencyShares ?? '<none>', 'Its share.'),
+    column('Type', ({ spec }) => spec?.type ?? '', 'Limited or Exempt.'),
+    column(
+      'NominalConcurrencyShares',
+      ({ spec }) => spec?.limited?.nominalConcurrencyShares ?? '<none>',
+      'The nominal concurrency shares.',
+    ),
     column('Queues', (level) => queuingOf(level)?.queues ?? '<none>', 'Number of queues.'),
-    column('HandSize', (level) => queuingOf(level)?.handSize ?? '<none>', 'Queues that a flow may use.'),
-    column('QueueLengthLimit', (level) => queuingOf(level)?.queueLengthLimit ?? '<none>', 'Requests in a queue.'),
+    column('HandSize', (level) => queuingOf(level)?.handSize ?? '<none>', 'The number of queues that a flow may use.'),
+    column('QueueLengthLimit', (level) => queuingOf(level)?.queueLengthLimit ?? '<none>', 'The maximum length of a queue.'),
     ageColumn,
   ],
 };

@@ -28,5 +28,5 @@ export const leaseKind: KindDefinition<Lease> = {
     return [...errors, ...checkNotNegative('spec.leaseTransitions', leaseTransitions)];
   },
 
-  columns: [nameColumn, column('Holder', ({ spec }) => spec?.holderIdentity ?? '', 'Who holds it.'), ageColumn],
+  columns: [nameColumn, column('Holder', ({ spec }) => spec?.holderIdentity ?? '', 'The holder of the lease.'), ageColumn],
 };

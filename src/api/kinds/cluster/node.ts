@@ -63,20 +63,20 @@ export const nodeKind: KindDefinition<Node> = {
 
   columns: [
     nameColumn,
-    column('Status', statusCell, 'Whether the node is ready and takes pods.'),
+    column('Status', statusCell, 'Whether the node is ready and schedulable.'),
     column('Roles', rolesCell, 'The roles of the node.'),
     ageColumn,
     column('Version', ({ status }) => status?.nodeInfo?.kubeletVersion ?? '', 'The version of the agent.'),
-    wideColumn('Internal-IP', (node) => address(node, 'InternalIP'), 'Address inside the cluster.'),
-    wideColumn('External-IP', (node) => address(node, 'ExternalIP'), 'Address outside the cluster.'),
+    wideColumn('Internal-IP', (node) => address(node, 'InternalIP'), 'The internal IP address.'),
+    wideColumn('External-IP', (node) => address(node, 'ExternalIP'), 'The external IP address.'),
     wideColumn('OS-Image', ({ status }) => status?.nodeInfo?.osImage || '<unknown>', 'The operating system.'),
-    wideColumn('Kernel-Version', ({ status }) => status?.nodeInfo?.kernelVersion || '<unknown>', 'The kernel.'),
+    wideColumn('Kernel-Version', ({ status }) => status?.nodeInfo?.kernelVersion || '<unknown>', 'The kernel version.'),
     wideColumn(
       'Container-Runtime',
       ({ status }) => status?.nodeInfo?.containerRuntimeVersion || '<unknown>',
-      'What runs containers.',
+      'The container runtime.',
     ),
-    wideColumn('Arch', ({ status }) => status?.nodeInfo?.architecture || '<unknown>', 'The architecture of its processors.'),
+    wideColumn('Arch', ({ status }) => status?.nodeInfo?.architecture || '<unknown>', 'The CPU architecture.'),
   ],
 
   selectableFields: { 'spec.unschedulable': ({ spec }) => String(spec?.unschedulable ?? false) },

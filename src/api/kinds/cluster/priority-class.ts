@@ -47,11 +47,15 @@ export const priorityClassKind: KindDefinition<PriorityClass> = {
     nameColumn,
     integerColumn('Value', ({ value }) => value ?? 0, 'The priority of its pods.'),
     {
-      ...column('Global-Default', ({ globalDefault }) => globalDefault ?? false, 'Whether pods without a class get it.'),
+      ...column(
+        'Global-Default',
+        ({ globalDefault }) => globalDefault ?? false,
+        'Whether it is the default for pods without a PriorityClass.',
+      ),
       type: 'boolean',
     },
     ageColumn,
-    column('PreemptionPolicy', ({ preemptionPolicy }) => preemptionPolicy ?? '', 'Whether its pods push others aside.'),
+    column('PreemptionPolicy', ({ preemptionPolicy }) => preemptionPolicy ?? '', 'Whether its pods preempt lower-priority pods.'),
   ],
 };
 

@@ -67,8 +67,8 @@ export const resourceQuotaKind: KindDefinition<ResourceQuota> = {
 
   columns: [
     nameColumn,
-    column('Request', (quota) => usage(quota, (name) => !name.startsWith('limits.')), 'What is asked for, and what may be.'),
-    column('Limit', (quota) => usage(quota, (name) => name.startsWith('limits.')), 'The sum of limits, and what it may be.'),
+    column('Request', (quota) => usage(quota, (name) => !name.startsWith('limits.')), 'Resource requests: used and hard limit.'),
+    column('Limit', (quota) => usage(quota, (name) => name.startsWith('limits.')), 'Resource limits: used and hard limit.'),
     ageColumn,
   ],
 };

@@ -37,5 +37,5 @@ export const runtimeClassKind: KindDefinition<RuntimeClass> = {
 
   validateUpdate: (next, previous) => checkImmutable('handler', next.handler, previous.handler),
 
-  columns: [nameColumn, column('Handler', ({ handler }) => handler, 'Its name on the machines.'), ageColumn],
+  columns: [nameColumn, column('Handler', ({ handler }) => handler, 'The runtime handler on the nodes.'), ageColumn],
 };

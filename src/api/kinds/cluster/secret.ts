@@ -46,7 +46,7 @@ export const secretKind: KindDefinition<Secret> = {
 
   columns: [
     nameColumn,
-    column('Type', ({ type }) => type ?? '', 'What the secret is for.'),
+    column('Type', ({ type }) => type ?? '', 'The type of the Secret.'),
     column('Data', ({ data = {} }) => Object.keys(data).length, 'Number of entries.'),
     ageColumn,
   ],

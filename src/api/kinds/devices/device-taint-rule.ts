@@ -49,8 +49,8 @@ export const deviceTaintRuleKind: KindDefinition<DeviceTaintRule> = {
   columns: [
     nameColumn,
     column('Key', ({ spec }) => spec.taint.key, 'The key of the taint.'),
-    column('Value', ({ spec }) => spec.taint.value ?? '', 'Its value.'),
-    column('Effect', ({ spec }) => spec.taint.effect, 'What it does to pods.'),
+    column('Value', ({ spec }) => spec.taint.value ?? '', 'The value of the taint.'),
+    column('Effect', ({ spec }) => spec.taint.effect, 'The effect of the taint.'),
     column('TimeAdded', ({ spec }, nowMs) => ageOf(spec.taint.timeAdded, nowMs), 'Time since the effect began.'),
     ageColumn,
   ],

@@ -35,7 +35,7 @@ export const resourceClaimKind: KindDefinition<ResourceClaim> = {
 
   validateStatusUpdate: validateClaimStatus,
 
-  columns: [nameColumn, column('State', stateOf, 'Whether it has devices, and pods that use them.'), ageColumn],
+  columns: [nameColumn, column('State', stateOf, 'Whether the claim is allocated and reserved.'), ageColumn],
 };
 
 export const resourceClaimTemplateKind: KindDefinition<ResourceClaimTemplate> = {

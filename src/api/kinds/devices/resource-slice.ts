@@ -41,8 +41,8 @@ export const resourceSliceKind: KindDefinition<ResourceSlice> = {
 
   columns: [
     nameColumn,
-    column('Node', ({ spec }) => spec.nodeName ?? '', 'The only machine that has these devices.'),
-    column('Driver', ({ spec }) => spec.driver, 'The driver that offers them.'),
+    column('Node', ({ spec }) => spec.nodeName ?? '', 'The node that provides these devices.'),
+    column('Driver', ({ spec }) => spec.driver, 'The driver that publishes them.'),
     column('Pool', ({ spec }) => spec.pool.name, 'The pool to which they belong.'),
     ageColumn,
   ],

@@ -48,8 +48,8 @@ export const apiServiceKind: KindDefinition<ApiService> = {
 
   columns: [
     nameColumn,
-    column('Service', serviceCell, 'Who serves it: Local, or the service.'),
-    column('Available', availableCell, 'Whether the service answers.'),
+    column('Service', serviceCell, 'The backing Service, or Local.'),
+    column('Available', availableCell, 'Whether the API is available.'),
     ageColumn,
   ],
 };

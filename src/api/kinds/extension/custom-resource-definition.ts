@@ -84,7 +84,7 @@ export const customResourceDefinitionKind: KindDefinition<CustomResourceDefiniti
 
   columns: [
     nameColumn,
-    column('Scope', ({ spec }) => spec.scope, 'Whether its objects are in namespaces.'),
+    column('Scope', ({ spec }) => spec.scope, 'Namespaced or Cluster.'),
     column('Versions', versionsCell, 'The versions in which it is served.'),
     {
       name: 'Created At',
@@ -95,7 +95,7 @@ export const customResourceDefinitionKind: KindDefinition<CustomResourceDefiniti
     },
     wideColumn('Group', ({ spec }) => spec.group, 'The group of its objects.'),
     wideColumn('Kind', ({ spec }) => spec.names.kind, 'The kind of its objects.'),
-    wideColumn('ShortNames', ({ spec }) => (spec.names.shortNames ?? []).join(','), 'Its names for kubectl.'),
+    wideColumn('ShortNames', ({ spec }) => (spec.names.shortNames ?? []).join(','), 'The short names for kubectl.'),
     {
       ...wideColumn('Established', isEstablished, 'Whether it is served.'),
       type: 'boolean',

@@ -42,7 +42,7 @@ export const mutatingAdmissionPolicyKind: KindDefinition<MutatingAdmissionPolicy
 
   columns: [
     nameColumn,
-    integerColumn('Mutations', ({ spec }) => spec?.mutations?.length ?? 0, 'The number of its changes.'),
+    integerColumn('Mutations', ({ spec }) => spec?.mutations?.length ?? 0, 'The number of mutations.'),
     column('ParamKind', ({ spec }) => paramKindCell(spec?.paramKind), 'The kind of its parameters.'),
     ageColumn,
   ],
@@ -65,7 +65,7 @@ export const mutatingAdmissionPolicyBindingKind: KindDefinition<MutatingAdmissio
 
   columns: [
     nameColumn,
-    column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it puts to work.'),
+    column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it binds.'),
     column('ParamRef', ({ spec }) => paramRefCell(spec?.paramRef), 'The parameters.'),
     ageColumn,
   ],

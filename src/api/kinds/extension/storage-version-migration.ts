@@ -33,7 +33,7 @@ export const storageVersionMigrationKind: KindDefinition<StorageVersionMigration
     column(
       'Resource',
       ({ spec }) => [spec?.resource.resource, spec?.resource.group].filter(Boolean).join('.'),
-      'What is written.',
+      'The resource that is migrated.',
     ),
   ],
 };

@@ -41,7 +41,7 @@ export const validatingAdmissionPolicyKind: KindDefinition<ValidatingAdmissionPo
 
   columns: [
     nameColumn,
-    integerColumn('Validations', ({ spec }) => spec?.validations?.length ?? 0, 'The number of its rules.'),
+    integerColumn('Validations', ({ spec }) => spec?.validations?.length ?? 0, 'The number of validations.'),
     column('ParamKind', ({ spec }) => paramKindCell(spec?.paramKind), 'The kind of its parameters.'),
     ageColumn,
   ],
@@ -64,7 +64,7 @@ export const validatingAdmissionPolicyBindingKind: KindDefinition<ValidatingAdmi
 
   columns: [
     nameColumn,
-    column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it puts to work.'),
+    column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it binds.'),
     column('ParamRef', ({ spec }) => paramRefCell(spec?.paramRef), 'The parameters.'),
     ageColumn,
   ],

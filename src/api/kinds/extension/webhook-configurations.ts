@@ -37,11 +37,7 @@ const shared = {
     ),
   columns: [
     nameColumn,
-    integerColumn(
-      'Webhooks',
-      (configuration: Configuration) => configuration.webhooks?.length ?? 0,
-      'The number of servers that are asked.',
-    ),
+    integerColumn('Webhooks', (configuration: Configuration) => configuration.webhooks?.length ?? 0, 'The number of webhooks.'),
     ageColumn,
   ],
 };

@@ -61,7 +61,7 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
 
   columns: [
     nameColumn,
-    column('AddressType', ({ addressType }) => addressType, 'What the addresses are.'),
+    column('AddressType', ({ addressType }) => addressType, 'The address type.'),
     column('Ports', portsCell, 'Ports of every endpoint.'),
     column('Endpoints', endpointsCell, 'Addresses of the endpoints.'),
     ageColumn,

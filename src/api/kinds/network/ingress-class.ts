@@ -43,8 +43,8 @@ export const ingressClassKind: KindDefinition<IngressClass> = {
 
   columns: [
     classNameColumn(isDefaultIngressClass),
-    column('Controller', ({ spec }) => spec?.controller ?? '', 'Who serves it.'),
-    column('Parameters', parametersCell, 'Settings of the controller.'),
+    column('Controller', ({ spec }) => spec?.controller ?? '', 'The controller that implements the class.'),
+    column('Parameters', parametersCell, 'The parameters of the controller.'),
     ageColumn,
   ],
 };

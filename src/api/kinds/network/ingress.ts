@@ -54,9 +54,9 @@ export const ingressKind: KindDefinition<Ingress> = {
 
   columns: [
     nameColumn,
-    column('Class', ({ spec }) => spec?.ingressClassName ?? '<none>', 'Who serves it.'),
-    column('Hosts', hostsCell, 'Names that it answers to.'),
-    column('Address', ({ status }) => formatAddresses(status?.loadBalancer?.ingress), 'Where it is served.'),
+    column('Class', ({ spec }) => spec?.ingressClassName ?? '<none>', 'The name of the IngressClass.'),
+    column('Hosts', hostsCell, 'The host names of its rules.'),
+    column('Address', ({ status }) => formatAddresses(status?.loadBalancer?.ingress), 'The addresses at which it is served.'),
     column('Ports', ({ spec }) => (spec?.tls?.length ? '80, 443' : '80'), 'Ports on which it is served.'),
     ageColumn,
   ],

@@ -49,7 +49,7 @@ export const networkPolicyKind: KindDefinition<NetworkPolicy> = {
 
   columns: [
     nameColumn,
-    column('Pod-Selector', ({ spec }) => formatLabelSelector(spec?.podSelector), 'Chooses the pods that it protects.'),
+    column('Pod-Selector', ({ spec }) => formatLabelSelector(spec?.podSelector), 'Selects the pods that the policy applies to.'),
     ageColumn,
   ],
 };

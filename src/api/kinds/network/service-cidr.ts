@@ -42,7 +42,7 @@ export const serviceCidrKind: KindDefinition<ServiceCidr> = {
 
   validateUpdate: (next, previous) => checkImmutable('spec.cidrs', next.spec?.cidrs, previous.spec?.cidrs),
 
-  columns: [nameColumn, column('CIDRs', ({ spec }) => spec?.cidrs?.join(',') ?? '', 'Ranges of addresses.'), ageColumn],
+  columns: [nameColumn, column('CIDRs', ({ spec }) => spec?.cidrs?.join(',') ?? '', 'The CIDRs for cluster IPs.'), ageColumn],
 };
 
 const isAddress = (name: string) => (isIP(name) ? [] : ['must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)']);
@@ -67,7 +67,7 @@ export const ipAddressKind: KindDefinition<IpAddress> = {
 
   validateUpdate: (next, previous) => checkImmutable('spec.parentRef', next.spec?.parentRef, previous.spec?.parentRef),
 
-  columns: [nameColumn, column('ParentRef', parentCell, 'Who has the address.')],
+  columns: [nameColumn, column('ParentRef', parentCell, 'The object that owns the IP address.')],
 
   selectableFields: { 'spec.parentRef.name': ({ spec }) => spec?.parentRef?.name ?? '' },
 };

@@ -74,12 +74,12 @@ export const serviceKind: KindDefinition<Service> = {
 
   columns: [
     nameColumn,
-    column('Type', ({ spec }) => spec?.type ?? '', 'How the service is reached.'),
-    column('Cluster-IP', ({ spec }) => spec?.clusterIPs?.[0] || spec?.clusterIP || '<none>', 'Address inside the cluster.'),
-    column('External-IP', externalIp, 'Address outside the cluster.'),
-    column('Port(s)', ports, 'Ports of the service, and on the nodes.'),
+    column('Type', ({ spec }) => spec?.type ?? '', 'The type of the Service.'),
+    column('Cluster-IP', ({ spec }) => spec?.clusterIPs?.[0] || spec?.clusterIP || '<none>', 'The cluster IP address.'),
+    column('External-IP', externalIp, 'The external IP addresses.'),
+    column('Port(s)', ports, 'The Service ports and node ports.'),
     ageColumn,
-    wideColumn('Selector', ({ spec }) => formatMap(spec?.selector), 'Chooses the pods.'),
+    wideColumn('Selector', ({ spec }) => formatMap(spec?.selector), 'The pod selector.'),
   ],
 
   selectableFields: {

@@ -32,12 +32,12 @@ export const podColumns: Column<Pod>[] = [
   column('Status', (pod) => summarize(pod).reason, 'The phase of the pod, or what keeps it from running.'),
   column('Restarts', restartsCell, 'How often containers of the pod were restarted, and when the last time.'),
   ageColumn,
-  wideColumn('IP', (pod) => pod.status?.podIPs?.[0]?.ip || pod.status?.podIP || '<none>', 'The address of the pod.'),
+  wideColumn('IP', (pod) => pod.status?.podIPs?.[0]?.ip || pod.status?.podIP || '<none>', 'The IP address of the pod.'),
   wideColumn('Node', (pod) => pod.spec?.nodeName || '<none>', 'The node the pod is assigned to.'),
   wideColumn(
     'Nominated Node',
     (pod) => pod.status?.nominatedNodeName || '<none>',
-    'The node on which room is being made for the pod.',
+    'The node on which pods are being preempted for this pod.',
   ),
   wideColumn('Readiness Gates', readinessGates, 'How many of the readiness gates are true.'),
 ];

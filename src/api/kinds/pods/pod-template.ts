@@ -26,6 +26,6 @@ export const podTemplateKind: KindDefinition<PodTemplate> = {
     nameColumn,
     column('Containers', ({ template }) => containerNames(template), 'Names of the containers in the template.'),
     column('Images', ({ template }) => containerImages(template), 'Images of the containers in the template.'),
-    column('Pod Labels', ({ template }) => formatMap(template?.metadata?.labels), 'Labels of the pods made from it.'),
+    column('Pod Labels', ({ template }) => formatMap(template?.metadata?.labels), 'Labels of the pods created from it.'),
   ],
 };

@@ -75,16 +75,32 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
 
   columns: [
     nameColumn,
-    { ...column('AttachRequired', ({ spec }) => spec.attachRequired ?? true, 'Volumes are attached to nodes.'), type: 'boolean' },
-    { ...column('PodInfoOnMount', ({ spec }) => spec.podInfoOnMount ?? false, 'It is told about pods.'), type: 'boolean' },
-    { ...column('StorageCapacity', ({ spec }) => spec.storageCapacity ?? false, 'It tells its room.'), type: 'boolean' },
+    {
+      ...column('AttachRequired', ({ spec }) => spec.attachRequired ?? true, 'Whether volumes must be attached to nodes.'),
+      type: 'boolean',
+    },
+    {
+      ...column('PodInfoOnMount', ({ spec }) => spec.podInfoOnMount ?? false, 'Whether pod information is passed on mount.'),
+      type: 'boolean',
+    },
+    {
+      ...column('StorageCapacity', ({ spec }) => spec.storageCapacity ?? false, 'Whether the driver reports storage capacity.'),
+      type: 'boolean',
+    },
     column(
       'TokenRequests',
       ({ spec }) => (spec.tokenRequests ?? []).map(({ audience }) => audience).join(',') || '<unset>',
       'Audiences of the tokens that it gets.',
     ),
-    { ...column('RequiresRepublish', ({ spec }) => spec.requiresRepublish ?? false, 'It is called again.'), type: 'boolean' },
-    column('Modes', ({ spec }) => spec.volumeLifecycleModes?.join(',') || '<none>', 'Sorts of volumes that it has.'),
+    {
+      ...column(
+        'RequiresRepublish',
+        ({ spec }) => spec.requiresRepublish ?? false,
+        'Whether volumes are republished periodically.',
+      ),
+      type: 'boolean',
+    },
+    column('Modes', ({ spec }) => spec.volumeLifecycleModes?.join(',') || '<none>', 'The supported volume lifecycle modes.'),
     ageColumn,
   ],
 };
@@ -153,7 +169,7 @@ export const csiStorageCapacityKind: KindDefinition<CsiStorageCapacity> = {
 
   columns: [
     nameColumn,
-    column('StorageClassName', ({ storageClassName }) => storageClassName ?? '', 'The class that it is about.'),
-    column('Capacity', ({ capacity }) => capacity ?? '<unset>', 'Room that is left.'),
+    column('StorageClassName', ({ storageClassName }) => storageClassName ?? '', 'The name of the StorageClass.'),
+    column('Capacity', ({ capacity }) => capacity ?? '<unset>', 'The available capacity.'),
   ],
 };

@@ -67,25 +67,37 @@ export const storageClassKind: KindDefinition<StorageClass> = {
 
   warnings: ({ provisioner, parameters }) =>
     wrongParameters(provisioner === localProvisioner ? parameters : {}).flatMap(({ name, problem }) =>
-      problem === 'unknown' ? [`parameters.${name}: has no effect for ${localProvisioner}; it knows ${known}`] : [],
+      problem === 'unknown' ? [`parameters.${name}: ignored by ${localProvisioner}; supported parameters: ${known}`] : [],
     ),
 
   columns: [
     classNameColumn(isDefaultClass),
-    column('Provisioner', ({ provisioner }) => provisioner, 'What makes the volumes.'),
-    column('ReclaimPolicy', ({ reclaimPolicy }) => reclaimPolicy ?? 'Delete', 'What happens to volumes after their claims.'),
-    column('VolumeBindingMode', ({ volumeBindingMode }) => volumeBindingMode ?? 'Immediate', 'When a volume is made.'),
-    column('AllowVolumeExpansion', ({ allowVolumeExpansion }) => allowVolumeExpansion ?? false, 'Whether claims may grow.'),
+    column('Provisioner', ({ provisioner }) => provisioner, 'The provisioner that creates the volumes.'),
+    column(
+      'ReclaimPolicy',
+      ({ reclaimPolicy }) => reclaimPolicy ?? 'Delete',
+      'What happens to a volume when its PVC is deleted.',
+    ),
+    column(
+      'VolumeBindingMode',
+      ({ volumeBindingMode }) => volumeBindingMode ?? 'Immediate',
+      'When volumes are provisioned and bound.',
+    ),
+    column('AllowVolumeExpansion', ({ allowVolumeExpansion }) => allowVolumeExpansion ?? false, 'Whether PVCs can be expanded.'),
     ageColumn,
-    wideColumn('Description', ({ metadata }) => metadata.annotations?.[descriptionAnnotation] ?? '', 'What it is for.'),
+    wideColumn(
+      'Description',
+      ({ metadata }) => metadata.annotations?.[descriptionAnnotation] ?? '',
+      'A description of the StorageClass.',
+    ),
   ],
 };
 
 const known = `${copiesParameter}, ${replaceAfterParameter} and ${trashRetentionParameter}`;
 const expected: Record<string, string> = {
-  [copiesParameter]: `must be a whole number from 1 to ${copiesMax}: on how many machines each volume is`,
-  [replaceAfterParameter]: 'must be a time of at least one minute, for example 10m or 2h',
-  [trashRetentionParameter]: 'must be "0" or a period such as 30m, 6h or 7d: how long deleted volumes stay in the trash',
+  [copiesParameter]: `must be an integer from 1 to ${copiesMax}: the number of replicas of each volume`,
+  [replaceAfterParameter]: 'must be a duration of at least one minute, for example 10m or 2h',
+  [trashRetentionParameter]: 'must be "0" or a duration such as 30m, 6h or 7d: how long deleted volumes stay in the trash',
 };
 
 /** Checks the parameters of volumes on the machines' own disks. */

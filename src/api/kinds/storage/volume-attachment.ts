@@ -47,7 +47,7 @@ export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
     { ...column('Attacher', ({ spec }) => spec?.attacher ?? '', 'The driver that attaches it.'), format: 'name' },
     column('PV', ({ spec }) => spec?.source?.persistentVolumeName ?? '', 'The volume.'),
     column('Node', ({ spec }) => spec?.nodeName ?? '', 'The node.'),
-    { ...column('Attached', ({ status }) => status?.attached ?? false, 'Whether it is.'), type: 'boolean' },
+    { ...column('Attached', ({ status }) => status?.attached ?? false, 'Whether the volume is attached.'), type: 'boolean' },
     ageColumn,
   ],
 };

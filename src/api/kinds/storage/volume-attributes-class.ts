@@ -43,7 +43,7 @@ export const volumeAttributesClassKind: KindDefinition<VolumeAttributesClass> = 
 
   columns: [
     classNameColumn(({ metadata }) => metadata.annotations?.[defaultAnnotation] === 'true'),
-    column('DriverName', ({ driverName }) => driverName, 'The driver whose volumes can have it.'),
+    column('DriverName', ({ driverName }) => driverName, 'The CSI driver that the class applies to.'),
     ageColumn,
   ],
 };

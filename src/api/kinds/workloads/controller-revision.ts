@@ -31,7 +31,7 @@ export const controllerRevisionKind: KindDefinition<ControllerRevision> = {
   columns: [
     nameColumn,
     column('Controller', controllerCell, 'The workload that it belongs to.'),
-    column('Revision', ({ revision }) => revision ?? 0, 'Counts the templates of the workload.'),
+    column('Revision', ({ revision }) => revision ?? 0, 'The revision number.'),
     ageColumn,
   ],
 };

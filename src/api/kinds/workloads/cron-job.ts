@@ -61,22 +61,22 @@ export const cronJobKind: KindDefinition<CronJob> = {
 
   columns: [
     nameColumn,
-    column('Schedule', ({ spec }) => spec?.schedule ?? '', 'When it makes jobs.'),
+    column('Schedule', ({ spec }) => spec?.schedule ?? '', 'The schedule, in cron format.'),
     column('Timezone', ({ spec }) => spec?.timeZone ?? '<none>', 'The time zone of the schedule.'),
     {
-      ...column('Suspend', suspendCell, 'Whether it makes no more jobs for now.'),
+      ...column('Suspend', suspendCell, 'Whether the CronJob is suspended.'),
       type: 'boolean',
     },
-    integerColumn('Active', ({ status }) => status?.active?.length ?? 0, 'Jobs that run now.'),
+    integerColumn('Active', ({ status }) => status?.active?.length ?? 0, 'The number of running Jobs.'),
     column(
       'Last Schedule',
       ({ status }, nowMs) => (status?.lastScheduleTime ? ageOf(status.lastScheduleTime, nowMs) : '<none>'),
-      'Time since it made a job.',
+      'Time since a Job was last scheduled.',
     ),
     ageColumn,
     wideColumn('Containers', ({ spec }) => containerNames(spec?.jobTemplate?.spec?.template), 'Names of the containers.'),
     wideColumn('Images', ({ spec }) => containerImages(spec?.jobTemplate?.spec?.template), 'Images of the containers.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.jobTemplate?.spec?.selector), 'Chooses the pods of its jobs.'),
+    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.jobTemplate?.spec?.selector), 'The pod selector of its Jobs.'),
   ],
 };
 

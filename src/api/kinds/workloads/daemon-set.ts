@@ -99,13 +99,13 @@ export const daemonSetKind: KindDefinition<DaemonSet> = {
     integerColumn('Desired', ({ status }) => status?.desiredNumberScheduled ?? 0, 'Nodes that should run the pod.'),
     integerColumn('Current', ({ status }) => status?.currentNumberScheduled ?? 0, 'Nodes that should run the pod and do.'),
     integerColumn('Ready', ({ status }) => status?.numberReady ?? 0, 'Nodes on which the pod is ready.'),
-    integerColumn('Up-to-date', ({ status }) => status?.updatedNumberScheduled ?? 0, 'Pods made from the current template.'),
+    integerColumn('Up-to-date', ({ status }) => status?.updatedNumberScheduled ?? 0, 'Pods created from the current template.'),
     integerColumn('Available', ({ status }) => status?.numberAvailable ?? 0, 'Pods that have been ready for long enough.'),
     column('Node Selector', ({ spec }) => formatMap(spec?.template?.spec?.nodeSelector), 'Labels of the nodes that run it.'),
     ageColumn,
     wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
     wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'Chooses the pods.'),
+    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
   ],
 };
 

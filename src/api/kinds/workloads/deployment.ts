@@ -96,17 +96,13 @@ export const deploymentKind: KindDefinition<Deployment> = {
 
   columns: [
     nameColumn,
-    column(
-      'Ready',
-      ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`,
-      'Ready pods of the wanted number.',
-    ),
-    column('Up-to-date', ({ status }) => status?.updatedReplicas ?? 0, 'Pods made from the current template.'),
+    column('Ready', ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`, 'Ready and desired replicas.'),
+    column('Up-to-date', ({ status }) => status?.updatedReplicas ?? 0, 'Pods created from the current template.'),
     column('Available', ({ status }) => status?.availableReplicas ?? 0, 'Pods that have been ready for long enough.'),
     ageColumn,
     wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
     wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'Chooses the pods.'),
+    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
   ],
 };
 

@@ -60,12 +60,12 @@ export const horizontalPodAutoscalerKind: KindDefinition<HorizontalPodAutoscaler
     column(
       'Reference',
       ({ spec }) => `${spec?.scaleTargetRef?.kind ?? ''}/${spec?.scaleTargetRef?.name ?? ''}`,
-      'What it scales.',
+      'The scale target.',
     ),
-    column('Targets', targetCells, 'Measured and wanted load.'),
-    column('MinPods', ({ spec }) => String(spec?.minReplicas ?? '<unset>'), 'The least number of pods.'),
-    column('MaxPods', ({ spec }) => spec?.maxReplicas ?? 0, 'The greatest number of pods.'),
-    column('Replicas', ({ status }) => status?.currentReplicas ?? 0, 'The number of pods there are.'),
+    column('Targets', targetCells, 'Current and target metric values.'),
+    column('MinPods', ({ spec }) => String(spec?.minReplicas ?? '<unset>'), 'The minimum number of replicas.'),
+    column('MaxPods', ({ spec }) => spec?.maxReplicas ?? 0, 'The maximum number of replicas.'),
+    column('Replicas', ({ status }) => status?.currentReplicas ?? 0, 'The current number of replicas.'),
     ageColumn,
   ],
 };

@@ -82,13 +82,13 @@ export const jobKind: KindDefinition<Job> = {
 
   columns: [
     nameColumn,
-    column('Status', statusCell, 'Whether it runs, or how it ended.'),
-    column('Completions', completionsCell, 'Pods that have succeeded, and how many shall.'),
+    column('Status', statusCell, 'The status of the Job.'),
+    column('Completions', completionsCell, 'Succeeded and desired completions.'),
     column('Duration', durationCell, 'Time from its start to its end, or until now.'),
     ageColumn,
     wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
     wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'Chooses the pods.'),
+    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
   ],
 
   selectableFields: { 'status.successful': ({ status }) => String(status?.succeeded ?? 0) },

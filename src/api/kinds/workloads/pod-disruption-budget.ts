@@ -55,8 +55,8 @@ export const podDisruptionBudgetKind: KindDefinition<PodDisruptionBudget> = {
 
   columns: [
     nameColumn,
-    column('Min Available', ({ spec }) => String(spec?.minAvailable ?? 'N/A'), 'Pods that must stay.'),
-    column('Max Unavailable', ({ spec }) => String(spec?.maxUnavailable ?? 'N/A'), 'Pods that may be away.'),
+    column('Min Available', ({ spec }) => String(spec?.minAvailable ?? 'N/A'), 'The minimum number of available pods.'),
+    column('Max Unavailable', ({ spec }) => String(spec?.maxUnavailable ?? 'N/A'), 'The maximum number of unavailable pods.'),
     integerColumn('Allowed Disruptions', ({ status }) => status?.disruptionsAllowed ?? 0, 'Pods that may be evicted now.'),
     ageColumn,
   ],

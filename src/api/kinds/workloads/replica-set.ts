@@ -69,13 +69,13 @@ export const replicaSetKind: KindDefinition<ReplicaSet> = {
 
   columns: [
     nameColumn,
-    integerColumn('Desired', ({ spec }) => spec?.replicas ?? 0, 'The wanted number of pods.'),
-    integerColumn('Current', ({ status }) => status?.replicas ?? 0, 'The number of pods there are.'),
+    integerColumn('Desired', ({ spec }) => spec?.replicas ?? 0, 'The desired number of replicas.'),
+    integerColumn('Current', ({ status }) => status?.replicas ?? 0, 'The current number of replicas.'),
     integerColumn('Ready', ({ status }) => status?.readyReplicas ?? 0, 'The number of pods that are ready.'),
     ageColumn,
     wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
     wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'Chooses the pods.'),
+    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
   ],
 
   selectableFields: { 'status.replicas': ({ status }) => String(status?.replicas ?? 0) },

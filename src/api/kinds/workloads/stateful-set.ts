@@ -108,11 +108,7 @@ export const statefulSetKind: KindDefinition<StatefulSet> = {
 
   columns: [
     nameColumn,
-    column(
-      'Ready',
-      ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`,
-      'Ready pods of the wanted number.',
-    ),
+    column('Ready', ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`, 'Ready and desired replicas.'),
     ageColumn,
     wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
     wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),

@@ -197,7 +197,7 @@ export class ServiceClaims {
     if (nodePort < from || nodePort > to) {
       return `provided port is not in the valid range. The range of valid ports is ${from}-${to}`;
     }
-    if (isTunnel(port)) return "the pod network's tunnel has this port";
+    if (isTunnel(port)) return 'this port is used by the pod network tunnel';
     return taken.has(portKey(port)) || this.#store.get(portKey(port)) ? 'provided port is already allocated' : undefined;
   }
 

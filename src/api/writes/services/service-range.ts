@@ -24,7 +24,7 @@ export class ServiceRange {
     const isSized = isAdded || (prefixBits >= least && prefixBits <= most);
     if (address === undefined || !/^\d+$/.test(bits) || !isSized) {
       const wanted = 'IPv4 with a prefix of 12 to 28 bits, or IPv6 with 64 to 124';
-      throw new ApiError('BadCidr', `the service range must be ${wanted}: ${cidr}`, { cidr });
+      throw new ApiError('BadCidr', `the service CIDR must be ${wanted}: ${cidr}`, { cidr });
     }
     this.cidr = cidr;
     this.family = familyOf(text);

@@ -189,7 +189,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     try {
       // Who has attached it detaches it, even if a side-car has come since.
       const service = await services.find(attacher, {});
-      if (!service) throw new Error(`no machine has the controller service of ${attacher}`);
+      if (!service) throw new Error(`no node runs the CSI controller service of ${attacher}`);
       if (can(service, 'publish')) {
         const volume = volumes.get(undefined, source?.persistentVolumeName ?? '');
         await services.call(service, 'csi.v1.Controller/ControllerUnpublishVolume', {
@@ -228,7 +228,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
       const found = await context.options.driverVolumesOn?.(nodeName);
       return found?.some((volume) => volume.begun && volume.driver === attacher && volume.handle === handle) ?? false;
     } catch (error) {
-      context.logger.debug({ nodeName, error }, 'a machine does not tell which volumes it uses');
+      context.logger.debug({ nodeName, error }, 'failed to get the volumes in use from a node');
       return true;
     }
   }

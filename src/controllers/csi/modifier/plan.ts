@@ -27,7 +27,7 @@ export function whyNotModified(
   wanted: VolumeAttributesClass | undefined,
 ): string | undefined {
   const csi = driverVolumeOf(volume);
-  if (!csi) return `volume ${volume.metadata.name} has no storage driver that could modify it`;
+  if (!csi) return `volume ${volume.metadata.name} has no CSI driver that can modify it`;
   if (!wanted) return `VAC ${spec?.volumeAttributesClassName} does not exist.`;
   return wanted.driverName === csi.driver ? undefined : otherDriver(wanted, csi.driver);
 }

@@ -137,7 +137,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
       if (refusesClaimParameters(error, settings.parameters)) return ask(settings.parameters);
       throw error;
     });
-    if (!volume?.volumeId) throw new Error('the driver created a volume without an id');
+    if (!volume?.volumeId) throw new Error('the CSI driver returned a volume without an ID');
     const why = whyUseless(volume, plan);
     // One that was taken before is in use, whatever the driver says when it is asked again.
     if (why && !(await ifFound(client.get(r.persistentVolumes, name, { signal })))) {
@@ -154,7 +154,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     if (!source) return undefined;
     const { namespace = '' } = claim.metadata;
     if (source.kind === volumeSnapshots.kind && source.apiGroup === snapshotGroup) {
-      if (!can(service, 'snapshots')) throw new Error(`driver ${service.driver} cannot take snapshots`);
+      if (!can(service, 'snapshots')) throw new Error(`driver ${service.driver} does not support snapshots`);
       const snapshot = await client.get(volumeSnapshots, source.name, { namespace, signal });
       const contentName = snapshot.status?.boundVolumeSnapshotContentName;
       const content = contentName ? await client.get(volumeSnapshotContents, contentName, { signal }) : undefined;
@@ -162,12 +162,13 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     }
     if (source.kind !== 'PersistentVolumeClaim' || source.apiGroup)
       throw new Error(`a dataSource of kind ${source.kind} is not supported`);
-    if (!can(service, 'clone')) throw new Error(`driver ${service.driver} cannot copy volumes`);
+    if (!can(service, 'clone')) throw new Error(`driver ${service.driver} does not support volume cloning`);
     const from = claims.get(namespace, source.name);
     const original = volumes.get(undefined, from?.spec?.volumeName ?? '');
     const csi = original?.spec?.csi;
-    if (csi?.driver !== service.driver) throw new Error(`claim ${source.name} has no volume of driver ${service.driver}`);
-    if (modeOf(original!) !== modeOf(claim)) throw new Error(`claim ${source.name} has volumeMode ${modeOf(original!)}`);
+    if (csi?.driver !== service.driver)
+      throw new Error(`PVC ${source.name} is not bound to a volume of driver ${service.driver}`);
+    if (modeOf(original!) !== modeOf(claim)) throw new Error(`PVC ${source.name} has volumeMode ${modeOf(original!)}`);
     return { volume: { volumeId: csi.volumeHandle } };
   }
 
@@ -203,7 +204,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
       }
       const other = inSameFolder(volume, volumes.list());
       if (other) {
-        const why = `the driver keeps it in the same folder as volume "${other.metadata.name}", which is still needed`;
+        const why = `the driver stores it in the same directory as volume "${other.metadata.name}", which is still needed`;
         recorder.record(volume, 'Warning', 'VolumeFailedDelete', why);
         return queue.addAfter(`${volumePrefix}${name}`, lookAgainMs);
       }

@@ -95,7 +95,7 @@ function filledIn(text: string, claim: PersistentVolumeClaim): string {
     if (key === 'pvc.name') return name;
     if (key === 'pvc.namespace') return namespace;
     if (key === 'pv.name') return volumeNameOf(claim);
-    throw new Error(`${whole} in the name of a secret is not known`);
+    throw new Error(`unknown token ${whole} in the name of a Secret`);
   });
 }
 
@@ -151,7 +151,7 @@ export function whyUseless({ capacityBytes: has, contentSource }: CsiVolume, { c
   const asked = quantityValue(claim.spec?.resources?.requests?.storage ?? '0');
   // A driver that does not know the size says 0.
   if (has && has < asked) return `created volume capacity ${has} less than requested capacity ${asked}`;
-  return source && !contentSource ? 'volume content source missing: the driver has made an empty volume' : undefined;
+  return source && !contentSource ? 'volume content source missing: the driver created an empty volume' : undefined;
 }
 
 export function volumeFor(

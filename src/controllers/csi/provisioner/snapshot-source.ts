@@ -18,11 +18,11 @@ export function handleOfSnapshot({ claim, snapshot, content, driver }: Restoring
   const { name } = snapshot.metadata;
   const handle = content?.status?.snapshotHandle;
   if (!content || !handle || !snapshot.status?.readyToUse) throw new Error(`snapshot ${name} is not Ready`);
-  if (content.spec.driver !== driver) throw new Error(`snapshot ${name} is of driver ${content.spec.driver}, not ${driver}`);
+  if (content.spec.driver !== driver) throw new Error(`snapshot ${name} belongs to driver ${content.spec.driver}, not ${driver}`);
   const mode = content.spec.sourceVolumeMode;
   if (mode && mode !== modeOf(claim) && content.metadata.annotations?.[allowsOtherMode] !== 'true') {
     const why = `${allowsOtherMode} annotation is not present on snapshotcontent ${content.metadata.name}`;
-    throw new Error(`the claim changes the volumeMode of the source (${mode}) without permission: ${why}`);
+    throw new Error(`the PVC changes the volumeMode of the source (${mode}) without permission: ${why}`);
   }
   const [asked, needed] = [claim.spec?.resources?.requests?.storage ?? '0', snapshot.status.restoreSize ?? '0'];
   if (compareQuantities(asked, needed) < 0)

@@ -141,7 +141,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     service: Service,
     signal: AbortSignal,
   ): Promise<CsiSnapshot> {
-    if (!can(service, 'snapshots')) throw new Error(`driver ${service.driver} cannot take snapshots`);
+    if (!can(service, 'snapshots')) throw new Error(`driver ${service.driver} does not support snapshots`);
     const snapshotClass = kinds.get(s.volumeSnapshotClasses, undefined, content.spec.volumeSnapshotClassName ?? '');
     const secrets = await services.secret(p.secretOfContent(content), signal);
     // Written first, since the answer may be lost.
@@ -149,7 +149,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     try {
       const request = { sourceVolumeId, name: p.snapshotNameOf(content), parameters: p.parametersOf(snapshotClass), secrets };
       const { snapshot } = await services.call(service, 'csi.v1.Controller/CreateSnapshot', request);
-      if (!snapshot?.snapshotId) throw new Error('the driver has taken a snapshot without an id');
+      if (!snapshot?.snapshotId) throw new Error('the CSI driver returned a snapshot without an ID');
       return snapshot;
     } catch (error) {
       if (!isUncertain(error)) await annotate(content, null, signal);

@@ -41,7 +41,7 @@ test('a pool with the address of a machine is told once', async () => {
   const of = (range: string) => ({ loadBalancer: { addresses: [range] } });
   const [free, whole, again] = await warningsFor(of('192.168.1.240/28'), of('192.168.1.0/24'), of('192.168.1.0/24'));
   assert.equal([free, again], ['', '']);
-  assert.match(whole as string, '192.168.1.5 is the address of one');
+  assert.match(whole as string, '192.168.1.5 is the IP address of node one');
 });
 
 test.run();

@@ -43,7 +43,7 @@ async function outcome(machine: string, before: Copies, change: CopiesChange | C
   if (!after) throw new Error('the change is not possible for anybody');
   return write(machine, 'json', copiesPatch(before, after)).then(
     (volume) => (JSON.stringify(copiesOf(volume)) === copiesText(after) ? 'done' : 'another record'),
-    (error) => (/node "\w" can only change the copies as they are its own$/.test(error.message) ? 'refused' : error.message),
+    (error) => (/node "\w" can only make replica changes that concern itself$/.test(error.message) ? 'refused' : error.message),
   );
 }
 
@@ -96,17 +96,17 @@ test('only the machine that answers for the volume reports on it', async () => {
   const { write, refused } = await world(used);
   const report = { status: { phase: 'Failed' }, metadata: { annotations: { 'kontiki.io/used': '1Mi' } } };
   assert.is((await write('a', 'merge', report)).status?.phase, 'Failed');
-  assert.match(await refused(write('b', 'merge', { metadata: { finalizers: ['x.io/y'] } })), /another machine answers/);
-  assert.match(await refused(write('d', 'merge', report)), /^node "d" has no copy of this volume$/);
+  assert.match(await refused(write('b', 'merge', { metadata: { finalizers: ['x.io/y'] } })), /another node is responsible/);
+  assert.match(await refused(write('d', 'merge', report)), /^node "d" has no replica of this volume$/);
 });
 
 test('a machine cannot take the record away, nor give one to a volume', async () => {
   const without = { metadata: { annotations: { [copiesAnnotation]: null } } };
   const mirrored = await world(used);
-  assert.match(await mirrored.refused(mirrored.write('a', 'merge', without)), /can only change the copies/);
+  assert.match(await mirrored.refused(mirrored.write('a', 'merge', without)), /can only make replica changes/);
   const plain = await world(undefined);
   const given = { metadata: { annotations: { [copiesAnnotation]: copiesText(used) } } };
-  assert.match(await plain.refused(plain.write('a', 'merge', given)), /cannot begin to mirror a volume$/);
+  assert.match(await plain.refused(plain.write('a', 'merge', given)), /cannot enable replication for a volume$/);
 });
 
 test('nobody can write a record that the cluster could not read', async () => {
@@ -126,7 +126,7 @@ test('nobody can write a record that the cluster could not read', async () => {
     copiesText({ ...used, behind: { c: { since: 'x' } } }),
   ];
   for (const text of wrong) assert.match((await failureOf(make(text))).message, /must be a valid replica record/, text);
-  assert.match((await failureOf(make(copiesText(used), { hostPath: { path: '/srv' } }))).message, /only volumes on machines/);
+  assert.match((await failureOf(make(copiesText(used), { hostPath: { path: '/srv' } }))).message, /only node-local volumes/);
   assert.is((await make(copiesText(used))).metadata.name, 'v');
 });
 

@@ -416,7 +416,7 @@ test('one endpoint that does not answer makes no server unavailable', async () =
 
 test('a failure that is told in other words now and then is no news, and is when they last', () => {
   const timeout = { status: 'False', reason: 'FailedDiscoveryCheck', message: 'context deadline exceeded' } as const;
-  const reset = { ...timeout, message: 'node two cannot be reached: socket hang up' };
+  const reset = { ...timeout, message: 'node two is unreachable: socket hang up' };
   const service = { status: { conditions: [{ type: 'Available', ...timeout }] } } as unknown as RemoteService;
   const news = new AvailabilityNews();
   const found = [timeout, reset, timeout, reset, reset, timeout, reset, reset, reset];

@@ -62,8 +62,8 @@ test('a policy that is wrong says where', () => {
     { level: 'None', nonResourceURLs: ['/a*b'], namespaces: ['n'] },
   ];
   const { problems } = parsePolicy({ apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: wrong, omitStages: ['Never'] });
-  assert.match(problems.join('\n'), /omitStages must be of[\s\S]*rules\[0\]\.level must be/);
-  assert.match(problems.join('\n'), /rules\[1\]\.nonResourceURLs\[0\][\s\S]*rules\[1\] cannot name both/);
+  assert.match(problems.join('\n'), /omitStages must contain only[\s\S]*rules\[0\]\.level must be/);
+  assert.match(problems.join('\n'), /rules\[1\]\.nonResourceURLs\[0\][\s\S]*rules\[1\] cannot specify both/);
   assert.ok(parsePolicy('text').problems.length > 0);
   const rules = [{ level: 'None', omitManagedFields: 'yes' }];
   assert.match(parsePolicy({ rules }).problems.join(), /rules\[0\]\.omitManagedFields must be true or false; got "yes"/);

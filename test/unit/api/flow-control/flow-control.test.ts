@@ -130,8 +130,8 @@ test('who waits too long is refused, and who goes away gives its place to the ne
     () => 'seated',
     (error: Error) => error.message,
   );
-  gone.abort(new Error('the client has gone'));
-  assert.is(await given, 'the client has gone');
+  gone.abort(new Error('the client disconnected'));
+  assert.is(await given, 'the client disconnected');
   const late = failureOf(Promise.resolve(enter('late')));
   await clock.advance(15_000);
   assert.is((await late).code, 429);

@@ -12,7 +12,7 @@ export const wrongs: [kind: string, fields: Record<string, unknown>, message: st
   [
     'ClusterSettings',
     { spec: { scheduler: { rebalancing: { enabled: 'yes' } }, history: { keep: '1w' } } },
-    '[spec.history.keep: Invalid value: must be a duration of at least one minute, such as 30m, 6h or 1d; got "1w", spec.scheduler.rebalancing.enabled: Invalid value: must be true or false; got the text "yes"]',
+    '[spec.history.keep: Invalid value: must be a duration of at least one minute, such as 30m, 6h or 1d; got "1w", spec.scheduler.rebalancing.enabled: Invalid value: must be true or false; got the string "yes"]',
   ],
   [
     'ClusterSettings',
@@ -22,7 +22,7 @@ export const wrongs: [kind: string, fields: Record<string, unknown>, message: st
   [
     'ClusterSettings',
     { spec: { backup: { s3: { accessKeyId: 'a' } } } },
-    'spec.backup.s3.secretAccessKey: Invalid value: is needed with accessKeyId',
+    'spec.backup.s3.secretAccessKey: Invalid value: is required when accessKeyId is set',
   ],
   [
     'StatefulSet',

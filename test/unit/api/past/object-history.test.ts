@@ -32,13 +32,13 @@ test('changes around a missing part are told, without guesses, and the part is n
       [10, 'created', 0],
     ],
   );
-  assert.match(historyText(history), /Changes from 1970-01-01 .* to 1970-01-01 .* are missing: this part .* is damaged/);
+  assert.match(historyText(history), /Changes from 1970-01-01 .* to 1970-01-01 .* are missing: this part .* is corrupt/);
 });
 
 test('an object of which nothing else is known is missed by name', async () => {
   const refusal = await told(gap).then(String, (error: Error) => error.message);
   const part = 'from 1970-01-01T00:00:10.000Z to 1970-01-01T00:00:21.000Z';
-  assert.is(refusal, `the history knows no configmaps/a in the namespace shop; a part of it is missing, ${part}`);
+  assert.is(refusal, `no history found for configmaps/a in namespace shop; the history has a gap ${part}`);
 });
 
 test.run();

@@ -125,7 +125,7 @@ test('a former state answers like the API, with the permissions of today, and ta
   assert.match((await it.request(`${then}/apis`)).text, /"apps"/);
   const refused = await it.request(`${then}${maps}/conf`, { method: 'DELETE' });
   assert.is(refused.code, 405);
-  assert.match(refused.text, /former state of the cluster: it can only be read/);
+  assert.match(refused.text, /point-in-time view of the cluster: it is read-only/);
   const ann = it.as(await it.authority.issue('CN=ann'));
   assert.is((await it.request(`${then}${maps}/conf`, {}, ann)).code, 403);
   assert.is((await it.request('/kontiki/history?of=cm/conf', {}, ann)).code, 403);
@@ -182,19 +182,19 @@ test('what was deleted is found without its name, if one may read it, and leads 
   assert.equal(await deleted('', ann), []);
   await write(it, 'POST', bindings, { metadata: { name: 'ann' }, roleRef: role, subjects });
   assert.equal(await deleted('', ann), ['configmaps/a by admin, alive before']);
-  assert.is(await restored(it, 'cm/a', alive), 'configmaps/a is as it was');
+  assert.is(await restored(it, 'cm/a', alive), 'configmaps/a was restored');
   assert.equal(await deleted('namespace=default'), ['secrets/s by admin']);
 });
 
 test('bad questions get a sentence each', async ({ it }) => {
   const message = async (path: string) => (await it.request(path)).json<{ message: string }>().message;
-  assert.match(await message('/kontiki/history/moment?at=1000'), /^the history on this machine begins /);
-  assert.match(await message('/kontiki/past/999999/api/v1/pods'), /^there is no revision 999999 yet$/);
-  assert.match(await message('/kontiki/history?of=thing/x'), /^the server has no kind "thing"$/);
-  assert.match(await message('/kontiki/history?of=web'), /names no object; write for example deploy\/web/);
+  assert.match(await message('/kontiki/history/moment?at=1000'), /^the history on this node starts at /);
+  assert.match(await message('/kontiki/past/999999/api/v1/pods'), /^revision 999999 does not exist yet$/);
+  assert.match(await message('/kontiki/history?of=thing/x'), /^unknown resource type "thing"$/);
+  assert.match(await message('/kontiki/history?of=web'), /does not name an object: use TYPE\/NAME, for example deploy\/web/);
   assert.match(
     await message('/kontiki/history?of=deploy/web'),
-    /^the history knows no deployments.apps\/web in the namespace default$/,
+    /^no history found for deployments.apps\/web in namespace default$/,
   );
 });
 
@@ -225,7 +225,7 @@ test('a deleted object comes back with what it owned, under new uids', async ({ 
     steps.map(({ title }) => title),
     ['configmaps/owner', 'configmaps/owned'],
   );
-  assert.is(await restored(it, 'cm/owner', then), 'configmaps/owner is as it was');
+  assert.is(await restored(it, 'cm/owner', then), 'configmaps/owner was restored');
   const again = await client.get(configMaps, 'owner', { namespace: 'default' });
   const owned = await client.get(configMaps, 'owned', { namespace: 'default' });
   assert.is.not(again.metadata.uid, owner.metadata.uid);
@@ -294,8 +294,8 @@ test('a deleted StatefulSet comes back after its claims, which find the volumes 
       'create statefulsets.apps/db',
     ],
   );
-  assert.equal(notes, ['the volume of claim data-db-1 is gone: it gets a new, empty one']);
-  assert.is(await restored(it, 'sts/db', then), 'statefulsets.apps/db is as it was');
+  assert.equal(notes, ['the volume of PVC data-db-1 is gone: it gets a new, empty one']);
+  assert.is(await restored(it, 'sts/db', then), 'statefulsets.apps/db was restored');
   const { claimRef } = (await client.get(persistentVolumes, 'of-data-db-0', {})).spec ?? {};
   assert.equal([claimRef?.name, claimRef?.uid], ['data-db-0', undefined], 'it takes the next claim of this name');
   const claim = async (name: string) => {
@@ -340,10 +340,10 @@ test('a namespace comes back as it was, or nothing of it when anything is refuse
   assert.equal(steps.map(({ verb, title }) => `${verb} ${title}`).sort(), ['create services/s', 'update configmaps/a']);
   const quota = { metadata: { name: 'none', namespace }, spec: { hard: { services: '0' } } };
   await client.create(resourceQuotas, quota, { namespace });
-  assert.match(await restored(it, 'namespace/shop', then), /^services\/s is refused: .*exceeded quota.*; nothing was changed$/);
+  assert.match(await restored(it, 'namespace/shop', then), /^services\/s was rejected: .*exceeded quota.*; nothing was changed$/);
   assert.equal((await client.get(configMaps, 'a', { namespace })).data, { n: '2' });
   await client.delete(resourceQuotas, 'none', { namespace });
-  assert.is(await restored(it, 'namespace/shop', then), 'namespaces/shop is as it was');
+  assert.is(await restored(it, 'namespace/shop', then), 'namespaces/shop was restored');
   assert.equal((await client.get(configMaps, 'a', { namespace })).data, { n: '1' });
   assert.equal((await client.get(services, 's', { namespace })).spec?.ports?.[0]?.port, 80);
 });
@@ -386,11 +386,11 @@ test('a plan says who has the node port and the path now, and goes on without th
   assert.is((await it.request(dryRun, { method: 'POST' })).json<Foretold>().refused?.length, 2);
   const without = await planned(it, 'ns/shop', then, '&except=svc/web&except=services/moved&except=ing/web&except=cm/conf');
   assert.equal([without.steps, without.clashes], [[], []]);
-  assert.equal(without.notes.includes('services/web is left out'), true);
+  assert.equal(without.notes.includes('services/web is skipped'), true);
   const { text } = await it.request(`/kontiki/history/restoration?of=ns/shop&revision=${then}&except=svc/none`);
-  assert.match(text, /services\/none cannot be left out: it is not among what goes with the object/);
+  assert.match(text, /services\/none cannot be skipped: it is not part of this restore/);
 
-  assert.is(await restored(it, 'ns/shop', then, '&newPorts=true'), 'namespaces/shop is as it was');
+  assert.is(await restored(it, 'ns/shop', then, '&newPorts=true'), 'namespaces/shop was restored');
   const portOf = async (name: string) => (await client.get(services, name, { namespace })).spec?.ports?.[0]?.nodePort ?? 0;
   assert.is(await portOf('moved'), 30082, 'it keeps the one that it has now');
   assert.not([0, 30080, 30081, 30082].includes(await portOf('web')));

@@ -85,7 +85,7 @@ test('it goes on when whoever asked has gone, and writes as they do', async ({ i
     () => undefined,
   );
   const run = await until(async () => (await latest(it)).find(({ state }) => state !== 'running'));
-  assert.equal([run.id, runText(run), run.written, run.steps], [id, 'namespaces/shop is as it was', 30, 30]);
+  assert.equal([run.id, runText(run), run.written, run.steps], [id, 'namespaces/shop was restored', 30, 30]);
   assert.is((await it.api.client().list(configMaps, { namespace: 'shop' })).items.length, 30);
   const { changes } = (await it.request('/kontiki/history?of=cm/c7&namespace=shop')).json<ObjectHistory>();
   assert.equal([changes[0]?.type, changes[0]?.user, changes[0]?.program], ['created', 'admin', 'kontiki']);
@@ -119,10 +119,7 @@ test('when its machine stops halfway, the others know how far it came, and askin
       items.length > 0 && items.length < 30 && Math.abs(items.length - run.written) <= 1,
       `${items.length} ${run.written}`,
     );
-    assert.match(
-      runText(run),
-      /^this was interrupted, and at least \d+ of 30 objects restored: bring namespaces\/shop back again/,
-    );
+    assert.match(runText(run), /^the restore was interrupted after at least \d+ of 30 objects: restore namespaces\/shop again/);
     const rest = await restored(other, address('ns/shop', then));
     assert.equal([rest.state, rest.steps], ['done', 30 - items.length]);
   } finally {
@@ -140,7 +137,7 @@ test('nobody gets more rights by it, or writes what they have not seen', async (
   const ann = it.as(await it.authority.issue('CN=ann'));
   const id = '00000000-0000-4000-8000-000000000002';
   const refused = await restored(it, address('ns/shop', then, { id }), {}, ann);
-  assert.match(runText(refused), /^configmaps\/c0 is refused: .*User "ann" cannot create.*; nothing was changed$/);
+  assert.match(runText(refused), /^configmaps\/c0 was rejected: .*User "ann" cannot create.*; nothing was changed$/);
   assert.is((await it.request(address('ns/shop', then, { id }), { method: 'POST' })).code, 404);
   const asAnn = { 'impersonate-user': 'ann' };
   assert.match(runText(await restored(it, address('ns/shop', then), asAnn)), /User "ann" cannot create/);

@@ -188,7 +188,7 @@ test('whoever may write services and endpoints reaches only pods of the namespac
     assert.is(answer.code, 503, `${name}: ${answer.text}`);
     assert.match(
       answer.json<{ message: string }>().message,
-      /^no endpoints available for service .*only to pods of its namespace$/,
+      /^no endpoints available for service .*only to pods in its namespace$/,
     );
   }
   assert.equal(agents.asked, []);

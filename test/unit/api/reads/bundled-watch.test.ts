@@ -97,7 +97,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
     /** The names in each open request; none in that of a single watch. */
     requests: () => [...open.values()],
     cut() {
-      for (const one of open.keys()) one.abort(serviceUnavailable('the connection broke'));
+      for (const one of open.keys()) one.abort(serviceUnavailable('the connection was lost'));
     },
     async hold(names: readonly string[]) {
       for (const name of names) {

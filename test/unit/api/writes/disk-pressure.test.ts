@@ -17,7 +17,7 @@ test('while disks are full, creations and growing updates get 507, and what make
   const created = await failureOf(client.create(widgets, { metadata: { name: 'b' } }, inDefault));
   assert.is(created.code, 507);
   assert.is(created.reason, 'ServiceUnavailable');
-  assert.is(created.message, 'too little room: nothing new is stored until there is room; deleting works');
+  assert.is(created.message, 'too little room: new data is rejected until disk space is freed; deletes still work');
   const grown = { data: { large: large + large } };
   assert.is((await failureOf(client.patch(configMaps, 'a', 'merge', grown, inDefault))).code, 507);
 

@@ -87,8 +87,8 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
     await delay(systemClock, 50);
   }
   assert.equal(await told(), [
-    'CertificateIssued: The Secret good has a new certificate for a.test, b.test',
-    'CertificateNotIssued: The certificate authority issued no certificate: elsewhere.test was not validated: elsewhere.test answers nothing. This will be retried',
+    'CertificateIssued: Stored a new certificate for a.test, b.test in Secret good',
+    'CertificateNotIssued: Failed to obtain a certificate from the ACME CA: elsewhere.test was not validated: elsewhere.test answers nothing. This will be retried',
   ]);
   const found = await secret();
   assert.is(found?.type, 'kubernetes.io/tls');
@@ -121,7 +121,7 @@ test('an authority that demands a customer gets one, or people are told what is 
   const data = (keyId: string, hmacKey: string) =>
     ({ data: { 'key-id': Buffer.from(keyId).toString('base64'), 'hmac-key': Buffer.from(hmacKey).toString('base64') } }) as never;
   assert.match(await ask(() => undefined), 'kontiki.io/acme-account-binding');
-  assert.match(await ask(() => bindingIn('x', undefined)), 'the Secret kube-system/x does not exist');
+  assert.match(await ask(() => bindingIn('x', undefined)), 'Secret kube-system/x does not exist');
   assert.match(await ask(() => bindingIn('x', data('a', ' '))), 'lacks key-id or hmac-key');
   assert.match(await ask(() => bindingIn('x', data('a', 'wrong'))), 'the account is tied to no customer');
   authority.close();
@@ -205,7 +205,7 @@ test("a company's own authority is reached by a certificate that the machine tru
     server.close();
     rmSync(folder, { recursive: true });
   });
-  assert.match(stdout, 'its directory answers with status 418');
+  assert.match(stdout, 'the ACME directory returned status 418');
 });
 
 test.run();

@@ -43,7 +43,7 @@ test('a folder that two claims came to share stays until neither of them is left
     const kept = volumeOf(storage, 'second');
     await storage.client.delete(r.persistentVolumeClaims, 'first', { namespace });
     await storage.until(() => storage.events('VolumeFailedDelete').length > 0, 'it is told of');
-    const why = `the driver keeps it in the same folder as volume "${kept}", which is still needed`;
+    const why = `the driver stores it in the same directory as volume "${kept}", which is still needed`;
     assert.equal(storage.events('VolumeFailedDelete'), [why]);
     assert.ok(existsSync(join(storage.store, shared)));
     await storage.client.delete(r.persistentVolumeClaims, 'second', { namespace });

@@ -59,7 +59,7 @@ test('the work of a side-car that is scaled to 0 is not taken over, and the clai
     await deploy(storage, [driver, { name: 'p', image: 'eks-distro/kubernetes-csi/external-provisioner:v5' }], 0);
     await storage.claim('db');
     await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
-    const why = 'csi-provisioner does this, and Deployment default/controller is scaled to 0';
+    const why = 'csi-provisioner is responsible for this, but Deployment default/controller is scaled to 0';
     assert.is(storage.events('ProvisioningFailed')[0], `failed to provision volume with StorageClass "folders": ${why}`);
     await storage.clock.advance(120_000);
     assert.is(storage.log('CreateVolume'), 0);

@@ -67,7 +67,7 @@ test('a tag that moves replaces the pods once, and the next look comes after the
     assert.equal([looks, rollouts()], [2, 2]);
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out again');
     const text = 'because image web:1 has changed';
-    assert.equal(cluster.events('ImageChanged'), [`Replacing the pods, ${text}`]);
+    assert.equal(cluster.events('ImageChanged'), [`Rolling out new pods ${text}`]);
     const decisions = cluster.decisions.get('deployments/default/web') ?? [];
     assert.ok(decisions.map(decisionText).includes(`its pods are replaced, ${text}`));
     await clock.advance(30 * minuteMs);

@@ -190,13 +190,13 @@ test('listeners whose port another program has', () => {
   ]);
   assert.is(
     takenAt({ port: 8080, protocol: 'TCP' }, [machine('a', '8080'), machine('b')])?.message,
-    'Another program is using port 8080 on a',
+    'Another process is using port 8080 on a',
   );
   const encrypting = { metadata: { name: 'b', annotations: { 'kontiki.io/wireguard-key': 'key' } } } as never;
   const tunnels = [8472, 51_820, 8080].map(
     (port) => takenAt({ port, protocol: 'UDP' }, [machine('a', '8080'), encrypting])?.message,
   );
-  const has = 'The pod network tunnel has the port';
+  const has = 'The pod network tunnel is using port';
   assert.equal(tunnels, [`${has} 8472/udp on a, b`, `${has} 51820/udp on b`, undefined]);
   const seen = view(
     [gateway('g', [{ port: 8472, protocol: 'UDP' }])],

@@ -45,8 +45,8 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
     const events = async () => (await client.list(r.events)).items.filter((event) => event.involvedObject.kind === 'Ingress');
     const expected = [
       'The Secret cert has no usable certificate: it does not exist. Clients get a self-signed one',
-      'The service there has no port 81. Its clients get status 503',
-      'The service missing does not exist. Its clients get status 503',
+      'Service there has no port 81. Requests get HTTP 503',
+      'Service missing does not exist. Requests get HTTP 503',
     ];
     await look(async () => (await events()).length >= expected.length, 'people are told');
     assert.equal((await events()).map(({ message }) => message).sort(), expected.sort());
@@ -67,7 +67,7 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
       client.patch(r.nodes, 'm2', 'merge', { metadata: { annotations: { 'kontiki.io/taken-ports': ports } } } as never);
     await occupy('443');
     await look(async () => (await served('ours')).length === 0, 'another program has its port');
-    const taken = 'Another program is using port 443 on m2. Ingresses are not served there';
+    const taken = 'Another process is using port 443 on m2. Ingresses are not served there';
     await look(async () => (await events()).some(({ message }) => message === taken), 'people are told who');
     await occupy('80');
     await look(async () => (await served('ours')).length === 1, 'clients by HTTPS come in');
@@ -86,8 +86,8 @@ test('an Ingress is told when the endpoints of its service belong to a port of a
       metadata: { name: 'nas', labels },
       ...{ addressType: 'IPv4', endpoints: [{ addresses: ['192.0.2.1'] }], ports: [{ name: 'http', port: 80 }] },
     });
-    const why = 'port 8080 has no name, but its endpoint port is called http; the names must match';
-    const message = `The service nas leads nowhere: ${why}. Its clients get status 503`;
+    const why = 'port 8080 has no name, but its endpoint port is named http; the names must match';
+    const message = `Service nas has no matching endpoints: ${why}. Requests get HTTP 503`;
     await look(async () => (await client.list(r.events)).items.some((event) => event.message === message), 'people are told');
   }));
 

@@ -269,7 +269,7 @@ test('a raw device is made as one, and is no copy of a file system', () =>
     assert.equal([spec?.volumeMode, spec?.csi?.volumeHandle, spec?.csi?.fsType], ['Block', `${name}.raw`, undefined]);
     const dataSource = { kind: 'PersistentVolumeClaim', name: 'disk' };
     await storage.claim('files', '1Gi', { storageClassName: 'local', dataSource }, { [selectedNode]: 'one' });
-    const why = 'failed to provision volume with StorageClass "local": its source disk has volumeMode Block';
+    const why = 'failed to provision volume with StorageClass "local": the data source disk has volumeMode Block';
     await storage.shows(() => storage.events('ProvisioningFailed').includes(why), 'told why not');
   }));
 
@@ -332,8 +332,8 @@ test('a class that is missing, foreign or unfit is named', () =>
     await storage.claim('d', '1Gi', tuned, { [selectedNode]: 'one' });
     await storage.shows(() => storage.events('ProvisioningFailed').length === 3, 'three are told of');
     const messages = storage.events('ProvisioningFailed').sort();
-    assert.match(messages[0] ?? '', /StorageClass "local": .* not ReadWriteMany$/);
-    assert.match(messages[1] ?? '', /StorageClass "local": .* has no attributes of a VolumeAttributesClass$/);
+    assert.match(messages[1] ?? '', /StorageClass "local": .* not ReadWriteMany$/);
+    assert.match(messages[0] ?? '', /StorageClass "local": .* do not support VolumeAttributesClass$/);
     assert.is(messages[2], 'storageclass.storage.k8s.io "missing" not found');
     const foreign = storage.client.find(r.persistentVolumeClaims, 'b', namespace)?.metadata.annotations;
     assert.is(foreign?.['volume.kubernetes.io/storage-provisioner'], 'example.com/nfs');

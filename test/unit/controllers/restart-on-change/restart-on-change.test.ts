@@ -52,7 +52,7 @@ test('a change of the content replaces the pods once, and is named', () =>
     await settled(cluster);
     assert.is(rollouts(cluster), 2);
     assert.not(cluster.pods().some(({ metadata }) => before.includes(metadata.name)));
-    assert.equal(cluster.events('ConfigurationChanged'), ['Replacing the pods, because ConfigMap web has changed']);
+    assert.equal(cluster.events('ConfigurationChanged'), ['Rolling out new pods because ConfigMap web has changed']);
     assert.equal(told(cluster), ['its pods are replaced, because ConfigMap web has changed']);
   }));
 

@@ -29,7 +29,7 @@ test('services get the addresses of the machines, one service for each port; cla
     await make('Service', serviceOf('rival'));
     await make('Service', serviceOf('foreign', { loadBalancerClass: 'example.com/other', ports: [{ port: 81 }] }));
     const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
-    const taken = 'failed to ensure load balancer: port 80/TCP of the machines is used by service default/web';
+    const taken = 'failed to ensure load balancer: host port 80/TCP is used by Service default/web';
     await look(async () => (await told()).includes(`Error syncing load balancer: ${taken}`), 'the rival is told why');
     assert.is(await addresses('rival'), '');
     assert.ok((await told()).includes('Ensured load balancer'));
@@ -64,7 +64,7 @@ test('machines that serve Ingresses at its port are none of its addresses; with 
     await look(async () => (await addresses()) === '192.0.2.2', 'the other machine is left');
     await serve('two', '80,443');
     await look(async () => (await addresses()) === '', 'none is left');
-    const why = 'failed to ensure load balancer: port 80/TCP of the machines is used by Ingresses or Gateways';
+    const why = 'failed to ensure load balancer: host port 80/TCP is used by Ingresses or Gateways';
     const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
     await look(async () => (await told()).includes(`Error syncing load balancer: ${why}`), 'its owner is told why');
     for (const name of ['one', 'two']) await serve(name, null);
@@ -86,13 +86,16 @@ test('ports that programs and pods of machines have stay theirs, and the service
     await programs('one', '22,111');
     await make('Service', serviceOf('ssh', { ports: [{ port: 22, nodePort: 30_001 }], selector: { app: 'git' } }));
     await look(async () => (await addresses('ssh')) === '192.0.2.2', 'the machine with an SSH server is left out');
-    await look(async () => (await told()).includes('Another program is using port 22 on one. It is not served there'), 'told');
+    await look(
+      async () => (await told()).includes('Another process is using port 22 on one. The Service is not served there'),
+      'told',
+    );
     await programs('two', '22,30001');
     await look(async () => (await addresses('ssh')) === '', 'both machines have one');
-    const none = 'Error syncing load balancer: failed to ensure load balancer: Another program is using port 22 on one, two';
+    const none = 'Error syncing load balancer: failed to ensure load balancer: Another process is using port 22 on one, two';
     await look(async () => (await told()).includes(none), 'its owner is told why');
     await look(
-      async () => (await told()).includes('Another program is using port 30001 on two. It is not served there'),
+      async () => (await told()).includes('Another process is using port 30001 on two. The Service is not served there'),
       'node port',
     );
 
@@ -111,7 +114,7 @@ test('ports that programs and pods of machines have stay theirs, and the service
     await make('Service', serviceOf('web', { ports: [{ port: 8080 }], selector: { app: 'web' } }));
     await look(async () => (await addresses('web')) === '192.0.2.2', 'its own pod is no obstacle, another one is');
     await look(
-      async () => (await told()).includes('The pod default/edge is using port 8080 on one. It is not served there'),
+      async () => (await told()).includes('The pod default/edge is using port 8080 on one. The Service is not served there'),
       'told',
     );
     for (const name of ['one', 'two']) await programs(name, null);
@@ -130,7 +133,7 @@ test('each service gets an address of the pool for itself, the one that it asks 
       await Promise.all(['a', 'b', 'late'].map((name) => make('Service', serviceOf(name, noPorts))));
       const given = async () => (await Promise.all(['a', 'b', 'late'].map(address))).filter(Boolean).sort().join(' ');
       await look(async () => (await given()) === '192.0.2.10 192.0.2.12', 'two of the three');
-      const none = 'Error syncing load balancer: failed to ensure load balancer: no address of loadBalancer.addresses is free';
+      const none = 'Error syncing load balancer: failed to ensure load balancer: no free IP address in loadBalancer.addresses';
       await look(async () => (await told()).includes(none), 'the third is told why');
       await make('Service', serviceOf('elsewhere', { ...noPorts, loadBalancerIP: '192.0.2.99' }));
       await look(

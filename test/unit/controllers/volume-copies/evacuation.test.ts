@@ -59,7 +59,7 @@ test('the pod is evicted only when the new replica is in sync', () =>
 test('the command says what cannot move, and nothing is dropped', async () => {
   await withMachines(['one', 'two'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
-    assert.match(await start(cluster, other)(), 'default/data: no other node can take a replica');
+    assert.match(await start(cluster, other)(), 'default/data: no other node can host a replica');
     assert.equal(cluster.copies()?.current, [writer, other]);
   });
   await withMachines(names, async (cluster) => {
@@ -68,7 +68,7 @@ test('the command says what cannot move, and nothing is dropped', async () => {
     await cluster.sync();
     assert.match(await start(cluster, writer)(), 'default/data: pod db uses it and has no controller');
     assert.equal([podNodes(cluster), cluster.copies()?.current.length], [[writer], 3]);
-    assert.match(await start(cluster, 'nowhere')(), 'there is no node nowhere');
+    assert.match(await start(cluster, 'nowhere')(), 'node nowhere not found');
   });
 });
 

@@ -12,7 +12,7 @@ test('a claim of the class gets a volume on two machines', () =>
     const [writer, other] = await mirrored(cluster);
     assert.is.not(writer, other);
     assert.equal(cluster.copies()?.current, [writer, other]);
-    assert.match(cluster.events('CopyRestored')[0] ?? '', new RegExp(`^The copy on ${other} is complete: 2 of 2`));
+    assert.match(cluster.events('CopyRestored')[0] ?? '', new RegExp(`^The replica on ${other} is in sync: 2 of 2`));
   }));
 
 test('a volume alone in its cluster says so, and gets its copy when a machine joins', () =>
@@ -20,7 +20,7 @@ test('a volume alone in its cluster says so, and gets its copy when a machine jo
     await cluster.claim();
     await cluster.pod('db');
     await cluster.clock.until(() => cluster.events('NoPlaceForCopy').length > 0, 'an event');
-    assert.is(cluster.events('NoPlaceForCopy')[0], 'The volume has 1 of 2 copies, and no other machine can take one');
+    assert.is(cluster.events('NoPlaceForCopy')[0], 'The volume has 1 of 2 replicas, and no other node can host one');
     await cluster.addNode('two');
     await cluster.clock.until(() => cluster.copies()?.behind.two !== undefined, 'a copy on the new machine');
   }));
@@ -56,7 +56,7 @@ test('a move to a machine that is not there ends with the reason', () =>
     await mirrored(cluster);
     await cluster.annotate({ [moveTarget]: 'nowhere' });
     await cluster.clock.until(() => cluster.events('VolumeMoveFailed').length > 0, 'an event');
-    assert.match(cluster.events('VolumeMoveFailed')[0] ?? '', /there is no node nowhere$/);
+    assert.match(cluster.events('VolumeMoveFailed')[0] ?? '', /node nowhere does not exist$/);
     assert.is(cluster.volumeOf()?.metadata.annotations?.[moveTarget], undefined);
   }));
 

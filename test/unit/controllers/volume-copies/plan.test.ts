@@ -193,17 +193,17 @@ test('people hear of copies that fall behind and come back', () => {
   const before: Copies = { wanted: 2, step: 1, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
   const now: Copies = { ...before, current: ['a'], behind: { b: late } };
   const told = (one: Copies, other: Copies) => copyNews(one, other).map(({ reason, message }) => `${reason}: ${message}`);
-  assert.equal(told(before, now), ['CopyLost: The copy on b lacks the latest writes: 1 of 2 copies is up to date']);
-  assert.equal(told(now, before), ['CopyRestored: The copy on b is complete: 2 of 2 copies are up to date']);
+  assert.equal(told(before, now), ['CopyLost: The replica on b is out of sync: 1 of 2 replicas is in sync']);
+  assert.equal(told(now, before), ['CopyRestored: The replica on b is in sync: 2 of 2 replicas are in sync']);
   assert.equal(told(before, { ...before, current: ['a'] }), []);
   const { writer: _, ...ended } = before;
   assert.equal(told(before, ended), []);
   assert.equal(told(before, { ...ended, current: ['b'] }), [
-    'DiskFailed: The disk of a has failed, and its copy is given up: 1 of 2 copies is up to date',
+    'DiskFailed: The disk of a failed, and its replica was removed: 1 of 2 replicas is in sync',
   ]);
   const more = { ...before, current: ['a', 'b', 'c'] };
   assert.equal(told({ ...before, behind: { c: late } }, more), [
-    'CopyRestored: The copy on c is complete: 3 copies are up to date',
+    'CopyRestored: The replica on c is in sync: 3 replicas are in sync',
   ]);
 });
 

@@ -123,7 +123,7 @@ test('a file that breaks off makes no backup; a block that has changed is told',
     assert.is(storedBytes, 0);
     const [first = ''] = readdirSync(join(folder, archive.id));
     writeFileSync(join(folder, archive.id, first), 'x');
-    assert.match(await refused(contentOf(archive, name)), /is damaged$/);
+    assert.match(await refused(contentOf(archive, name)), /is corrupt$/);
   });
 });
 

@@ -117,7 +117,10 @@ test('a disk that is not mounted is noticed, whether its folder is missing or em
     const { dev } = statSync(folder);
     const on = (rootDevice: number, name = '', onRootDisk = false) =>
       refused(new FolderPlace({ folder: join(folder, name), onRootDisk, rootDevice: async () => rootDevice }).checkWritable());
-    assert.match(await on(dev, 'missing'), /^NoPlace: there is no folder .*missing: mount its disk, or make it there with mkdir/);
+    assert.match(
+      await on(dev, 'missing'),
+      /^NoPlace: directory .*missing does not exist: mount the backup disk, or create the directory with mkdir/,
+    );
     assert.match(await on(dev), /^OnRootDisk: .* mount the backup disk there, or set backup.onRootDisk: true/);
     assert.equal([await on(dev, '', true), await on(dev + 1)], ['no error', 'no error']);
   });
@@ -171,7 +174,7 @@ test('what a server ignores of a question does no harm', async () => {
         response.write('0123', () => response.destroy());
         return true;
       };
-      assert.match(await refused(all(place.read('a'))), /^Server: .* cannot go on in the middle of a$/);
+      assert.match(await refused(all(place.read('a'))), /^Server: .* the download of a cannot be resumed$/);
     },
     accessKey.secret,
     { ignoresDelimiter: true, ignoresRange: true },
@@ -212,12 +215,12 @@ test('a busy server is asked again, a connection that breaks is gone on with, an
     server.disturb = (_, response) => !!response.writeHead(501).end();
     await place.tidy('', () => true);
     server.disturb = (_, response) => !!response.writeHead(503).end();
-    assert.match(await refused(place.list('')), /^Server: http:\S+ answered 503$/);
+    assert.match(await refused(place.list('')), /^Server: http:\S+ responded with 503$/);
   });
   await withServer(async (_, place) => {
     assert.match(
       await refused(place.list('')),
-      /^Server: .* 403: SignatureDoesNotMatch: It & is SignatureDoesNotMatch; is the secret/,
+      /^Server: .* 403: SignatureDoesNotMatch: It & is SignatureDoesNotMatch; check the secret/,
     );
   }, 'wrong');
 });
@@ -267,7 +270,7 @@ test('credentials come from a file that not everybody may read, or from the envi
     assert.equal(await readCredentials({ credentialsFile: file }, {}), { accessKeyId: 'id', secretAccessKey: 'se=cret' });
     assert.match(await refused(readCredentials({ credentialsFile: file }, { AWS_PROFILE: 'other' })), /lacks credentials/);
     chmodSync(file, 0o644);
-    assert.match(await refused(readCredentials({ credentialsFile: file }, {})), /everybody .* chmod 600/);
+    assert.match(await refused(readCredentials({ credentialsFile: file }, {})), /world-readable: run chmod 600/);
     mkdirSync(join(folder, 'empty'));
     assert.match(await refused(readCredentials({}, {})), /backup.s3.credentialsFile/);
     const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' };
@@ -275,7 +278,7 @@ test('credentials come from a file that not everybody may read, or from the envi
   });
   assert.match(
     await refused(openPlace({ to: 's3://', onRootDisk: false, s3: { addressing: 'auto' } }, instant)),
-    /names no bucket/,
+    /has no bucket name/,
   );
 });
 

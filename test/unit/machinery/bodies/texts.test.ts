@@ -103,7 +103,10 @@ test('YAML has the numbers and tags that Go reads', () => {
   );
   assert.equal(value, { a: 15, b: -31, c: 3, d: '1E999', e: 'hi', f: { g: null }, h: 256, i: false, j: [{ k: 1 }] });
   assert.throws(() => readYaml('a: 1\nb:\u00a02\nc: 3\n'), /yaml: line 2: found a no-break space/);
-  assert.throws(() => readYaml('a: 1\nb: .inf'), /^yaml: line 2: JSON has no number \.inf$|line 2: JSON has no number \.inf/);
+  assert.throws(
+    () => readYaml('a: 1\nb: .inf'),
+    /^yaml: line 2: \.inf cannot be represented in JSON$|line 2: \.inf cannot be represented in JSON/,
+  );
 });
 
 test('a point alone is text in YAML, such as the folder of a build', () => {

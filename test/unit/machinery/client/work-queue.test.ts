@@ -56,7 +56,7 @@ test('one key is never handled twice at a time, and once more when it came while
 test('a refusal because the namespace is being deleted is the end of the work, without a warning', async () => {
   const { clock, abort } = setUp();
   const warnings: unknown[] = [];
-  const logger = { ...silentLogger, warn: (...told: unknown[]) => void warnings.push(told) };
+  const logger = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) };
   const queue = new WorkQueue({ clock, logger });
   const causes = [{ reason: 'NamespaceTerminating', message: 'namespace a is being terminated', field: 'metadata.namespace' }];
   const refusals: Record<string, Error> = {
@@ -67,7 +67,7 @@ test('a refusal because the namespace is being deleted is the end of the work, w
   for (const key of Object.keys(refusals)) queue.add(key);
   const ended = queue.run(1, async (key) => Promise.reject(refusals[key]), abort.signal);
   await settle();
-  assert.equal(warnings, [[{ key: 'quota', error: refusals.quota }, 'sync failed, retrying']]);
+  assert.equal(warnings, [{ code: 'SyncFailed', key: 'quota', error: refusals.quota }]);
   assert.not(queue.idle, 'the quota may change');
   abort.abort();
   await ended;

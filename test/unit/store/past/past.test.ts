@@ -184,8 +184,8 @@ test('a time leads to the last revision that was made by then', async () => {
     if (next !== atMs) assert.is((await busy.reader.momentAt(atMs)).revision, revision);
   }
   const refusal = (asked: Promise<unknown>) => asked.then(() => 'none', errorMessage);
-  assert.match(await refusal(busy.reader.momentAt(999)), /^the history on this machine begins 1970/);
-  assert.is(await refusal(busy.reader.stateAt(10_000)), 'there is no revision 10000 yet');
+  assert.match(await refusal(busy.reader.momentAt(999)), /^the history on this node starts at 1970/);
+  assert.is(await refusal(busy.reader.stateAt(10_000)), 'revision 10000 does not exist yet');
 });
 
 test('a disk that refuses loses nothing as long as it recovers soon', async () => {

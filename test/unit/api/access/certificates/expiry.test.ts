@@ -23,7 +23,7 @@ test('people are told a month before their certificate ends, once an hour, and p
   assert.is(notices.next(job), undefined, 'half of its time is left');
   await clock.advance(330 * day + 1_000);
   const lastDay = new Date(ann.certificate.untilMs).toISOString().slice(0, 10);
-  assert.match(notices.next(ann) ?? '', `the certificate of ann in your kubeconfig ends on ${lastDay}`);
+  assert.match(notices.next(ann) ?? '', `the client certificate of ann in your kubeconfig expires on ${lastDay}`);
   assert.is(notices.next(ann), undefined);
   await clock.advance(3_600_000);
   assert.match(notices.next(ann) ?? '', 'kontiki access renew ann');

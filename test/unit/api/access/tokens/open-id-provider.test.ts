@@ -115,13 +115,13 @@ test('a client that the provider knows by a secret in the form signs in, too', a
 
 test('what the provider has against a sign-in is shown in its words', async () => {
   const scope = await world({ scope: 'openid' }, { scopes: ['openid', 'groups'] });
-  assert.match((await scope.signIn()).end, /^#refused=the OpenID provider refuses the sign-in: invalid_scope: .*scope/);
+  assert.match((await scope.signIn()).end, /^#refused=the OIDC provider rejected the sign-in: invalid_scope: .*scope/);
   await scope.close();
   const wrong = await world({ client_secret: 'another' });
-  assert.match((await wrong.signIn()).end, /^#refused=the OpenID provider refuses the sign-in: invalid_client: /);
+  assert.match((await wrong.signIn()).end, /^#refused=the OIDC provider rejected the sign-in: invalid_client: /);
   await wrong.close();
   const claim = await world({}, { usernameClaim: 'nickname' });
-  assert.match((await claim.signIn()).end, /^#refused=the provider's token does not have the claim nickname: /);
+  assert.match((await claim.signIn()).end, /^#refused=the ID token of the OIDC provider has no claim nickname: /);
   await claim.close();
 });
 

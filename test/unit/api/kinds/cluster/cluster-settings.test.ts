@@ -11,7 +11,7 @@ test('who would store Secrets readable is warned, once', () => {
     created('ClusterSettings', fields),
   );
   assert.equal([warnings?.(all!, none), warnings?.(none!, some), warnings?.(some!, some)], [[], [], []]);
-  assert.match(String(warnings?.(some!, all)), /^spec\.encryption\.resources: from now on Secrets are stored readable/);
+  assert.match(String(warnings?.(some!, all)), /^spec\.encryption\.resources: Secrets will now be stored unencrypted/);
   assert.is(warnings?.(some!, undefined).length, 1);
 });
 

@@ -85,7 +85,7 @@ test('a snapshot is taken, waited for, restored, and deleted with its object', (
     const told = (why: string) =>
       storage.until(() => storage.events('ProvisioningFailed').some((message) => message.includes(why)), why);
     await told('requested volume size 1Mi is less than the size 1Gi for the source snapshot monday');
-    await told('the claim changes the volumeMode of the source (Filesystem) without permission');
+    await told('the PVC changes the volumeMode of the source (Filesystem) without permission');
     for (const each of ['small', 'raw']) await storage.client.delete(r.persistentVolumeClaims, each, { namespace });
     await end('monday');
     await storage.until(() => !found('monday') && contents().length === 0, 'all of it is gone');
