@@ -1,9 +1,9 @@
-/** `kontiki doctor`: what is wrong with this machine and its ways to the others, and what mends it. */
+/** `kontiki doctor`: checks this node and its connections to the other nodes, and prints a fix for each problem. */
 import type { Command } from 'commander';
 import type { AccessView } from '../../machinery/access/people.ts';
 import type { TrashedVolume } from '../../machinery/history/deleted-volumes.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
-import { loadConfig, type NodeConfig, pathsOf } from '../../node/config/config.ts';
+import { loadConfig, loadSettings, type NodeConfig, pathsOf } from '../../node/config/config.ts';
 import { examineBackups } from '../../node/doctor/backups.ts';
 import { type Finding, good, problem, warning } from '../../node/doctor/finding.ts';
 import { examineMachine } from '../../node/doctor/index.ts';
@@ -22,37 +22,63 @@ import { callDaemon } from '../client/control-client.ts';
 import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.ts';
 import { LabNetwork } from '../lab/network.ts';
 import { isAlive, type LabPeer, type LabState } from '../lab-state/state.ts';
+import { writeSupportBundle } from '../support/support-bundle.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { noneOfEarlier } from '../volumes/left-volumes.ts';
 import type { MachineStatus } from './status-text.ts';
 
+interface DoctorOptions {
+  config?: string;
+  output?: string;
+  bundle?: string | true;
+}
+
 export function addDoctorCommand(program: Command): void {
   const description =
-    'check this machine and its connections to the others, and say how to fix each problem; exits with 1 if there is one';
-  withOutput(withConfig(program.command('doctor').description(description))).action(
-    async ({ config, ...output }: { config?: string; output?: string }) => {
-      const isJson = wantsJson(output);
-      if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'this tests kernel features that pods need: run it as root');
-      const settings = loadConfig(config);
-      const daemon = runningDaemon(pathsOf(settings.dataDir));
-      const local = peerWith(config);
-      const network = local ? networkOf(local) : daemon && `/proc/${daemon}/ns/net`;
-      // Elsewhere the addresses of the others are those of strangers.
-      if (network && ranInNetwork(network)) return;
-      const found = await withProgress('checking this machine', examineMachine(settings));
-      const findings =
-        local && daemon === undefined
-          ? [...found.filter(({ about }) => about !== 'daemon'), peerDown(local.peer)]
-          : [...found, ...(await withProgress('checking the connections to the others', examineCluster(settings)))];
-      const nearby = local ? undefined : nearbyCluster();
-      if (nearby) findings.push(localCluster(nearby));
-      if (isJson) print(findings);
-      else process.stdout.write(findingsText(findings));
-      if (findings.some(({ state }) => state === 'problem')) process.exitCode = 1;
-    },
-  );
+    'check this node and its connections to the other nodes, and print a fix for each problem; exits with 1 if there is one';
+  withOutput(withConfig(program.command('doctor').description(description)))
+    .option(
+      '--bundle [file]',
+      'write a support bundle (tar.gz) instead: versions, findings, logs and cluster state, without secrets',
+    )
+    .action(doctor);
+}
+
+async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<void> {
+  const isJson = wantsJson(output);
+  if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'doctor tests kernel features that pods need: run it as root');
+  const settings = loadConfig(config);
+  const daemon = runningDaemon(pathsOf(settings.dataDir));
+  const local = peerWith(config);
+  const network = local ? networkOf(local) : daemon && `/proc/${daemon}/ns/net`;
+  // Elsewhere the addresses of the others are those of strangers.
+  if (network && ranInNetwork(network)) return;
+  const checkHost = async () => {
+    const found = await examineMachine(settings);
+    return local && daemon === undefined ? [...found.filter(({ about }) => about !== 'daemon'), peerDown(local.peer)] : found;
+  };
+  const checkCluster = () => examineCluster(settings);
+  if (bundle !== undefined) {
+    return writeSupportBundle({
+      file: bundle === true ? undefined : bundle,
+      config: settings,
+      settings: loadSettings(config),
+      log: { pid: daemon, file: local?.peer.logFile },
+      checks: { 'doctor-host.json': checkHost, 'doctor-cluster.json': checkCluster },
+      isJson,
+    });
+  }
+  const findings = [
+    ...(await withProgress('checking this host', checkHost())),
+    ...(await withProgress('checking the connections to the other nodes', checkCluster())),
+  ];
+  const nearby = local ? undefined : nearbyCluster();
+  if (nearby) findings.push(localCluster(nearby));
+  if (isJson) print(findings);
+  else process.stdout.write(findingsText(findings));
+  if (findings.some(({ state }) => state === 'problem')) process.exitCode = 1;
 }
 
 /** Undefined when the cluster has none, as after a restart of the computer. */
@@ -62,17 +88,18 @@ function networkOf({ state, peer }: { state: LabState; peer: LabPeer }): string 
 }
 
 const peerDown = ({ name, number }: LabPeer) =>
-  problem('daemon', `${name} of the local cluster does not run`, `kontiki dev start ${number}`);
+  problem('daemon', `node ${name} of the local cluster is not running`, `kontiki dev start ${number}`);
 
 function localCluster({ dir, peers }: LabState): Finding {
   const [about, example] = ['local cluster', `kontiki doctor --config ${peers[0]?.configFile}`];
   const down = peers.filter((peer) => !isAlive(peer)).map(({ name }) => name);
-  if (down.length === 0) return good(about, `all peers of ${dir} run; to check one: ${example}`);
-  return warning(about, `in ${dir}, ${down.join(' and ')} ${down.length === 1 ? 'does' : 'do'} not run`, 'kontiki dev up');
+  if (down.length === 0) return good(about, `all nodes in ${dir} are running; to check one: ${example}`);
+  return warning(about, `in ${dir}, ${down.join(' and ')} ${down.length === 1 ? 'is' : 'are'} not running`, 'kontiki dev up');
 }
 
 const accessMs = 5_000;
-const otherRange = 'give that network another range (Docker: default-address-pools); the ranges of a cluster cannot be changed';
+const otherRange =
+  "move that network to another subnet (Docker: default-address-pools); a cluster's pod and Service CIDRs cannot be changed";
 
 async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   const { controlSocket, agentSocket, apiSocket } = pathsOf(config.dataDir);
