@@ -59,8 +59,11 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
     const found = await examineMachine(settings);
     return local && daemon === undefined ? [...found.filter(({ about }) => about !== 'daemon'), peerDown(local.peer)] : found;
   };
-  const checkCluster = () => examineCluster(settings);
   if (bundle !== undefined) {
+    const checkCluster = async () => {
+      if (daemon === undefined) throw new CliError('DaemonNotRunning', 'the daemon is not running');
+      return examineCluster(settings);
+    };
     return writeSupportBundle({
       file: bundle === true ? undefined : bundle,
       config: settings,
@@ -72,7 +75,7 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
   }
   const findings = [
     ...(await withProgress('checking this host', checkHost())),
-    ...(await withProgress('checking the connections to the other nodes', checkCluster())),
+    ...(await withProgress('checking the connections to the other nodes', examineCluster(settings))),
   ];
   const nearby = local ? undefined : nearbyCluster();
   if (nearby) findings.push(localCluster(nearby));

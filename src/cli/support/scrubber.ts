@@ -7,8 +7,8 @@ const credentialName = String.raw`[\w-]{0,40}(?:passw(?:or)?d|passphrase|token|s
 /** Repetitions are bounded or anchored, so that a long line cannot take quadratic time. */
 const patterns: readonly [RegExp, string][] = [
   [/-----BEGIN [A-Z0-9 ]+-----[\s\S]*?(?:-----END [A-Z0-9 ]+-----|$)/g, redacted],
-  // The body of a PEM block that a log has split into lines.
-  [/^\s*[A-Za-z0-9+/]{40,}={0,2}$/g, redacted],
+  // The body of a PEM block that a log has split into lines. Peer IDs are shorter, and container IDs have no capitals.
+  [/^(?=.*[A-Z])[A-Za-z0-9+/]{60,}={0,2}$/g, redacted],
   [/\bkontiki\.[0-9a-f]{32}\.[0-9a-f]{8}\.[0-9a-f]{32}/g, redacted],
   [/(?<![\w-])eyJ[\w-]{8,}(?:\.[\w-]*){0,4}/g, redacted],
   [/AGE-SECRET-KEY-1[A-Z0-9]+/g, redacted],

@@ -178,6 +178,7 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
     assert.equal(missing, []);
     const json = (name: string) => JSON.parse(files[name] ?? '');
     assert.is(json('status.json').nodeName, node().name);
+    assert.match(json('status.json').consensus.id, /^\w+$/);
     assert.is(json('members.json').length, lab.state.peers.length);
     assert.is(json('nodes.json').total, lab.state.peers.length);
     const exited = json('pods.json').items.find((pod: { metadata: { name: string } }) => pod.metadata.name === 'bundle-exit');
@@ -198,7 +199,7 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
       assert.ok(alone.files['status.json']);
       await lab.dev('stop', '1');
       const { files, missing } = await bundle();
-      assert.ok(missing.includes('status.json') && missing.includes('cluster/pods.json'), missing.join());
+      for (const file of ['doctor-cluster.json', 'status.json', 'cluster/pods.json']) assert.ok(missing.includes(file), file);
       assert.match(files['README.txt'] ?? '', /^ {2}status\.json: \S/m);
       assert.match(files['kontiki.log'] ?? '', '"code":"Planted"');
       assert.match(files['config-file.json'] ?? '', 'webhook');

@@ -35,6 +35,7 @@ test('credentials are recognized by their shape, in text and in JSON lines', () 
 
 test('what a reader needs stays', () => {
   const digest = `sha256:${'0f'.repeat(32)}`;
+  for (const id of ['0f'.repeat(32), `12D3KooW${'Ab'.repeat(22)}`]) assert.is(plain.text(id), id);
   for (const text of [
     `pull nginx:1.27@${digest}`,
     'dial https://10.0.0.1:6443 failed',
