@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Builds the packages of both architectures into packages/, then builds them again in a clean clone. Fails unless the bytes are the same.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+build() { for architecture in amd64 arm64; do npm run package -- --arch $architecture; done; }
+
+clone=$(mktemp -d)
+is_reproduced=
+# Without checksums, nobody takes the packages of a failed run for a release.
+trap 'rm -rf "$clone"; [ -n "$is_reproduced" ] || rm -f packages/SHA256SUMS' EXIT
+
+build
+echo '== building again in a clean clone'
+git clone --quiet --no-checkout . "$clone"
+git -C "$clone" checkout --quiet --detach "$(git rev-parse HEAD)"
+(cd "$clone" && build)
+if ! diff packages/SHA256SUMS "$clone/packages/SHA256SUMS"; then
+  echo 'kontiki: the build is not reproducible: the checksums above differ between this checkout (<) and a clean clone (>)' >&2
+  exit 1
+fi
+(cd packages && sha256sum --check --strict SHA256SUMS)
+is_reproduced=1
