@@ -62,7 +62,10 @@ export function convert({ volumeSize, imageVolumesOf, ...asked }: Wish, sources:
   for (const scope of scopes) {
     const other = seen.get(scope.name);
     if (other !== undefined)
-      throw new ComposeError(scope.place, `${scope.service} and ${other} are both called ${scope.name} here`);
+      throw new ComposeError(
+        scope.place,
+        `the services ${scope.service} and ${other} both map to the Kubernetes name ${scope.name}`,
+      );
     seen.set(scope.name, scope.service);
     const { shared, own } = objectsOf(scope);
     for (const object of shared) add(object);

@@ -30,7 +30,7 @@ const isNothing = (value: Value | undefined): value is undefined =>
   value === undefined || (isText(value) && value.text === undefined);
 
 export function stringOf(value: Value): string {
-  if (!isText(value)) throw new ComposeError(value.place, 'a text is expected here');
+  if (!isText(value)) throw new ComposeError(value.place, 'expected a string');
   return value.text ?? '';
 }
 
@@ -43,7 +43,7 @@ export function numberOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
   const number = Number(word);
-  if (!Number.isFinite(number)) throw new ComposeError(value.place, `"${word}" is no number`);
+  if (!Number.isFinite(number)) throw new ComposeError(value.place, `"${word}" is not a number`);
   return number;
 }
 
@@ -57,13 +57,13 @@ export function isTrue(value: Value | undefined): boolean {
 /** A single text counts as a list of one. */
 export function itemsOf(value: Value | undefined): readonly Value[] {
   if (isNothing(value)) return [];
-  if (isFields(value)) throw new ComposeError(value.place, 'a list is expected here');
+  if (isFields(value)) throw new ComposeError(value.place, 'expected a list');
   return isList(value) ? value.items : [value];
 }
 
 export function fieldsOf(value: Value | undefined): ReadonlyMap<string, Value> {
   if (isNothing(value)) return new Map();
-  if (!isFields(value)) throw new ComposeError(value.place, 'keys with values are expected here');
+  if (!isFields(value)) throw new ComposeError(value.place, 'expected a mapping');
   return value.fields;
 }
 
@@ -89,6 +89,6 @@ export function bytesOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
   const [, size, unit = ''] = /^(\d+(?:\.\d+)?) ?([kmgt]?)i?b?$/i.exec(word) ?? [];
-  if (size === undefined) throw new ComposeError(value.place, `"${word}" is no size, such as 64m`);
+  if (size === undefined) throw new ComposeError(value.place, `invalid size "${word}": expected a value such as 64m`);
   return Math.round(Number(size) * (unitBytes[unit.toLowerCase()] ?? 1));
 }

@@ -44,7 +44,7 @@ start().catch(() => {
   // No server answers: the browser's own message would tell less.
   render(
     <p class="note" role="alert">
-      This machine does not answer. <a href={location.pathname}>Try again</a>
+      This node is not responding. <a href={location.pathname}>Try again</a>
     </p>,
     document.body,
   );

@@ -50,8 +50,8 @@ socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer>) => {
   if (bytes[0] === failure) end = (JSON.parse(new TextDecoder().decode(rest)) as { message?: string }).message ?? '';
 });
 socket.addEventListener('close', () => {
-  const refused = 'This shell cannot be opened: the container does not run, or you may not do this.';
-  terminal.write(`\r\n\x1b[2m${hasOpened ? `The shell has ended. ${end}` : refused}\x1b[0m\r\n`);
+  const refused = 'Cannot open a shell: the container is not running, or you have no permission to exec into it.';
+  terminal.write(`\r\n\x1b[2m${hasOpened ? `The shell has exited. ${end}` : refused}\x1b[0m\r\n`);
 });
 terminal.onData((text) => send(stdin, text));
 terminal.onResize(tellSize);

@@ -17,7 +17,7 @@ export function fewAtOnce<Asked, Answer>(answer: (asked: Asked) => Promise<Answe
   let underWay = 0;
   return async (asked) => {
     if (underWay >= atOnceMax) {
-      throw failure(429, 'TooManyRequests', `${atOnceMax} such requests are already running: try again`, {
+      throw failure(429, 'TooManyRequests', `${atOnceMax} requests of this type are already running: try again`, {
         retryAfterSeconds: 1,
       });
     }

@@ -11,51 +11,52 @@ export function decisionText(decision: Decision): string {
   switch (decision.type) {
     case 'placed': {
       const { node, machines, fitting, points, next } = decision;
-      const others = next ? `; it had ${points} points, ${next.node} ${next.points}` : '';
-      return `placed on ${node}: ${fitting} of ${counted(machines, 'machine')} could take it${others}`;
+      const others = next ? `; its score was ${points}, next best ${next.node} with ${next.points}` : '';
+      return `scheduled on ${node}: ${fitting} of ${counted(machines, 'node')} feasible${others}`;
     }
     case 'unplaced':
-      return `not placed: ${placementWords(decision).why}`;
+      return `not scheduled: ${placementWords(decision).why}`;
     case 'binding-failed':
       return `could not be bound to ${decision.node}: ${plain(decision.message)}`;
     case 'preempted':
-      return `evicted from ${decision.node} to make room for ${decision.by}, which has a higher priority`;
+      return `preempted on ${decision.node} by ${decision.by}, which has a higher priority`;
     case 'evicted':
       return evictionText(decision);
     case 'eviction-refused':
-      return `its eviction was refused: ${plain(decision.message)}`;
+      return `its eviction was denied: ${plain(decision.message)}`;
     case 'restarted':
       return restartText(decision);
     case 'failed-over': {
       const { node, silentSeconds, fenced } = decision;
-      const surely = fenced ? ' and had certainly stopped it' : '';
-      const silent = silentSeconds > heardSecondsMax ? 'never reported' : `had been silent for ${durationText(silentSeconds)}`;
-      return `lost with ${node}, which ${silent}${surely}`;
+      const surely = fenced ? ' and was fenced' : '';
+      const silent =
+        silentSeconds > heardSecondsMax ? 'never reported' : `had been unreachable for ${durationText(silentSeconds)}`;
+      return `failed over from ${node}, which ${silent}${surely}`;
     }
     case 'resized':
-      return `to have ${counted(decision.to, 'pod')} instead of ${decision.from}`;
+      return `scaled from ${decision.from} to ${counted(decision.to, 'pod')}`;
     case 'scaled-by-load': {
       const { from, to, metrics, limit } = decision;
-      const measured = metrics.map(({ name, is, wanted }) => `${name} at ${is}, wanted ${wanted}`);
+      const measured = metrics.map(({ name, is, wanted }) => `${name} at ${is}, target ${wanted}`);
       const why = measured.length > 0 ? `: ${listed(measured)}` : '';
       return `scaled from ${from} to ${to}${why}${limit ? `; ${plain(limit)}` : ''}`;
     }
     case 'reconfigured':
-      return `its pods are replaced, because ${changeText(decision.changed)}`;
+      return `its pods are being replaced because ${changeText(decision.changed)}`;
     case 'rollout-step': {
       const { set, from, to, wanted, maxSurge, maxUnavailable } = decision;
-      return `${set} from ${from} to ${counted(to, 'pod')}; up to ${maxSurge} above and ${maxUnavailable} below the ${wanted} wanted are allowed meanwhile`;
+      return `${set} scaled from ${from} to ${counted(to, 'pod')} (desired ${wanted}, maxSurge ${maxSurge}, maxUnavailable ${maxUnavailable})`;
     }
     case 'rollout': {
       const { revision, is, message } = decision;
-      const what = { begun: 'has begun', done: 'is done', stuck: 'is stuck' }[is];
+      const what = { begun: 'has started', done: 'is complete', stuck: 'is stuck' }[is];
       return `the rollout of revision ${revision} ${what}${message ? `: ${plain(message)}` : ''}`;
     }
     case 'machine':
       return `${decision.is}${decision.message ? `: ${plain(decision.message)}` : ''}`;
     case 'ended': {
       const { is, reason, message } = decision;
-      if (is === 'Suspended') return 'suspended: it gets no pods';
+      if (is === 'Suspended') return 'suspended: no pods are created';
       const what = { Complete: 'complete', Failed: 'failed' }[is] ?? is;
       return `${what}: ${plain(message || reason)}`;
     }
@@ -68,25 +69,25 @@ function evictionText({ how, message, node, taints, cordoned, rebalanced }: Evic
     case 'taint':
       return `evicted${from} by ${taints?.length ? `its taint ${listed(taints)}` : 'a taint'}`;
     case 'request':
-      if (rebalanced) return `moved${from} to use a machine that has joined (rebalancing)`;
-      return `evicted${from} ${cordoned ? 'by a drain: the machine is cordoned' : 'on request'}`;
+      if (rebalanced) return `moved${from} to use a newly joined node (rebalancing)`;
+      return `evicted${from} ${cordoned ? 'by a drain: the node is cordoned' : 'through the Eviction API'}`;
     case 'machine':
-      return `evicted${from} by the machine: ${plain(message)}`;
+      return `evicted${from} by the node: ${plain(message)}`;
     case 'clean-up':
-      return `cleaned up: ${plain(message)}`;
+      return `garbage-collected: ${plain(message)}`;
   }
 }
 
 function restartText({ container, restarts, exitCode, reason, ranSeconds, probe }: Restarted): string {
   const ran = ranSeconds === undefined ? '' : ` after ${durationText(ranSeconds)}`;
-  const end = exitCode === undefined ? 'had ended' : `had ended with ${exitText(exitCode, reason)}${ran}`;
+  const end = exitCode === undefined ? 'had terminated' : `had terminated with ${exitText(exitCode, reason)}${ran}`;
   const because = probe ? ` because its ${probe} probe failed` : '';
   return `container ${container} restarted (restart ${restarts}): it ${end}${because}`;
 }
 
 /** 137 and above: ended by a signal. */
 export function exitText(exitCode: number, reason: string | undefined): string {
-  if (reason === 'OOMKilled') return `exit code ${exitCode}, killed because it used more memory than its limit`;
+  if (reason === 'OOMKilled') return `exit code ${exitCode}, OOMKilled: it exceeded its memory limit`;
   const signal = { 137: 'killed', 143: 'stopped by SIGTERM' }[exitCode];
   const why = signal ?? (reason && !['Error', 'Completed'].includes(reason) ? reason : undefined);
   return `exit code ${exitCode}${why ? ` (${why})` : ''}`;

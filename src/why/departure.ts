@@ -53,7 +53,7 @@ export async function explainDefinition(definition: CustomResourceDefinition, so
     return {
       state: !isEstablished(definition) ? 'not served' : webhook ? 'served, but its objects cannot be converted' : 'served',
       why: [...refused, ...(webhook ? [webhook.why] : [])],
-      cures: [...(isTaken ? ['give it other names, or delete the definition that has them'] : []), ...(webhook?.cures ?? [])],
+      cures: [...(isTaken ? ['change its names, or delete the CRD that already uses them'] : []), ...(webhook?.cures ?? [])],
     };
   }
   const left = await leftOf(r.definedResource(definition), undefined, sources);
@@ -65,7 +65,7 @@ export async function explainDefinition(definition: CustomResourceDefinition, so
 }
 
 function told(deletedAt: string, holds: readonly Hold[], more: readonly string[], nowMs: number): Explanation {
-  const nothing = `it has been in deletion for ${sinceText(deletedAt, nowMs)}, and nothing that you may read keeps it`;
+  const nothing = `it has been terminating for ${sinceText(deletedAt, nowMs)}; nothing that you have permission to read blocks it`;
   const why = holds.length > 0 ? holds.map((hold) => hold.why) : [nothing];
   return { state: 'being deleted', why: [...why, ...more], cures: [...new Set(holds.flatMap(({ cures }) => cures))] };
 }
@@ -92,9 +92,9 @@ async function holdOf({ resource, objects, refused }: Left, definition: CustomRe
   const kind = fullName(resource);
   const webhook = definition && (await webhookHold(definition, sources));
   if (refused !== undefined) {
-    if (webhook) return { why: `${kind} cannot be read, and so not be deleted: ${webhook.why}`, cures: webhook.cures };
+    if (webhook) return { why: `${kind} cannot be listed, which blocks deletion: ${webhook.why}`, cures: webhook.cures };
     return {
-      why: `${kind} cannot be read, and so not be deleted: ${refused}`,
+      why: `${kind} cannot be listed, which blocks deletion: ${refused}`,
       cures: [solved],
     };
   }
@@ -107,10 +107,10 @@ async function holdOf({ resource, objects, refused }: Left, definition: CustomRe
   const [first] = objects;
   const place = first?.metadata.namespace ? ` -n ${first.metadata.namespace}` : '';
   if (resource.resource === 'pods')
-    return { why, cures: [`find out why they do not stop: kontiki why pod/${first?.metadata.name}${place}`] };
+    return { why, cures: [`find out why they do not terminate: kontiki why pod/${first?.metadata.name}${place}`] };
   const isRefused = objects.some(({ metadata }) => !metadata.deletionTimestamp);
   const trial = `kubectl delete ${kind} ${first?.metadata.name}${place}`;
-  return { why, cures: isRefused ? [`let them be deleted: ${trial} says what refuses it, such as a webhook or a policy`] : [] };
+  return { why, cures: isRefused ? [`allow their deletion: ${trial} shows what denies it, such as a webhook or a policy`] : [] };
 }
 
 /** Finalizers of the object itself. */
@@ -137,8 +137,8 @@ function unholding(kind: string, objects: readonly KubeObject[]): string {
 /** Kubernetes' own finalizers protect what is still in use, and go by themselves. */
 function removed(finalizers: readonly string[], command: string): string {
   const isOurs = (finalizer: string) => !finalizer.includes('/') || /(^|\.)(kubernetes|k8s|kontiki)\.io\//.test(finalizer);
-  if (finalizers.every(isOurs)) return 'end whatever uses them: their finalizers then go by themselves';
-  return `let the program that set the finalizer remove it; if that program is gone for good, do it yourself: ${command}`;
+  if (finalizers.every(isOurs)) return 'delete whatever uses them; their finalizers are then removed automatically';
+  return `let the controller that owns the finalizer remove it; if that controller no longer exists, remove it manually: ${command}`;
 }
 
 /** Why objects of the definition cannot be converted to another version. */
@@ -151,10 +151,10 @@ async function webhookHold(definition: CustomResourceDefinition, sources: Source
   const none = JSON.stringify({ spec: { conversion: { strategy: 'None', webhook: null } } });
   const command = `kubectl patch crd ${definition.metadata.name} --type=merge -p '${none}'`;
   return {
-    why: `its conversion webhook is away: ${trouble}`,
+    why: `its conversion webhook is unavailable: ${trouble}`,
     cures: [
-      `start the program behind service ${service.namespace}/${service.name}`,
-      `take the webhook out of the definition, which is enough to delete its objects: ${command}`,
+      `start the webhook server behind Service ${service.namespace}/${service.name}`,
+      `remove the webhook from the CRD, which is enough to delete its custom resources: ${command}`,
     ],
   };
 }
@@ -163,9 +163,9 @@ async function webhookHold(definition: CustomResourceDefinition, sources: Source
 async function serviceTrouble(at: { namespace: string; name: string }, sources: Sources): Promise<string | undefined> {
   try {
     const found = await missingBackends(await sources.get(r.services, at.namespace, at.name), sources);
-    return found && `service ${at.namespace}/${at.name}: ${found.why[0]}`;
+    return found && `Service ${at.namespace}/${at.name}: ${found.why[0]}`;
   } catch (error) {
-    if (isReason(error, 'NotFound')) return `there is no service ${at.namespace}/${at.name}`;
+    if (isReason(error, 'NotFound')) return `Service ${at.namespace}/${at.name} does not exist`;
     if (isReason(error, 'Forbidden')) return undefined;
     throw error;
   }
@@ -178,6 +178,6 @@ async function extensionsAway(sources: Sources): Promise<string[]> {
     spec?.service && status?.conditions?.some((each) => each.type === 'Available' && each.status !== 'True');
   return all.filter(isAway).map(({ metadata: { name } }) => {
     const command = `kubectl delete apiservice ${name}`;
-    return `the extension API ${name} is away: kubectl cannot list what it may have here; if it is gone for good: ${command}`;
+    return `the aggregated API ${name} is unavailable, so kubectl cannot list its objects here; if it was uninstalled: ${command}`;
   });
 }

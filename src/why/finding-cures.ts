@@ -2,7 +2,7 @@
 import type { Finding } from '../machinery/findings.ts';
 import { solved } from '../machinery/words.ts';
 
-const install = 'apt install containernetworking-plugins has most';
+const install = 'apt install containernetworking-plugins provides the standard ones';
 
 /** Begins with a verb, as cures do. `namespace`: that of the pod. */
 export function findingCure(finding: Finding | undefined, namespace: string): string {
@@ -15,28 +15,28 @@ export function findingCure(finding: Finding | undefined, namespace: string): st
     case 'key-missing':
       return `add the key ${finding.key} to the ${finding.kind} ${finding.name}`;
     case 'command-missing':
-      return 'name a command in the container: its image has none';
+      return 'set a command on the container: its image defines none';
     case 'root-refused':
-      return 'name another user in its securityContext (runAsUser)';
+      return 'set another runAsUser in its securityContext';
     case 'runtime-away': {
       const { endpoint } = finding;
-      return `start the container runtime at ${endpoint} (containerd: systemctl status containerd), or name another socket in agent.runtimeEndpoint`;
+      return `start the container runtime at ${endpoint} (containerd: systemctl status containerd), or set another socket in agent.runtimeEndpoint`;
     }
     case 'runtime-handler-missing': {
       const { handler } = finding;
-      return `give the machine's container runtime a handler ${handler}, or send the pod to a machine that has one (scheduling.nodeSelector of its RuntimeClass)`;
+      return `configure the handler ${handler} in the node's container runtime, or schedule the pod on a node that has it (scheduling.nodeSelector of its RuntimeClass)`;
     }
     case 'sandbox-image-missing':
-      return `give the container runtime the image ${finding.image}: ctr -n k8s.io images import FILE`;
+      return `import the image ${finding.image} into the container runtime: ctr -n k8s.io images import FILE`;
     case 'network-plugin-missing':
-      return `install the CNI plugin ${finding.plugin} on the machine: ${install}`;
+      return `install the CNI plugin ${finding.plugin} on the node: ${install}`;
     case 'network-missing': {
       const { folder, network } = finding;
-      if (network !== undefined) return `add a file with the network ${network} to ${folder}`;
-      return `apply the network's manifest, whose pods write a configuration to ${folder}; or set agent.network to builtin`;
+      if (network !== undefined) return `add a CNI configuration for the network ${network} to ${folder}`;
+      return `apply the CNI plugin's manifest, whose pods write its configuration to ${folder}; or set agent.network to builtin`;
     }
     case 'name-taken':
-      return `choose another name than ${finding.name}, or rename the other device`;
+      return `choose a name other than ${finding.name}, or rename the other device`;
     case 'network-wrong':
       return `correct ${finding.place}`;
     default:

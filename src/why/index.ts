@@ -96,23 +96,23 @@ async function cluster(query: URLSearchParams, sources: Sources): Promise<Cluste
 
 async function machineFailures(sources: Sources): Promise<Answer & FailuresAnswer> {
   const failures = await sources.failures();
-  if (!failures)
-    throw failure(403, 'Forbidden', 'this needs the right to list nodes, pods, volumes and claims of the whole cluster');
+  if (!failures) throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');
   const why = failures.map(({ machine, effects }) => `${machine}: ${effects.join('; ')}`);
-  const explanation = { state: `${failures.length} machines looked at`, why, cures: [], decisions: [] };
-  return { about: 'If a machine failed now', ...explanation, text: failuresText(failures), failures };
+  const explanation = { state: `${counted(failures.length, 'node')} checked`, why, cures: [], decisions: [] };
+  return { about: 'If a node failed now', ...explanation, text: failuresText(failures), failures };
 }
 
 async function ways(namespace: string | undefined, sources: Sources): Promise<Answer & WaysAnswer> {
   const found = await entrances(namespace, sources);
   const why = found.entrances.flatMap(({ kind, name, ways, problems }) => [
     ...ways.map(
-      ({ address, service, port, ready }) => `${address} leads over service ${service}:${port} to ${counted(ready, 'ready pod')}`,
+      ({ address, service, port, ready }) =>
+        `${address} routes through Service ${service}:${port} to ${counted(ready, 'ready pod')}`,
     ),
     ...problems.map((problem) => `${kind} ${name}: ${problem}`),
   ]);
-  const state = counted(found.entrances.length + found.more, 'object lets clients in', 'objects let clients in');
-  return { ...answer('Ways from outside', { state, why, cures: [] }, [], sources.nowMs), ...found };
+  const state = counted(found.entrances.length + found.more, 'entry point');
+  return { ...answer('External access', { state, why, cures: [] }, [], sources.nowMs), ...found };
 }
 
 async function object(query: URLSearchParams, sources: Sources): Promise<Answer> {
@@ -131,7 +131,7 @@ async function object(query: URLSearchParams, sources: Sources): Promise<Answer>
     if (!isReason(error, 'NotFound')) throw error;
     const records = await recorded({ metadata: { name, ...(namespace && { namespace }) } });
     if (records.length === 0) throw error;
-    return answer(about, { state: 'gone', why: ['it does not exist any more'], cures: [] }, records, sources.nowMs);
+    return answer(about, { state: 'gone', why: ['it no longer exists'], cures: [] }, records, sources.nowMs);
   }
 }
 
@@ -139,7 +139,7 @@ async function connection(query: URLSearchParams, sources: Sources): Promise<Ans
   const [from, target] = [query.get('from') ?? '', query.get('to') ?? ''];
   const [, to = '', port = '', protocol = 'tcp'] = /^(.+):([a-z0-9-]+)(?:\/(tcp|udp|sctp))?$/i.exec(target) ?? [];
   if (!from || !to) {
-    throw badRequest(`"${target}" names no port: write FROM TO:PORT, such as web-1 svc/db:5432, or svc/dns:53/udp`);
+    throw badRequest(`"${target}" has no port: use FROM TO:PORT, such as web-1 svc/db:5432, or svc/dns:53/udp`);
   }
   const asked = { from, to, port, protocol: protocol.toLowerCase() as 'tcp', namespace: query.get('namespace') || 'default' };
   return answer(`Connection from ${from} to ${target}`, await explainConnection(asked, sources), [], sources.nowMs);

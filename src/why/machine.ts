@@ -22,14 +22,14 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
   const cures: string[] = [];
   let state = 'ready';
   if (ready?.status !== 'True') {
-    state = ready?.status === 'Unknown' ? 'not heard' : 'not ready';
+    state = ready?.status === 'Unknown' ? 'unreachable' : 'not ready';
     const since = ready
-      ? `has not been ${ready.status === 'Unknown' ? 'heard' : 'ready'} for ${sinceText(ready.lastTransitionTime, sources.nowMs)}`
+      ? `has been ${ready.status === 'Unknown' ? 'unreachable' : 'NotReady'} for ${sinceText(ready.lastTransitionTime, sources.nowMs)}`
       : 'is not ready';
     why.push(`it ${since}: ${plain(ready?.message ?? 'its agent has not reported yet')}`);
     // Nobody knows what a silent machine lacks now.
     const finding = ready?.status === 'False' ? findingOn(node) : undefined;
-    const silent = 'start its daemon, and let it reach the others: kontiki status, kontiki members';
+    const silent = 'start its daemon, and check that it can reach the other nodes: kontiki status, kontiki member list';
     cures.push(finding ? findingCure(finding, '') : silent);
   }
   for (const { type, message } of conditions.filter(({ type, status }) => type !== 'Ready' && status === 'True')) {
@@ -37,25 +37,25 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
   }
   if (node.spec?.unschedulable) {
     state = `${state}, cordoned`;
-    why.push('it is cordoned, so it gets no new pods');
+    why.push('it is cordoned, so no new pods are scheduled on it');
     cures.push(`uncordon it (kubectl uncordon ${name})`);
     why.push(...(await heldBack(running, sources)));
   }
   const taints = (node.spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'));
   const [avoided, closed] = [true, false].map((is) => taints.filter(({ effect }) => (effect === 'PreferNoSchedule') === is));
-  if (closed!.length > 0) why.push(`only pods that tolerate ${listed(closed!.map(taintText))} go there`);
-  if (avoided!.length > 0) why.push(`pods that do not tolerate ${listed(avoided!.map(taintText))} go elsewhere if they can`);
+  if (closed!.length > 0) why.push(`only pods that tolerate ${listed(closed!.map(taintText))} are scheduled on it`);
+  if (avoided!.length > 0) why.push(`pods that do not tolerate ${listed(avoided!.map(taintText))} prefer other nodes`);
   const devices = devicesOf(node);
   // An agent of an earlier release only has lines for people.
   if (devices.length === 0) why.push(...(node.metadata.annotations?.[devicesAnnotation]?.split('\n') ?? []));
   for (const { resource, device, pod } of devices)
     why.push(
-      pod ? `${pod} has its device ${device} (${resource})` : `its device ${device} (${resource}) is missing or out of order`,
+      pod ? `${pod} uses its device ${device} (${resource})` : `its device ${device} (${resource}) is missing or unhealthy`,
     );
   const fullMs = fullInMs(node, sources.nowMs);
   if (fullMs !== undefined) {
     why.push(`its disk ${fullText(fullMs)}`);
-    cures.push('delete what is not needed (kontiki image prune, kontiki volume list), or give it a larger disk');
+    cures.push('free up space (kontiki image prune, kontiki volume list), or enlarge the disk');
   }
   for (const { cause, cure } of await sources.troublesOf(name)) {
     why.push(cause);
@@ -79,7 +79,7 @@ async function heldBack(pods: readonly Pod[], sources: Sources): Promise<string[
     const { desiredHealthy = 0, currentHealthy = 0 } = budget.status ?? {};
     const { namespace, name } = pod.metadata;
     return [
-      `${namespace}/${name} may not be evicted now: budget ${budget.metadata.name} needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`,
+      `${namespace}/${name} cannot be evicted now: PodDisruptionBudget ${budget.metadata.name} needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`,
     ];
   });
 }

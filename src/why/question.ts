@@ -62,7 +62,7 @@ const explained: readonly Explained[] = [
 /** One of the kinds above. */
 export function explainedKind(resource: r.Resource): Explained {
   const found = explained.find((each) => each.resource === resource);
-  if (!found) throw new Error(`nothing explains ${resource.kind}`);
+  if (!found) throw new Error(`no explanation is implemented for ${resource.kind}`);
   return found;
 }
 
@@ -70,11 +70,11 @@ export function explainedKind(resource: r.Resource): Explained {
 export function objectAsked(of: string): Explained & { name: string } {
   const at = of.indexOf('/');
   const [kind, name] = [of.slice(0, at).toLowerCase(), of.slice(at + 1)];
-  if (at < 1 || !name || name.includes('/')) throw badRequest(`"${of}" names no object: write KIND/NAME, such as pod/web`);
+  if (at < 1 || !name || name.includes('/')) throw badRequest(`invalid object "${of}": use TYPE/NAME, such as pod/web`);
   const found = explained.find(({ names, resource }) =>
     names.some((each) => each === kind || `${each}.${resource.group}` === kind),
   );
   if (found) return { ...found, name };
   const known = [...new Set(explained.map(({ names }) => names[0]))].join(', ');
-  throw badRequest(`kontiki why does not know the kind "${kind}"; it knows ${known}`);
+  throw badRequest(`kontiki why does not support the resource type "${kind}"; supported types: ${known}`);
 }

@@ -21,5 +21,5 @@ export async function mayKnowOfMachines(client: Client, signal: AbortSignal): Pr
 /** StatusError 403 unless they may. */
 export async function demandMachines(client: Client, signal: AbortSignal): Promise<void> {
   if (await mayKnowOfMachines(client, signal)) return;
-  throw failure(403, 'Forbidden', 'this needs the right to list nodes, pods, volumes and claims of the whole cluster');
+  throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');
 }

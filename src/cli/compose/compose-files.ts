@@ -31,7 +31,7 @@ export function composeFiles(named: readonly string[], folder = process.cwd()): 
   const first = (names: readonly string[]) =>
     names.map((name) => join(folder, name)).find((path) => sourcesHere.find(path)?.kind === 'file');
   const found = first(usual);
-  if (!found) throw new CliError('Usage', `${folder} has no compose.yaml: name a file, or go to its folder`);
+  if (!found) throw new CliError('Usage', `${folder} has no compose.yaml: specify a file, or change to its directory`);
   const other = first(overriding);
   return other ? [found, other] : [found];
 }

@@ -42,7 +42,7 @@ export const templateOf = (object: KubeObject): PodTemplateSpec | undefined =>
 
 function resourceOf({ kind }: KubeObject): r.Resource {
   const found = kinds.find((resource) => resource.kind === kind);
-  if (!found) throw new Error(`no Compose file becomes a ${kind}`);
+  if (!found) throw new Error(`unexpected kind in a Compose project: ${kind}`);
   return found;
 }
 
@@ -90,7 +90,10 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
   if (foreign.length > 0) {
     const names = foreign.map((object) => keyOf(object!)).join(', ');
     const cure = 'choose another namespace with -n';
-    throw new CliError('CommandFailed', `nothing was changed: namespace ${api.namespace} has ${names} of somebody else; ${cure}`);
+    throw new CliError(
+      'CommandFailed',
+      `nothing was changed: namespace ${api.namespace} already has ${names}, not managed by this project; ${cure}`,
+    );
   }
   const changed: KubeObject[] = [];
   const refused: string[] = [];

@@ -49,17 +49,17 @@ export function decide(facts: ServiceFacts): Decision {
   const unread = unreadText(wanted, inspection.failure);
   // Such a node would leave the PVC unused, and a later `up` would take the container for replaceable.
   if (inspection.isEarlierNode && !facts.hasClaim && (!present || earlier))
-    return { volumes: 'in-container', warning: `${unread}; data in anonymous volumes is LOST when the container ends` };
+    return { volumes: 'in-container', warning: `${unread}; data in anonymous volumes is LOST when the container exits` };
   // A misspelt image must not stop a service that runs.
   if (present && imageOf(present) !== imageOf(wanted)) return { refusal: unread };
   const paths = present && anonymousPaths(present);
   const warning = `${unread}; the service gets a PVC in case the image has a VOLUME`;
   if (present && !earlier && !paths && mountsMatch(present, wanted))
-    return { volumes: { paths: [], isComplete: true }, warning: `${unread}; the service stays without a PVC, as it was` };
+    return { volumes: { paths: [], isComplete: true }, warning: `${unread}; the service still has no PVC` };
   return { volumes: { paths: paths ?? [], isComplete: false }, warning };
 }
 
-const unreadText = (workload: KubeObject, failure: string) => `the image ${imageOf(workload)} cannot be inspected: ${failure}`;
+const unreadText = (workload: KubeObject, failure: string) => `cannot inspect the image ${imageOf(workload)}: ${failure}`;
 
 /** A mount that has left the file may have covered a `VOLUME`. */
 function mountsMatch(present: KubeObject, wanted: KubeObject): boolean {
@@ -80,7 +80,7 @@ function decideForEarlier(
   if (!isRunning) return undefined;
   if ('failure' in inspection) {
     const unread = unreadText(wanted, inspection.failure);
-    return isUnchanged ? { volumes: 'in-container', warning: `${unread}; the service stays as it was` } : { refusal: unread };
+    return isUnchanged ? { volumes: 'in-container', warning: `${unread}; the service is left unchanged` } : { refusal: unread };
   }
   const { containers, volumes = [] } = templateOf(present)!.spec!;
   const mounts = containers[0]?.volumeMounts ?? [];
@@ -91,7 +91,7 @@ function decideForEarlier(
   const unkept = [...new Set([...listed, ...uncoveredPaths(inspection.paths, mounts, volumes, undefined)])];
   if (unkept.length === 0) return undefined;
   const text =
-    `an earlier release has started it without a volume at ${unkept.join(', ')}, so a new pod would not have the data there; ` +
+    `an earlier release started it without a volume at ${unkept.join(', ')}, so a new pod would not have the data there; ` +
     `save that data (kubectl cp), then run kubectl delete ${keyOf(present).toLowerCase()} and kontiki compose up`;
   return isUnchanged ? { volumes: 'in-container', warning: text } : { refusal: text };
 }

@@ -32,7 +32,7 @@ function say(program: string, ...words: string[]): Said {
 /** Docker or Podman, whichever answers. */
 export function containerEngine(): string {
   const engine = engines.find((name) => say(name, 'info').code === 0);
-  if (!engine) throw new CliError('CommandFailed', 'neither Docker nor Podman answers: try docker info');
+  if (!engine) throw new CliError('CommandFailed', 'neither Docker nor Podman is available: check docker info');
   return engine;
 }
 
@@ -61,10 +61,13 @@ export class ContainerCluster {
   /** Resolves with the kubeconfig's path when all nodes are ready. */
   async up(count: number): Promise<string> {
     if (say(this.#engine, 'image', 'inspect', image).code !== 0)
-      throw new CliError('CommandFailed', `there is no image "${image}" yet: ${this.#engine} load --input kontiki-image.tar`);
+      throw new CliError(
+        'CommandFailed',
+        `image "${image}" not found; load it with: ${this.#engine} load --input kontiki-image.tar`,
+      );
     const there = this.peers();
     if (there.length > 0)
-      throw new CliError('LabExists', `${there.join(', ')} are there already; remove them with: kontiki dev down`);
+      throw new CliError('LabExists', `containers already exist: ${there.join(', ')}; remove them with: kontiki dev down`);
     if (!ContainerCluster.in(this.#dir)) refuseExisting(this.#dir, ['kubeconfig']);
     try {
       mkdirSync(this.#dir, { recursive: true });

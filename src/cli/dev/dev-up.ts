@@ -36,7 +36,8 @@ export interface UpOptions {
 
 export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void> {
   const count = peersOf(options.peers);
-  if (options.witness && count < 3) throw new CliError('Usage', '--witness needs at least 3 peers: two machines and the witness');
+  if (options.witness && count < 3)
+    throw new CliError('Usage', '--witness requires --nodes 3 or more: two control-plane nodes and the witness');
   const diskMiB = options.disk === undefined ? undefined : Number(options.disk);
   if (diskMiB !== undefined && !(Number.isInteger(diskMiB) && diskMiB >= diskMiBMin && diskMiB <= diskMiBMax))
     throw new CliError('Usage', `--disk must be a number from ${diskMiBMin} to ${diskMiBMax}`);
@@ -49,12 +50,15 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
     if (found && !found.unfinished) {
       if ((options.peers !== undefined && count !== found.peers.length) || (diskMiB !== undefined && !found.peers[0]?.disk)) {
         const cure = 'remove it with: kontiki dev down';
-        throw new CliError('LabExists', `a local cluster of ${found.peers.length} peers is already in ${resolve(dir)}; ${cure}`);
+        throw new CliError('LabExists', `a local ${found.peers.length}-node cluster already exists in ${resolve(dir)}; ${cure}`);
       }
       for (const { name, configFile } of found.peers) {
         if (areSet(settings, configFile)) continue;
-        const cure = `change ${configFile} and start ${name} again, or remove the cluster with: kontiki dev down`;
-        throw new CliError('LabExists', `${options.config} is for a new cluster, and ${name} has another configuration; ${cure}`);
+        const cure = `edit ${configFile} and restart ${name}, or remove the cluster with: kontiki dev down`;
+        throw new CliError(
+          'LabExists',
+          `${options.config} applies only to a new cluster, and ${name} has a different configuration; ${cure}`,
+        );
       }
       await waitForNodes(found, await mendLab(found, report), report);
       return found;
@@ -109,7 +113,7 @@ async function waitForNodes(state: LabState, all: readonly LabPeer[], report: (l
         }
       } catch (error) {
         if (patience.aborted && ready === undefined)
-          throw new CliError('NotReady', `the API did not answer within ${readyPatienceMs / 1000} s`, {}, error);
+          throw new CliError('NotReady', `the API server did not respond within ${readyPatienceMs / 1000} s`, {}, error);
       }
       if (ready !== undefined && ready >= peers.length) break;
       if (patience.aborted)

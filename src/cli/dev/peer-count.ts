@@ -4,5 +4,5 @@ import { CliError } from '../terminal/errors.ts';
 export function peersOf(text = '3'): number {
   const count = Number(text);
   if (Number.isInteger(count) && count >= 1 && count <= 15) return count;
-  throw new CliError('Usage', '--peers must be a number from 1 to 15');
+  throw new CliError('Usage', '--nodes must be a number from 1 to 15');
 }

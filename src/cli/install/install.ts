@@ -51,7 +51,7 @@ export async function install(join: Joined | undefined): Promise<Installed> {
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
     throw new CliError(
       'CommandFailed',
-      `this machine has neither systemd, OpenRC nor runit; have it run this as root when it boots:\n${line}`,
+      `no supported init system found (systemd, OpenRC or runit); configure this host to run this command as root at boot:\n${line}`,
     );
   }
   if (!isDebians)
@@ -64,7 +64,7 @@ export async function install(join: Joined | undefined): Promise<Installed> {
 /** Ends the daemon. Containers run on until `kontiki reset`. */
 export function removeService(): void {
   demandMachine();
-  if (isDebians) throw new CliError('Usage', "Debian's package belongs to apt: apt purge kontiki");
+  if (isDebians) throw new CliError('Usage', 'Kontiki was installed from the Debian package; remove it with: apt purge kontiki');
   const init = runningInit();
   if (!init || !existsSync(serviceFiles(init, '')[0]?.path ?? '')) return;
   for (const command of serviceCommands(init, runitFolder()).stop) run(command);
@@ -82,8 +82,9 @@ export async function removeFiles(): Promise<void> {
 }
 
 export function demandMachine(): void {
-  if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'services belong to root: run it as root');
-  if (process.env.KONTIKI_CONTAINER) throw new CliError('Usage', 'this is a container, which starts Kontiki by itself');
+  if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'managing the system service requires root: run this as root');
+  if (process.env.KONTIKI_CONTAINER)
+    throw new CliError('Usage', 'cannot manage a system service inside the Kontiki container, which starts the daemon itself');
 }
 
 /** Copies the one file to where everybody finds it. Returns the path. */
@@ -92,7 +93,7 @@ async function placeProgram(file: string): Promise<string> {
   if (!folder)
     throw new CliError(
       'CommandFailed',
-      `none of ${programFolders.join(', ')} can be written: copy ${file} yourself, and run it from there`,
+      `none of ${programFolders.join(', ')} is writable: copy ${file} to a permanent location, and run it from there`,
     );
   const place = join(folder, 'kontiki');
   try {
@@ -105,7 +106,7 @@ async function placeProgram(file: string): Promise<string> {
     // Earlier releases kept the owner of the file that was installed. A rollback runs `.old`.
     for (const program of [place, `${place}.old`]) await ensureRootOwns(program);
   } catch (error) {
-    throw new CliError('CommandFailed', `${place} cannot be written: ${errorMessage(error)}`);
+    throw new CliError('CommandFailed', `failed to write ${place}: ${errorMessage(error)}`);
   }
   return place;
 }
@@ -128,10 +129,10 @@ async function write(path: string, text: string, mode: number): Promise<void> {
     mkdirSync(dirname(path), { recursive: true });
     await installFile(path, text, mode);
   } catch (error) {
-    const why = errorCode(error) === 'EROFS' ? 'the disk is read-only' : errorMessage(error);
+    const why = errorCode(error) === 'EROFS' ? 'read-only file system' : errorMessage(error);
     throw new CliError(
       'CommandFailed',
-      `${path} cannot be written (${why}); where other tools manage /etc, have them write:\n${text}`,
+      `failed to write ${path} (${why}); if another tool manages /etc, configure it to write:\n${text}`,
     );
   }
 }

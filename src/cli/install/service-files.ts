@@ -145,7 +145,7 @@ export const optionsOf = ({ address, witness }: Joined) => `${witness ? '--witne
 export function environmentText(join: Joined | undefined): string {
   if (!join) return '';
   const special = /[\s"'`$\\;&|<>()]/;
-  if (special.test(join.address)) throw new CliError('Usage', '--join takes an address such as 10.0.0.1:7420');
-  if (special.test(join.token ?? '')) throw new CliError('Usage', 'this is no join token; make one with: kontiki token create');
+  if (special.test(join.address)) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');
+  if (special.test(join.token ?? '')) throw new CliError('Usage', 'invalid join token; create one with: kontiki token create');
   return `KONTIKI_OPTIONS="${optionsOf(join)}"\n${join.token ? `KONTIKI_TOKEN=${join.token}\n` : ''}`;
 }

@@ -15,7 +15,7 @@ export function run(command: string, args: readonly string[], input?: string): P
     child.stderr.on('data', (chunk: Buffer) => {
       if (stderr.length < outputBytesMax) stderr += chunk;
     });
-    child.on('error', (error) => reject(new CliError('CommandFailed', `${command} cannot be started: ${error.message}`)));
+    child.on('error', (error) => reject(new CliError('CommandFailed', `failed to start ${command}: ${error.message}`)));
     child.on('close', (code, signal) => {
       if (code === 0) resolve(stdout);
       else reject(new CliError('CommandFailed', `${command} ${args.join(' ')} failed (${signal ?? code}): ${stderr.trim()}`));

@@ -8,13 +8,16 @@ import { type LabState, labExists, readLab } from './state.ts';
 export function refuseExisting(dir: string, names: readonly string[]): void {
   const taken = names.map((name) => join(dir, name)).filter((path) => existsSync(path));
   if (taken.length === 0) return;
-  throw new CliError('Usage', `a new local cluster would overwrite ${taken.join(', ')}: move that away, or choose another --dir`);
+  throw new CliError(
+    'Usage',
+    `a new local cluster would overwrite ${taken.join(', ')}: move that elsewhere, or choose another --dir`,
+  );
 }
 
 /** The cluster to repair or remove. The description in a copied directory still names the original's files. Throws CliError 'NoLab' or 'Usage'. */
 export function readOwnLab(dir: string): LabState {
   const state = readLab(dir);
   if (!labExists(state.dir) || realpathSync(state.dir) === realpathSync(dir)) return state;
-  const fix = `delete the copy yourself, or name the original: --dir ${state.dir}`;
+  const fix = `delete the copy yourself, or use the original: --dir ${state.dir}`;
   throw new CliError('Usage', `${resolve(dir)} is a copy of the local cluster in ${state.dir}; ${fix}`);
 }

@@ -36,7 +36,7 @@ export const placeOf = ({ port, address = '' }: ServedPort) => `${address}:${por
 
 const always: readonly ServedPort[] = [
   { port: 80, for: 'Ingresses and Gateways' },
-  { port: 443, for: 'Ingresses and Gateways, by TLS' },
+  { port: 443, for: 'Ingresses and Gateways (TLS)' },
 ];
 
 /** What the objects want to be reached from outside by TCP. Pure. */
@@ -47,7 +47,7 @@ export function servedPorts(services: readonly Service[], nodes: readonly Node[]
   for (const one of always) add(one);
   for (const { metadata, spec, status } of services) {
     const service = `${metadata.namespace}/${metadata.name}`;
-    const what = { service, for: `service ${service}` };
+    const what = { service, for: `Service ${service}` };
     const ports = (spec?.ports ?? []).filter(({ protocol = 'TCP' }) => protocol === 'TCP');
     for (const { nodePort } of ports) if (nodePort) add({ port: nodePort, ...what });
     for (const { ip } of status?.loadBalancer?.ingress ?? []) {

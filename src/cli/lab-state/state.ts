@@ -69,7 +69,7 @@ export function saveLab(state: LabState): void {
 export function peerOf(state: LabState, text: string): LabPeer {
   const peer = state.peers.find((candidate) => String(candidate.number) === text || candidate.name === text);
   if (!peer)
-    throw new CliError('Usage', `there is no peer ${text}; there are ${state.peers.map((one) => one.number).join(', ')}`);
+    throw new CliError('Usage', `there is no node ${text}; valid nodes: ${state.peers.map((one) => one.number).join(', ')}`);
   return peer;
 }
 

@@ -36,10 +36,10 @@ done`;
 
 /** Must be called when the cluster's namespaces are there. Can be repeated. Returns why not all is refused, for a person. */
 export async function refuseStrays(): Promise<string | undefined> {
-  const outside = 'packets for addresses of the cluster leave this machine; to reach the cluster: kontiki dev shell 1';
+  const outside = 'packets to cluster IP addresses are routed out of this host; to reach the cluster: kontiki dev shell 1';
   try {
     const known = await neighbours();
-    if (known.length > 0) return `this machine's network has addresses of ${clusterRange} as well (${known[0]}), so ${outside}`;
+    if (known.length > 0) return `this host's network overlaps ${clusterRange} (${known[0]}), so ${outside}`;
     await locked(add);
   } catch (error) {
     return `${outside} (${errorMessage(error)})`;

@@ -51,7 +51,7 @@ export function freeDisk(peer: LabPeer): void {
 
 function diskOf({ name, disk }: LabPeer): string {
   if (disk === undefined)
-    throw new CliError('Usage', `${name} has no disk of its own: start the cluster with kontiki dev up --disk 256`);
+    throw new CliError('Usage', `${name} has no dedicated disk: start the cluster with kontiki dev up --disk 256`);
   return disk;
 }
 

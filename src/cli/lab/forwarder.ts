@@ -47,11 +47,7 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
   const openOne = async (served: ServedPort) => {
     const place = placeOf(served);
     const server = await firstFree([before.get(place) ?? [], localPorts(served.port)].flat());
-    if (!server)
-      return logger.warn(
-        { place },
-        'a port of the cluster is not reachable from this machine: 127.0.0.1 has no free port near it',
-      );
+    if (!server) return logger.warn({ place }, 'cannot forward a cluster port to this host: no free port near it on 127.0.0.1');
     const localPort = portOf(server);
     const balancer = balance(state, [server], { ...served, mortal: true });
     before.set(place, localPort);
@@ -74,7 +70,7 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
     });
     const served = servedPorts(services.list(), nodes.list());
     if (served.length > openPortsMax)
-      logger.warn({ ports: served.length, openPortsMax }, 'the cluster has too many ports: not all are reachable on 127.0.0.1');
+      logger.warn({ ports: served.length, openPortsMax }, 'too many cluster ports: only some are forwarded to 127.0.0.1');
     const wanted = new Map(served.slice(0, openPortsMax).map((one) => [placeOf(one), one]));
     // Before the first lists, what was open is not known to be gone.
     for (const [place, { balancer }] of open) {
@@ -87,7 +83,7 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
       savePorts(state, { pid: process.pid, ports: [...open.values()].map(({ balancer: _, ...port }) => port) });
     } catch (error) {
       // The disk may be full. The ports are open all the same.
-      logger.warn({ error }, 'the list of open ports could not be written; trying again');
+      logger.warn({ error }, 'failed to write the list of forwarded ports; retrying');
       systemClock.setTimer(pauseMs, tell);
     }
     await changed;
@@ -124,7 +120,7 @@ export async function startForwarder(state: LabState): Promise<void> {
   const patience = AbortSignal.timeout(patienceMs);
   while (readPorts(state)?.pid !== child.pid) {
     if (patience.aborted || child.exitCode !== null) {
-      throw new CliError('NotReady', `the cluster's ports could not be opened on this machine; see ${state.dir}/balancer.log`);
+      throw new CliError('NotReady', `failed to forward the cluster's ports to this host; see ${state.dir}/balancer.log`);
     }
     await delay(systemClock, pollMs);
   }

@@ -58,7 +58,7 @@ export async function createLab(
   for (const peer of state.peers) writePeerConfig(state, peer, network.peer(peer.number).address, settings);
 
   const [first, ...others] = state.peers as [LabPeer, ...LabPeer[]];
-  report(`${first.name} founds the cluster`);
+  report(`bootstrapping the cluster on ${first.name}`);
   startPeer(state, first);
   await statusWhenReady(first);
   if (others.length > 0) await joinPeers(state, others, first, report);
@@ -69,7 +69,7 @@ export async function createLab(
 }
 
 async function makeNetwork(state: LabState, report: Report): Promise<void> {
-  report('network namespaces');
+  report('creating network namespaces');
   const network = new LabNetwork(state.id);
   // What an earlier cluster of this folder may have left.
   await network.down();
@@ -84,7 +84,7 @@ async function joinPeers(state: LabState, peers: readonly LabPeer[], through: La
   const { token } = await callDaemon<{ token: string }>(controlSocket, 'POST', '/tokens', offer);
   const address = `${loadConfig(through.configFile).nodeIp}:${peerPort}`;
   for (const peer of peers) startPeer(state, peer, { address, token });
-  report(`${peers.map((peer) => peer.name).join(' and ')} join${peers.length === 1 ? 's' : ''}`);
+  report(`joining ${peers.map((peer) => peer.name).join(' and ')}`);
   await Promise.all(peers.map((peer) => statusWhenReady(peer)));
 }
 
@@ -115,8 +115,8 @@ async function isRevoked(state: LabState): Promise<boolean> {
  */
 export async function mendLab(state: LabState, report: Report): Promise<LabPeer[]> {
   if (state.peers.some(({ disk }) => disk !== undefined && !isMounted(disk))) {
-    const cure = 'start again: kontiki dev down, then kontiki dev up';
-    throw new CliError('NotReady', `the disks of this cluster were in memory and were lost when the computer restarted; ${cure}`);
+    const cure = 'recreate it: kontiki dev down, then kontiki dev up';
+    throw new CliError('NotReady', `the disks of this cluster were in memory and were lost when the host rebooted; ${cure}`);
   }
   const network = new LabNetwork(state.id);
   if (!network.exists()) {
@@ -139,14 +139,14 @@ export async function mendLab(state: LabState, report: Report): Promise<LabPeer[
   const isWorker = (peer: LabPeer) => peer.isWitness || readIdentity(pathsOf(peer.dataDir))?.client === true;
   const known = down.filter(isMember);
   for (const peer of known) startPeer(state, peer);
-  if (known.length > 0) report(`${known.map((peer) => peer.name).join(' and ')} start${known.length === 1 ? 's' : ''} again`);
+  if (known.length > 0) report(`restarting ${known.map((peer) => peer.name).join(' and ')}`);
   await Promise.all([...alive, ...known].map((peer) => statusWhenReady(peer)));
   // A worker may neither let others join nor make a kubeconfig.
   const through = members.find((peer) => isMember(peer) && !isWorker(peer));
   if (!through)
     throw new CliError(
       'NotReady',
-      'no peer has the data of the cluster any more; start again: kontiki dev down, then kontiki dev up',
+      'no node has the cluster data any more; recreate the cluster: kontiki dev down, then kontiki dev up',
     );
   const fresh = down.filter((peer) => !known.includes(peer));
   if (fresh.length > 0) await joinPeers(state, fresh, through, report);
@@ -199,7 +199,8 @@ async function removeLab(state: LabState): Promise<void> {
   await attempt(() => new LabNetwork(state.id).down());
   await attempt(allowStrays);
   await attempt(() => removeEmptyCgroups(`kontiki-${state.id}`));
-  if (failures.length > 0) throw new CliError('CommandFailed', `not everything could be removed: ${failures.join('; ')}`);
+  if (failures.length > 0)
+    throw new CliError('CommandFailed', `failed to remove parts of the local cluster: ${failures.join('; ')}`);
   for (const peer of state.peers) removeScratchSync(`${state.dir}/peer-${peer.number}`);
   for (const file of ownFiles) rmSync(`${state.dir}/${file}`, { force: true });
 }

@@ -79,7 +79,7 @@ export class LabNetwork {
 
   /** Gives a peer another address. Throws CliError when it is not in the cluster's network. */
   async readdress(number: number, address: string): Promise<void> {
-    if (!address.startsWith(`${prefix}.`)) throw new CliError('Usage', `the address must be in ${prefix}.0/24`);
+    if (!address.startsWith(`${prefix}.`)) throw new CliError('Usage', `the IP address must be in ${prefix}.0/24`);
     await batch(this.#namespace(number), [
       'address flush dev eth0 scope global',
       `address add ${address}/24 dev eth0`,

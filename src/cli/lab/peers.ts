@@ -39,7 +39,7 @@ export interface DaemonStatus {
 
 /** Gives the machine another address. Throws CliError 'Usage' while its daemon runs. */
 export async function movePeer(state: LabState, peer: LabPeer, address: string): Promise<void> {
-  if (isAlive(peer)) throw new CliError('Usage', `${peer.name} runs; stop it first`);
+  if (isAlive(peer)) throw new CliError('Usage', `${peer.name} is running; stop it first`);
   await new LabNetwork(state.id).readdress(peer.number, address);
   const config = readYaml(readFileSync(peer.configFile)).value as Record<string, object>;
   // The rest may have been changed by hand.
@@ -88,7 +88,7 @@ export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining>
   const child = spawn('nsenter', onPeer(state, peer, daemon), { detached: true, stdio: ['ignore', log, log], cwd: '/', env });
   closeSync(log);
   child.on('error', (error) => {
-    throw new CliError('CommandFailed', `nsenter cannot be started: ${error.message}`);
+    throw new CliError('CommandFailed', `failed to start nsenter: ${error.message}`);
   });
   child.unref();
   // Each program in between replaces itself by the next one, so this becomes the daemon's process id.
@@ -114,8 +114,8 @@ export async function statusWhenReady(peer: LabPeer): Promise<DaemonStatus> {
     await delay(systemClock, pollMs);
   }
   const log = (readIfExists(peer.logFile) ?? '').trimEnd().split('\n').slice(-5).join('\n');
-  const what = isAlive(peer) ? `did not become ready within ${startPatienceMs / 1000} s` : 'ended';
-  throw new CliError('NotReady', `the daemon of ${peer.name} ${what}; the end of ${peer.logFile}:\n${log}`);
+  const what = isAlive(peer) ? `did not become ready within ${startPatienceMs / 1000} s` : 'exited';
+  throw new CliError('NotReady', `the daemon of ${peer.name} ${what}; last lines of ${peer.logFile}:\n${log}`);
 }
 
 /** Sends SIGTERM, then SIGKILL after a while. Resolves when the daemon has ended. */

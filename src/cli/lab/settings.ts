@@ -28,7 +28,11 @@ export function readSettings(file: string): Setting[] {
     .filter(({ path }) => valueAt(given, path) != null)
     .map(({ path }) => ({ path, value: valueAt(config, path) }));
   const taken = settings.map(({ path }) => path.join('.')).filter((key) => decided.has(key));
-  if (taken.length > 0) throw new CliError('Usage', `${file}: the local cluster decides ${taken.join(', ')}; remove it there`);
+  if (taken.length > 0)
+    throw new CliError(
+      'Usage',
+      `${file}: the local cluster manages these settings, so remove them from the file: ${taken.join(', ')}`,
+    );
   return settings;
 }
 

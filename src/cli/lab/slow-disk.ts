@@ -25,7 +25,7 @@ const patienceMs = 60_000;
  */
 export async function slowDisk(peer: LabPeer, ms: number, isAlone: boolean): Promise<void> {
   const pid = pidOf(peer);
-  if (pid === undefined) throw new CliError('Usage', `${peer.name} does not run`);
+  if (pid === undefined) throw new CliError('Usage', `${peer.name} is not running`);
   if (tracersOf(pid).size > 0)
     throw new CliError('Usage', `the disk of ${peer.name} is already slow; to undo that: kontiki dev heal`);
   await slowSyncs(pid, peer.name, ms, isAlone ? [poolThread, peerThread] : [poolThread]);
@@ -50,10 +50,10 @@ export async function slowSyncs(pid: number, name: string, ms: number, names = [
   const child = spawn('strace', args, { detached: true, stdio: 'ignore' });
   let failure: string | undefined;
   child.on('error', ({ message }) => {
-    failure = `cannot be started: ${message}`;
+    failure = `failed to start: ${message}`;
   });
   child.on('exit', (code, signal) => {
-    failure = `ended: ${signal ?? code}`;
+    failure = `exited: ${signal ?? code}`;
   });
   child.unref();
   await until(`strace did not attach to ${name}`, () => {
@@ -70,7 +70,7 @@ export async function healDisk(peer: LabPeer): Promise<void> {
 
 export async function healSyncs(pid: number, name: string): Promise<void> {
   for (const tracer of tracersOf(pid)) unlessGone(() => process.kill(tracer, 'SIGTERM'));
-  await until(`strace did not let go of ${name}`, () => tracersOf(pid).size === 0);
+  await until(`strace did not detach from ${name}`, () => tracersOf(pid).size === 0);
 }
 
 /** The straces that are attached to a process, but not a user's debugger. */

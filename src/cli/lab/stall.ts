@@ -26,7 +26,7 @@ export async function stallMainThread(pid: number, stallMs: number): Promise<voi
       socket.on('message', () => resolve());
       socket.on('close', () => resolve());
       socket.on('error', (error) =>
-        reject(new CliError('CommandFailed', `the inspector broke off: ${error.message}`, {}, error)),
+        reject(new CliError('CommandFailed', `the inspector connection failed: ${error.message}`, {}, error)),
       );
     });
   } finally {

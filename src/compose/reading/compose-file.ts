@@ -31,7 +31,7 @@ export function composeFile(source: Uint8Array, { file, folder, variables, tell 
     const text = interpolated(String(of), {
       variables,
       missing: (name) => {
-        if (!missing.has(name)) tell({ place: written.place, of: name, text: 'this variable is not set, and counts as empty' });
+        if (!missing.has(name)) tell({ place: written.place, of: name, text: 'variable is not set; using an empty string' });
         missing.add(name);
       },
       refuse: (why) => {
@@ -41,7 +41,7 @@ export function composeFile(source: Uint8Array, { file, folder, variables, tell 
     return { ...written, text };
   };
   const whole = partOf(value, place!);
-  if (!isFields(whole)) throw new ComposeError({ file, line: 1 }, 'this is no Compose file: it has no services');
+  if (!isFields(whole)) throw new ComposeError({ file, line: 1 }, 'not a Compose file: no services are defined');
   return whole;
 }
 

@@ -23,7 +23,7 @@ export function interpolated(text: string, how: Interpolation): string {
       at = next + 2;
     } else if (rest === '{') {
       const end = closing(text, next + 2);
-      if (end < 0) return how.refuse(`\${ has no } in "${text}"`);
+      if (end < 0) return how.refuse(`unterminated \${ in "${text}"`);
       result += braced(text.slice(next + 2, end), how);
       at = end + 1;
     } else {
@@ -61,7 +61,7 @@ function setValue(variable: string, { variables, missing }: Interpolation): stri
 function braced(text: string, how: Interpolation): string {
   const variable = nameAt(text, 0);
   const [, colon, kind, rest = ''] = /^(:?)([-?+])([\s\S]*)$/.exec(text.slice(variable.length)) ?? [];
-  if (!variable || (kind === undefined && text !== variable)) return how.refuse(`\${${text}} is no variable`);
+  if (!variable || (kind === undefined && text !== variable)) return how.refuse(`invalid variable reference \${${text}}`);
   if (kind === undefined) return setValue(variable, how);
   const value = how.variables(variable);
   const isSet = value !== undefined && (colon === '' || value !== '');

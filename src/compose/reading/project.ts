@@ -46,7 +46,10 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
     const found = sources.find(path);
     const place = from ?? { file: shown(path) };
     if (found?.bytes) return found.bytes;
-    throw new ComposeError(place, `${path} ${found === undefined ? 'does not exist' : 'is no file of at most 1 MiB'}`);
+    throw new ComposeError(
+      place,
+      `${path} ${found === undefined ? 'does not exist' : 'is not a regular file, or is larger than 1 MiB'}`,
+    );
   };
   const variablesOf = (paths: readonly string[], before: Variables): Variables => {
     let variables = before;
@@ -64,7 +67,7 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
   const beside = (folder: string) => [resolve(folder, '.env')].filter((path) => sources.find(path)?.kind === 'file');
 
   const load = (paths: readonly string[], folder: string, variables: Variables, depth: number): Fields => {
-    if (depth > depthMax) throw new ComposeError({ file: shown(paths[0] ?? '') }, 'it is included by itself');
+    if (depth > depthMax) throw new ComposeError({ file: shown(paths[0] ?? '') }, 'include cycle: the file includes itself');
     const read = paths.map((path) => composeFile(readFile(path), { file: shown(path), folder, variables, tell }));
     const whole = read.reduce(mergedFiles);
     const extended = new Map(whole.fields);
@@ -81,7 +84,7 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
   const include = (item: Value, into: Map<string, Value>, variables: Variables, depth: number): void => {
     const of = isText(item) ? new Map([['path', item]]) : fieldsOf(item);
     const paths = itemsOf(of.get('path')).map((path) => resolve(item.place.folder, stringOf(path)));
-    if (paths.length === 0) throw new ComposeError(item.place, 'include needs a path');
+    if (paths.length === 0) throw new ComposeError(item.place, 'include requires a path');
     const folder = resolve(item.place.folder, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
     const named = itemsOf(of.get('env_file')).map((path) => resolve(item.place.folder, stringOf(path)));
     const found = load(paths, folder, variablesOf(named.length > 0 ? named : beside(folder), variables), depth + 1);
@@ -89,7 +92,7 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
       const fields = new Map(fieldsOf(into.get(section)));
       for (const [key, value] of fieldsOf(found.fields.get(section))) {
         if (section === 'services' && fields.has(key))
-          throw new ComposeError(item.place, `${shown(paths[0]!)} has a service ${key}, too`);
+          throw new ComposeError(item.place, `${shown(paths[0]!)} also defines the service ${key}`);
         if (!fields.has(key)) fields.set(key, value);
       }
       into.set(section, { place: item.place, fields });
@@ -104,14 +107,14 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
     depth: number,
   ): Fields => {
     const value = services.get(service);
-    if (!value) throw new ComposeError(from, `there is no service ${service} to extend`);
-    if (!isFields(value)) throw new ComposeError(value.place, `the service ${service} has nothing in it`);
+    if (!value) throw new ComposeError(from, `cannot extend the service ${service}: it is not defined`);
+    if (!isFields(value)) throw new ComposeError(value.place, `the service ${service} is empty`);
     const extending = value.fields.get('extends');
     if (!extending) return value;
     if (depth > depthMax) throw new ComposeError(extending.place, `${service} extends itself`);
     const of = isText(extending) ? new Map([['service', extending]]) : fieldsOf(extending);
     const base = wordOf(of.get('service'));
-    if (base === undefined) throw new ComposeError(extending.place, 'extends needs a service');
+    if (base === undefined) throw new ComposeError(extending.place, 'extends requires a service');
     const file = wordOf(of.get('file'));
     const fields = new Map(value.fields);
     fields.delete('extends');
@@ -127,7 +130,7 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
   const variables = variablesOf(envFiles ?? beside(root), (one) => sources.environment[one]);
   const whole = load(files, root, variables, 0);
   for (const [key, value] of whole.fields) {
-    if (!known.has(key) && !key.startsWith('x-')) tell({ place: value.place, of: key, text: 'is not carried over' });
+    if (!known.has(key) && !key.startsWith('x-')) tell({ place: value.place, of: key, text: 'is ignored' });
   }
   const of = (section: (typeof sections)[number]) => fieldsOf(whole.fields.get(section));
   const chosen = new Set([...profiles, ...(variables('COMPOSE_PROFILES') ?? '').split(',')]);
@@ -139,8 +142,9 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
     [...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1]) && isChosen(entry[1])),
   );
   const file = shown(files[0] ?? '');
-  if (of('services').size === 0) throw new ComposeError({ file }, 'it has no services');
-  if (services.size === 0) throw new ComposeError({ file }, 'each of its services belongs to a profile, and none is chosen');
+  if (of('services').size === 0) throw new ComposeError({ file }, 'no services are defined');
+  if (services.size === 0)
+    throw new ComposeError({ file }, 'all services belong to profiles, and none of these profiles is enabled');
   return {
     name: projectName(name ?? wordOf(whole.fields.get('name')) ?? variables('COMPOSE_PROJECT_NAME') ?? basename(root)),
     services,

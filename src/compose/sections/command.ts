@@ -27,7 +27,7 @@ function shellWords(value: Value, text: string): string[] {
   word.lastIndex = 0;
   while (word.lastIndex < text.length && text.slice(word.lastIndex).trim() !== '') {
     const found = word.exec(text);
-    if (!found) throw new ComposeError(value.place, 'a quotation mark has no second one');
+    if (!found) throw new ComposeError(value.place, 'unterminated quote');
     words.push(unquoted(found[1]!));
   }
   return words;

@@ -29,11 +29,10 @@ function mountedFile(scope: Scope, item: Value, kind: 'configs' | 'secrets'): Mo
   const of = isFields(item) ? fieldsOf(item) : new Map([['source', item]]);
   const source = stringOf(of.get('source') ?? item);
   const declared = scope.project[kind].get(source);
-  if (!declared) throw new ComposeError(item.place, `${kind} has no ${source}`);
+  if (!declared) throw new ComposeError(item.place, `${source} is not declared in ${kind}`);
   for (const name of ['uid', 'gid']) {
     const value = of.get(name);
-    if (value && stringOf(value) !== '0')
-      tellOf(scope, value, `${kind}.${name}`, 'is not carried over: the file belongs to root');
+    if (value && stringOf(value) !== '0') tellOf(scope, value, `${kind}.${name}`, 'is ignored: the file is owned by root');
   }
   const target = wordOf(of.get('target')) ?? source;
   const mountPath = target.startsWith('/') ? target : `${kind === 'secrets' ? '/run/secrets/' : '/'}${target}`;
@@ -44,7 +43,7 @@ function mountedFile(scope: Scope, item: Value, kind: 'configs' | 'secrets'): Mo
   const external = isTrue(about.get('external'));
   if (external) {
     const what = kind === 'secrets' ? 'Secret' : 'ConfigMap';
-    tellOf(scope, item, kind, `needs a ${what} ${name} with the key ${key} in the namespace`);
+    tellOf(scope, item, kind, `requires an existing ${what} ${name} with the key ${key} in the namespace`);
   }
   const bytes = external ? undefined : contentOf(scope, declared, source);
   const items = [{ key, path: key, mode }];
@@ -67,10 +66,14 @@ function contentOf({ project, sources }: Scope, declared: Value, name: string): 
     if (value === undefined) throw new ComposeError(declared.place, `the variable ${variable} must be set`);
     return Buffer.from(value);
   }
-  if (file === undefined) throw new ComposeError(declared.place, `${name} needs a file, content or environment`);
+  if (file === undefined) throw new ComposeError(declared.place, `${name} requires file, content or environment`);
   const path = resolve(declared.place.folder, file);
   const found = sources.find(path);
-  if (!found?.bytes) throw new ComposeError(declared.place, `${path} ${found ? 'is no file of at most 1 MiB' : 'is missing'}`);
+  if (!found?.bytes)
+    throw new ComposeError(
+      declared.place,
+      `${path} ${found ? 'is not a regular file, or is larger than 1 MiB' : 'does not exist'}`,
+    );
   return found.bytes;
 }
 

@@ -19,7 +19,8 @@ export function awaitedStateOf(value: Value | undefined): AwaitedState | undefin
   const condition = isFields(value) ? fieldsOf(value).get('condition') : undefined;
   const word = wordOf(condition) ?? 'service_started';
   const state = Object.hasOwn(states, word) ? states[word] : undefined;
-  if (!state) throw new ComposeError(condition!.place, `"${word}" is no condition: it is ${Object.keys(states).join(', ')}`);
+  if (!state)
+    throw new ComposeError(condition!.place, `invalid condition "${word}": expected one of ${Object.keys(states).join(', ')}`);
   return state;
 }
 
@@ -51,7 +52,7 @@ function refuseCircle(project: Project, service: string, { place }: Value): void
   const seen = new Set<string>();
   const open = dependenciesOf(project, service).map(([name]) => name);
   for (let name = open.pop(); name !== undefined; name = open.pop()) {
-    if (name === service) throw new ComposeError(place, `${service} depends on itself, by way of others`);
+    if (name === service) throw new ComposeError(place, `dependency cycle: ${service} depends on itself`);
     if (seen.has(name)) continue;
     seen.add(name);
     open.push(...dependenciesOf(project, name).map(([other]) => other));

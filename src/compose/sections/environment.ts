@@ -22,7 +22,7 @@ export function environmentOf({ fields, project, sources }: Scope): { name: stri
     const file = sources.find(path);
     if (!file?.bytes) {
       if (wordOf(of.get('required')) === 'false') continue;
-      throw new ComposeError(item.place, `the file ${path} is missing`);
+      throw new ComposeError(item.place, `the file ${path} does not exist`);
     }
     const refuse = (why: string) => {
       throw new ComposeError(item.place, `${path}: ${why}`);

@@ -15,7 +15,7 @@ export function imageOf(scope: Scope): Pick<Container, 'image' | 'imagePullPolic
   const image = named ?? `${project.name}-${service}`;
   if (build) {
     const command = `docker compose build ${service}; docker save ${image} | kontiki image import -`;
-    tellOf(scope, build, 'build', `is not built here: use an image of a registry, or on each machine: ${command}`);
+    tellOf(scope, build, 'build', `Kontiki does not build images: use an image from a registry, or run on each node: ${command}`);
   }
   // Like Compose it takes what is there; Kubernetes would ask the registry for each `latest`.
   return { image, imagePullPolicy: policies[wordOf(fields.get('pull_policy')) ?? ''] ?? 'IfNotPresent' };

@@ -66,7 +66,7 @@ export function aliasesOf(scopes: readonly Scope[]): Map<string, string> {
       add(alias, hostName(service));
     }
     if (scope.service.toLowerCase() !== name) {
-      const text = `others reach it only as ${name}: host names have no other characters here`;
+      const text = `is reachable only as ${name}: Service names must be valid DNS labels`;
       scope.tell({ place: scope.place, of: `services.${scope.service}`, text });
     }
   }

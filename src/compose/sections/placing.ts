@@ -26,10 +26,10 @@ export function surroundingsOf(scope: Scope): Partial<PodSpec> {
   const [searches, options] = [texts('dns_search'), texts('dns_opt')];
   const servers = fields.get('dns');
   // Like Compose's own, the cluster's DNS must be asked first, since only it knows the other services.
-  if (servers) tellOf(scope, servers, 'dns', "is not carried over: names of elsewhere are asked of the machine's servers");
+  if (servers) tellOf(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
   const hostAliases = [...pairsOf(fields.get('extra_hosts'), /[:=]/)].flatMap(([host, value]) => {
     const ip = stringOf(value).replace(/^\[|\]$/g, '');
-    if (ip === 'host-gateway') tellOf(scope, value, 'extra_hosts', `is not carried over: ${host} is no machine of its own here`);
+    if (ip === 'host-gateway') tellOf(scope, value, 'extra_hosts', `is ignored for ${host}: host-gateway is not supported`);
     return ip === 'host-gateway' ? [] : [{ ip, hostnames: [host] }];
   });
   const hostname = wordOf(fields.get('hostname'));

@@ -24,14 +24,14 @@ function portsOf(scope: Scope, item: Value): Published[] {
   const { address, published, target, protocol } = isFields(item) ? long(scope, item) : shortParts(item);
   if (address !== undefined && /^(127\.|::1$|localhost$)/.test(address)) {
     const cure = `kubectl port-forward service/${scope.name} ${published ?? target}:${target}`;
-    tellOf(scope, item, 'ports', `is only for this machine, and is not published; to reach it: ${cure}`);
+    tellOf(scope, item, 'ports', `is bound to loopback, so it is not published; to reach it: ${cure}`);
     return [];
   }
   if (address !== undefined && !['0.0.0.0', '::', ''].includes(address))
-    tellOf(scope, item, 'ports', `is published on all machines, not only on ${address}`);
+    tellOf(scope, item, 'ports', `is published on all nodes, not only on ${address}`);
   const [targets, outside] = [rangeOf(item, target), published === undefined ? undefined : rangeOf(item, published)];
   if (outside && outside.length !== targets.length && targets.length > 1)
-    throw new ComposeError(item.place, 'both ranges of ports must be of the same length');
+    throw new ComposeError(item.place, 'the published and target port ranges must have the same length');
   return targets.map((port, index) => ({
     port: outside?.[index],
     target: port,
@@ -48,7 +48,8 @@ interface Parts {
 
 function shortParts(item: Value): Parts {
   const [, address, published, target, protocol = 'tcp'] = short.exec(stringOf(item)) ?? [];
-  if (target === undefined) throw new ComposeError(item.place, `"${stringOf(item)}" is no port, such as 8080:80`);
+  if (target === undefined)
+    throw new ComposeError(item.place, `invalid port "${stringOf(item)}": expected a mapping such as 8080:80`);
   return { address, published, target, protocol };
 }
 
@@ -56,7 +57,7 @@ function long(scope: Scope, item: Value): Parts {
   const of = fieldsOf(item);
   tellOthers(scope, item, 'ports', ['host_ip', 'published', 'target', 'protocol', 'mode', 'name', 'app_protocol']);
   const target = wordOf(of.get('target'));
-  if (target === undefined) throw new ComposeError(item.place, 'a port needs a target');
+  if (target === undefined) throw new ComposeError(item.place, 'a port requires a target');
   const [address, published] = [wordOf(of.get('host_ip')), wordOf(of.get('published'))];
   return { address, published, target, protocol: wordOf(of.get('protocol')) ?? 'tcp' };
 }
@@ -65,8 +66,8 @@ function rangeOf(item: Value, text: string): number[] {
   const [first = 0, last = first] = text.split('-').map(Number);
   const count = last - first + 1;
   if (!Number.isInteger(first) || !Number.isInteger(last) || first < 1 || last > 65_535 || count < 1)
-    throw new ComposeError(item.place, `"${text}" is no port`);
-  if (count > portsMax) throw new ComposeError(item.place, `"${text}" are more than ${portsMax} ports`);
+    throw new ComposeError(item.place, `invalid port "${text}"`);
+  if (count > portsMax) throw new ComposeError(item.place, `the range "${text}" has more than ${portsMax} ports`);
   return Array.from({ length: count }, (_, index) => first + index);
 }
 

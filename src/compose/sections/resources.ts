@@ -18,8 +18,7 @@ export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
   return { resources: { limits, requests } };
 }
 
-export const deviceCure =
-  'is not carried over: name the device in agent.devices of the machine, and let the container ask for it in resources.limits';
+export const deviceCure = 'is ignored: add the device to agent.devices on the node, and request it in resources.limits';
 
 function amounts(cpus: Value | undefined, memory: Value | undefined): Record<string, string> {
   const [cores, bytes] = [numberOf(cpus), bytesOf(memory)];

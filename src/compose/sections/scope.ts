@@ -25,7 +25,7 @@ export interface Scope {
   tell: Tell;
 }
 
-export const notCarried = 'is not carried over';
+export const notCarried = 'is ignored';
 
 /** `key` is relative to the service, such as `deploy.mode`. */
 export function tellOf({ service, tell }: Pick<Scope, 'service' | 'tell'>, value: Value, key: string, text = notCarried): void {

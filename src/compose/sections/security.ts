@@ -31,7 +31,7 @@ function userOf(scope: Scope): { runAsUser?: number; runAsGroup?: number } {
   if (value === undefined || word === undefined) return {};
   const [user, group] = word.split(':').map((part) => (part === 'root' ? '0' : part));
   if ([user, group].some((part) => part !== undefined && !/^\d+$/.test(part))) {
-    tellOf(scope, value, 'user', 'is not carried over: write its number; only the image knows the name');
+    tellOf(scope, value, 'user', 'is ignored: use a numeric ID, because names can be resolved only inside the image');
     return {};
   }
   return { runAsUser: Number(user), ...(group !== undefined && { runAsGroup: Number(group) }) };
@@ -41,7 +41,8 @@ export function podSecurity(scope: Scope): Pick<PodSpec, 'securityContext' | 'ho
   const { fields } = scope;
   const groups = itemsOf(fields.get('group_add')).filter((item) => {
     const isNumber = /^\d+$/.test(stringOf(item));
-    if (!isNumber) tellOf(scope, item, 'group_add', 'is not carried over: write its number; only the image knows the name');
+    if (!isNumber)
+      tellOf(scope, item, 'group_add', 'is ignored: use a numeric ID, because names can be resolved only inside the image');
     return isNumber;
   });
   const sysctls = [...pairsOf(fields.get('sysctls'))].map(([name, value]) => ({ name, value: stringOf(value) }));

@@ -24,7 +24,7 @@ export function tellUnread(scope: Scope): void {
     if (read.has(key) || without.has(key) || key.startsWith('x-')) continue;
     if (key === 'labels') {
       const isForTraefik = [...pairsOf(value).keys()].some((label) => label.startsWith('traefik.'));
-      if (isForTraefik) tellOf(scope, value, key, 'are for Traefik, which asks Docker for them: make an Ingress');
+      if (isForTraefik) tellOf(scope, value, key, 'Traefik labels are ignored: create an Ingress instead');
     } else tellOf(scope, value, key, Object.hasOwn(reasons, key) ? reasons[key] : notCarried);
   }
   const mode = scope.fields.get('network_mode');

@@ -83,7 +83,7 @@ const memory = (name: string, bytes: number | undefined): Volume => ({
 function shortForm(item: Value): Wanted {
   const parts = stringOf(item).split(':');
   const [source, target, options = ''] = parts.length === 1 ? [undefined, parts[0]] : parts;
-  if (!target?.startsWith('/')) throw new ComposeError(item.place, `"${stringOf(item)}" names no absolute path in the container`);
+  if (!target?.startsWith('/')) throw new ComposeError(item.place, `"${stringOf(item)}": the container path must be absolute`);
   const type = source !== undefined && /^[./~]/.test(source) ? 'bind' : 'volume';
   return { type, source, target, readOnly: options.split(',').includes('ro') };
 }
@@ -92,7 +92,7 @@ function longForm(scope: Scope, item: Value): Wanted {
   const of = fieldsOf(item);
   tellOthers(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'volume', 'bind', 'tmpfs', 'consistency']);
   const target = wordOf(of.get('target'));
-  if (target === undefined) throw new ComposeError(item.place, 'a volume needs a target');
+  if (target === undefined) throw new ComposeError(item.place, 'a volume requires a target');
   return {
     type: wordOf(of.get('type')) ?? 'volume',
     source: wordOf(of.get('source')),
@@ -108,8 +108,8 @@ function hostPath(scope: Scope, item: Value, name: string, path: string): Volume
   const kind = scope.sources.find(path)?.kind ?? 'folder';
   const isOfDocker = path.endsWith('/docker.sock');
   const text = isOfDocker
-    ? 'there is no Docker here: a program that asks it for containers finds none'
-    : `is ${path} of the machine where the pod runs; with several machines, say which: deploy.placement.constraints: [node.hostname == NAME]`;
+    ? 'Kontiki does not use Docker: clients of the Docker socket will not see these containers'
+    : `mounts ${path} from the node that runs the pod (hostPath); with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]`;
   tellOf(scope, item, 'volumes', text);
   return { name, hostPath: { path, ...(kind === 'folder' && !isOfDocker && { type: 'DirectoryOrCreate' }) } };
 }
@@ -117,7 +117,7 @@ function hostPath(scope: Scope, item: Value, name: string, path: string): Volume
 /** Declared below the `volumes` of the whole file. */
 function namedVolume(scope: Scope, item: Value, source: string): { volume: Volume; claim?: PersistentVolumeClaim } {
   const { project, volumeSize, tell } = scope;
-  if (!project.volumes.has(source)) throw new ComposeError(item.place, `the file declares no volume ${source}`);
+  if (!project.volumes.has(source)) throw new ComposeError(item.place, `the volume ${source} is not declared`);
   const declared = project.volumes.get(source);
   const of = fieldsOf(declared);
   const options = fieldsOf(of.get('driver_opts'));
@@ -134,13 +134,13 @@ function namedVolume(scope: Scope, item: Value, source: string): { volume: Volum
   const volume = { name, persistentVolumeClaim: { claimName: name } };
   const place = declared?.place ?? item.place;
   if (isTrue(of.get('external'))) {
-    tell({ place, of: `volumes.${source}`, text: `needs a PersistentVolumeClaim ${name} in the namespace` });
+    tell({ place, of: `volumes.${source}`, text: `requires an existing PersistentVolumeClaim ${name} in the namespace` });
     return { volume };
   }
   const driver = wordOf(of.get('driver'));
   if (driver !== undefined && driver !== 'local') tell({ place, of: `volumes.${source}.driver`, text: notCarried });
   const storage = wordOf(options.get('size')) === undefined ? volumeSize : String(bytesOf(options.get('size')));
-  const text = `holds up to ${storage}, and begins empty, also where the image has files`;
+  const text = `becomes a PVC of ${storage} that starts empty, even if the image has files at the mount path`;
   tell({ place, of: `volumes.${source}`, text });
   return {
     volume,

@@ -74,6 +74,6 @@ function restartOf(scope: Scope): 'once' | 'always' {
   );
   if (isAwaited || word === 'no' || word === 'none' || word === 'false') return 'once';
   if (policy && word?.startsWith('on-failure'))
-    tellOf(scope, policy, 'restart', 'starts again also when it ended without a failure');
+    tellOf(scope, policy, 'restart', 'the container is also restarted after a successful exit');
   return 'always';
 }

@@ -31,5 +31,5 @@ export function contentText(counts: readonly Count[]): string {
     .map(({ resource, kind, count }) => (count === 1 ? `1 ${kind.toLowerCase()}` : `${count} ${resource}`))
     .join(', ');
   const hasData = found.some(({ resource }) => resource === 'persistentvolumeclaims');
-  return `Everything in it is deleted: ${list}.${hasData ? ' Only local and mirrored volumes can be brought back, while the trash keeps them.' : ''}`;
+  return `Everything in it is deleted: ${list}.${hasData ? ' Only local and replicated volumes can be restored, and only while they are in the trash.' : ''}`;
 }

@@ -61,6 +61,6 @@ function messageOf(text: string, code: number): string {
   try {
     return (JSON.parse(text) as { message?: string }).message ?? text;
   } catch {
-    return text || `the server answered ${code}`;
+    return text || `the server responded with HTTP ${code}`;
   }
 }

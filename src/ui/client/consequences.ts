@@ -16,11 +16,11 @@ export async function deleteQuestion(kind: Kind, object: KubeObject): Promise<st
     const more = await about[nameOf(kind)]?.(object);
     return more ? `${question} ${more}` : question;
   } catch (error) {
-    return `${question} What goes with it is not known: ${(error as Error).message}`;
+    return `${question} Failed to check what else is affected: ${(error as Error).message}`;
   }
 }
 
-const trashText = 'Only local and mirrored volumes can be brought back, while the trash keeps them.';
+const trashText = 'Only local and replicated volumes can be restored, and only while they are in the trash.';
 
 const about: Record<string, (object: KubeObject) => string | Promise<string>> = {
   namespaces: async ({ metadata: { name } }) => {
@@ -46,9 +46,10 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
       items.map(({ metadata }) => metadata.name),
     ).join(', ');
     const { whenDeleted } = (set.spec?.persistentVolumeClaimRetentionPolicy ?? {}) as { whenDeleted?: string };
-    if (!claims) return 'Its pods end.';
-    if (whenDeleted === 'Delete') return `Its pods end, and its claims are deleted with their data: ${claims}. ${trashText}`;
-    return `Its pods end. Its claims stay, with their data: ${claims}.`;
+    if (!claims) return 'Its pods are terminated.';
+    if (whenDeleted === 'Delete')
+      return `Its pods are terminated, and its PVCs are deleted with their data: ${claims}. ${trashText}`;
+    return `Its pods are terminated. Its PVCs and their data are retained: ${claims}.`;
   },
   persistentvolumeclaims: async ({ spec }) => {
     if (!spec?.volumeName) return '';
@@ -57,17 +58,17 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
       if (error instanceof ServerFailure && error.code === 403) return undefined;
       throw error;
     });
-    if (!volume) return `Its data is deleted, too, unless its class keeps it. ${trashText}`;
+    if (!volume) return `Its data is also deleted, unless the reclaim policy is Retain. ${trashText}`;
     const isKept = volume.spec?.persistentVolumeReclaimPolicy === 'Retain';
-    if (isKept) return 'Its volume stays, with the data.';
+    if (isKept) return 'Its PV and the data are retained.';
     const hasTrash = nodeOfVolume(volume) !== undefined && volume.metadata.annotations?.['kontiki.io/trash-retention'] !== '0';
-    return hasTrash ? `Its data is deleted, too. ${trashText}` : 'Its data is deleted, too, and nothing brings that back.';
+    return hasTrash ? `Its data is also deleted. ${trashText}` : 'Its data is also deleted and cannot be restored.';
   },
-  'customresourcedefinitions.apiextensions.k8s.io': () => 'All objects of this kind are deleted with it.',
+  'customresourcedefinitions.apiextensions.k8s.io': () => 'All its custom resources are also deleted.',
   ...Object.fromEntries(
     ['deployments.apps', 'replicasets.apps', 'daemonsets.apps', 'replicationcontrollers', 'jobs.batch'].map((name) => [
       name,
-      () => 'Its pods end.',
+      () => 'Its pods are terminated.',
     ]),
   ),
 };

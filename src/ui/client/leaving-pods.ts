@@ -27,7 +27,7 @@ export const podsText = (count: number) => (count === 1 ? '1 pod' : `${count} po
 /** What draining the machine would do. `claims` are those whose volumes are on its disk, as `namespace/name`. */
 export function drainText(node: string, all: readonly Pod[], claims: ReadonlySet<string>): string {
   const pods = leavingPods(all).filter((pod) => !isReplicaGuard(pod));
-  if (pods.length === 0) return `Give ${node} no new pods? It has none that would have to move.`;
+  if (pods.length === 0) return `Drain ${node}? It will be cordoned; it has no pods to evict.`;
   const namesOf = (some: readonly Pod[]) => some.map(({ metadata }) => metadata.name).join(', ');
   const alone = pods.filter((pod) => !controllerOf(pod));
   const volumesOf = ({ spec }: Pod) =>
@@ -37,11 +37,11 @@ export function drainText(node: string, all: readonly Pod[], claims: ReadonlySet
     volumesOf(pod).some(({ persistentVolumeClaim: of }) => of && claims.has(`${pod.metadata.namespace}/${of.claimName}`)),
   );
   return [
-    `Move ${podsText(pods.length)} of ${node} to other machines, and give it no new ones?`,
-    ...(alone.length > 0 ? [`Nothing starts these again, so they end for good: ${namesOf(alone)}.`] : []),
+    `Cordon ${node} and evict ${podsText(pods.length)}?`,
+    ...(alone.length > 0 ? [`These pods have no controller and will not be recreated: ${namesOf(alone)}.`] : []),
     ...(bound.length > 0
-      ? [`These wait until ${node} takes pods again, or until you move their volumes: ${namesOf(bound)}.`]
+      ? [`These pods stay Pending until ${node} is uncordoned or you move their volumes: ${namesOf(bound)}.`]
       : []),
-    ...(withFiles.length > 0 ? [`What these have in emptyDir volumes is lost: ${namesOf(withFiles)}.`] : []),
+    ...(withFiles.length > 0 ? [`These pods lose their emptyDir data: ${namesOf(withFiles)}.`] : []),
   ].join(' ');
 }

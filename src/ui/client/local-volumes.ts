@@ -13,10 +13,10 @@ export const moveTarget = 'kontiki.io/move-to';
 export const moveStep = 'kontiki.io/move-step';
 
 const texts: Record<string, string> = {
-  copying: 'It is being copied; its pods run on.',
+  copying: 'The data is being copied; its pods keep running.',
   copied: 'Its pods are being stopped.',
   resting: 'The last changes are being copied.',
-  verified: 'Its pods start on the other machine.',
+  verified: 'Its pods are starting on the target node.',
 };
 
 /** Undefined for volumes of other sorts, which no machine has for itself. */

@@ -22,17 +22,17 @@ export function rolloutOf(
   const number = (value: unknown) => (typeof value === 'number' ? value : 0);
   const isSeen = number(status.observedGeneration) >= number(metadata.generation);
   const { wanted, updated, ready, all } = countsOf(resource, spec, status, number);
-  if (!isSeen) return { isOver: false, text: 'Its pods are about to change.' };
+  if (!isSeen) return { isOver: false, text: 'Waiting for the rollout to start.' };
   const stuck = (status.conditions as { reason?: string; message?: string }[] | undefined)?.find(
     ({ reason }) => reason === 'ProgressDeadlineExceeded',
   );
   if (updated >= wanted && ready >= wanted && all <= wanted) {
-    return { isOver: true, text: wanted === 0 ? 'It has no pods now.' : `Done: ${podsText(wanted)} ready.` };
+    return { isOver: true, text: wanted === 0 ? 'Scaled to 0.' : `Done: ${podsText(wanted)} ready.` };
   }
   const isLeft = (spec.updateStrategy as { type?: string } | undefined)?.type === 'OnDelete' && ready >= wanted;
-  if (isLeft) return { isOver: true, text: 'Its pods change when you delete them: its updateStrategy is OnDelete.' };
-  const text = `${updated} of ${wanted} pods are new, ${ready} are ready${all > wanted ? `, ${all - wanted} old still to end` : ''}.`;
-  return { isOver: false, text: stuck ? `It does not get on: ${stuck.message} ${text}` : text };
+  if (isLeft) return { isOver: true, text: 'Its pods are updated only when you delete them: its updateStrategy is OnDelete.' };
+  const text = `${updated} of ${wanted} pods updated, ${ready} ready${all > wanted ? `, ${all - wanted} old pending termination` : ''}.`;
+  return { isOver: false, text: stuck ? `The rollout is stuck: ${stuck.message} ${text}` : text };
 }
 
 function countsOf(resource: string, spec: Fields, status: Fields, number: (value: unknown) => number): Counts {

@@ -15,7 +15,7 @@ export interface Task {
 /** Resolves with the last sentence. */
 export type Work = (tell: (text: string) => void, signal: AbortSignal) => Promise<string>;
 
-const silence = 'The machine did not answer. It may have done this all the same, so look before you try again.';
+const silence = 'The node did not respond. The request may still have succeeded, so check before you retry.';
 
 export const tasks = signal<readonly Task[]>([]);
 let last = 0;
@@ -39,7 +39,7 @@ export async function begin(title: string, work: Work, { isOurs = false } = {}):
     change(id, { text: await work(tell, end.signal), state: 'done' });
   } catch (error) {
     const isSilent = error instanceof TypeError;
-    const text = isSilent ? silence : `This did not work: ${(error as Error).message}`;
+    const text = isSilent ? silence : `Failed: ${(error as Error).message}`;
     if (!end.signal.aborted) change(id, { text, state: 'failed' });
   }
 }
@@ -54,6 +54,7 @@ export const unfinished = (): string[] => tasks.value.filter(({ state }) => stat
 
 /** The machine that served the page was lost meanwhile. */
 export function tellUnfinished(titles: readonly string[]): void {
-  const text = 'This was under way when the machine that showed this page was lost. Look how far it is; you can begin it again.';
+  const text =
+    'This task was running when the node that served the dashboard became unreachable. Check its progress; you can start it again.';
   for (const title of titles) add({ title, text, state: 'failed', isOurs: false });
 }

@@ -35,16 +35,16 @@ export async function remove(kind: Kind, object: KubeObject, tell: Tell, signal:
   await call(path, { method: 'DELETE', body: { propagationPolicy: 'Background', preconditions: { uid } } });
   for (;;) {
     const left = await ifThere(() => call<KubeObject>(path, { signal }), signal);
-    if (!left || left.metadata.uid !== uid) return 'It is gone.';
-    tell(['It is ending.', ...reasonsToWait(left)].join(' '));
+    if (!left || left.metadata.uid !== uid) return 'Deleted.';
+    tell(['Terminating.', ...reasonsToWait(left)].join(' '));
     await pause(signal);
   }
 }
 
 function reasonsToWait({ kind, metadata, status }: KubeObject): string[] {
   const { finalizers = [] } = metadata as { finalizers?: string[] };
-  if (finalizers.includes('kubernetes.io/pvc-protection')) return ['It waits until no pod uses it.'];
-  if (finalizers.length > 0) return [`It waits for ${finalizers.join(', ')}.`];
+  if (finalizers.includes('kubernetes.io/pvc-protection')) return ['Waiting until no pod uses it.'];
+  if (finalizers.length > 0) return [`Waiting for finalizers: ${finalizers.join(', ')}.`];
   if (kind !== 'Namespace') return [];
   const conditions = (status?.conditions ?? []) as { status: string; message: string }[];
   return conditions.filter((condition) => condition.status === 'True').map(({ message }) => message);
@@ -54,7 +54,7 @@ function reasonsToWait({ kind, metadata, status }: KubeObject): string[] {
 export async function rollOut(kind: Kind, object: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
   for (;;) {
     const now = await ifThere(() => call<KubeObject>(pathTo(kind, object), { signal }), signal);
-    if (!now) return 'It was deleted meanwhile.';
+    if (!now) return 'It was deleted in the meantime.';
     const { isOver, text } = rolloutOf(kind.resource, now);
     if (isOver) return text;
     tell(text);
@@ -98,7 +98,7 @@ export async function rollBack(kind: Kind, deployment: KubeObject): Promise<void
   const { items } = await call<{ items: KubeObject[] }>(`/apis/apps/v1/namespaces/${namespace}/replicasets`);
   const own = items.filter(({ metadata }) => metadata.ownerReferences?.some((owner) => owner.uid === uid));
   const [before] = own.filter((set) => revisionOf(set) < revisionOf(deployment)).sort((a, b) => revisionOf(b) - revisionOf(a));
-  if (!before) throw new Error('There is no earlier template.');
+  if (!before) throw new Error('There is no previous revision.');
   const template = structuredClone(before.spec?.template) as KubeObject;
   delete template.metadata.labels?.['pod-template-hash'];
   const body = [{ op: 'replace', path: '/spec/template', value: template }];
@@ -145,10 +145,10 @@ export async function drain(kind: Kind, node: KubeObject, tell: Tell, signal: Ab
   await cordon(kind, node, true);
   for (;;) {
     const pods = leavingPods((await ifThere(() => podsOn(node, signal), signal)) ?? []);
-    if (pods.length === 0) return 'Its pods have left. It gets no new ones.';
+    if (pods.length === 0) return 'Drained. The node stays cordoned.';
     const staying = pods.filter(({ metadata }) => !metadata.deletionTimestamp);
     const refusals = await Promise.all(staying.map((pod) => evict(pod, signal)));
-    tell([`${podsText(pods.length)} still to leave.`, ...refusals].join(' ').trim());
+    tell([`${podsText(pods.length)} left to evict.`, ...refusals].join(' ').trim());
     await pause(signal);
   }
 }
@@ -178,10 +178,10 @@ export async function moveVolume(volume: KubeObject, to: string, tell: Tell, sig
   await call(path, { method: 'PATCH', type: merge, body: { metadata: { annotations } } });
   for (;;) {
     const now = await ifThere(() => call<KubeObject>(path, { signal }), signal);
-    if (!now) return 'The volume was deleted meanwhile.';
+    if (!now) return 'The volume was deleted in the meantime.';
     if (nodeOfVolume(now) === to) return `The volume is on ${to}.`;
     const move = moveOf(now);
-    if (!move) throw new Error(`the volume stays on ${nodeOfVolume(now)}; the events of the claim say why`);
+    if (!move) throw new Error(`the volume stays on ${nodeOfVolume(now)}; see the events of the PVC`);
     tell(move.text);
     await pause(signal);
   }

@@ -25,7 +25,7 @@ export function ActionButtons({ actions, of = '' }: { actions: readonly Action[]
     if (dialog.current) dialog.current.returnValue = '';
     dialog.current?.showModal();
     if (typeof question === 'string') return;
-    const text = await question().catch((error: Error) => `What goes with it is not known: ${error.message}`);
+    const text = await question().catch((error: Error) => `Failed to check what else is affected: ${error.message}`);
     setAsked((now) => (now?.action === action ? { action, text } : now));
   };
   const onClose = () => {
@@ -41,9 +41,9 @@ export function ActionButtons({ actions, of = '' }: { actions: readonly Action[]
       ))}
       <dialog ref={dialog} onClose={onClose} aria-label={asked && titleOf(asked.action)}>
         <form method="dialog">
-          <p aria-live="polite">{asked?.text ?? 'Looking what goes with it …'}</p>
+          <p aria-live="polite">{asked?.text ?? 'Checking what else is affected …'}</p>
           <button type="submit" value="no">
-            Keep it as it is
+            Cancel
           </button>{' '}
           <button type="submit" value="yes" disabled={asked?.text === undefined}>
             {asked?.action.name}

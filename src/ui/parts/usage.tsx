@@ -23,7 +23,7 @@ const points = 120;
 const lookMs = 30_000;
 const [width, height] = [160, 32];
 const shown: readonly [field: Field, name: string][] = [
-  ['cpu', 'Processor'],
+  ['cpu', 'CPU'],
   ['memory', 'Memory'],
   ['disk', 'Disk'],
 ];
@@ -40,7 +40,7 @@ export function useUsage(asked: Asked | undefined): readonly Usage[] {
 export function UsageCurves(asked: Asked) {
   const items = useUsage(asked);
   if (items.length === 0) return null;
-  const title = `Use in the last ${spanOf(items)}`;
+  const title = `Usage in the last ${spanOf(items)}`;
   return (
     <section aria-label={title}>
       <h2>{title}</h2>
@@ -87,7 +87,7 @@ function Curve({ label, field, usage }: { label: string; field: Field; usage: Us
       <figcaption>
         {label}: {amountText(field, now)}
         {size ? ` of ${amountText(field, size)}` : ''}
-        {line.length > 1 && `, at most ${amountText(field, most)}`}
+        {line.length > 1 && `, peak ${amountText(field, most)}`}
       </figcaption>
     </figure>
   );

@@ -33,7 +33,7 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
   if (restartable.has(resource) && changes) {
     found.push({
       name: 'Restart',
-      question: `Replace all pods of ${name}, one after the other?`,
+      question: `Start a rolling restart of ${name}?`,
       run: async (tell, signal) => {
         await restart(kind, object);
         return rollOut(kind, object, tell, signal);
@@ -44,7 +44,7 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
   if (resource === 'deployments' && revision > 1 && changes) {
     found.push({
       name: 'Roll back',
-      question: `Go back to the template before the last change of ${name}? The history shows what that was, and earlier ones.`,
+      question: `Roll back ${name} to its previous revision? The History tab shows that revision and earlier ones.`,
       run: async (tell, signal) => {
         await rollBack(kind, object);
         return rollOut(kind, object, tell, signal);
@@ -57,10 +57,12 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
       name: isSuspended ? 'Resume' : 'Suspend',
       // A suspended Job loses what its pods have done so far.
       ...(resource === 'jobs' &&
-        !isSuspended && { question: `End the pods of ${name} until it is resumed? They then begin anew.` }),
+        !isSuspended && {
+          question: `Suspend ${name}? Its pods are terminated, and start from the beginning when it is resumed.`,
+        }),
       run: async () => {
         await suspend(kind, object, !isSuspended);
-        return isSuspended ? 'It goes on.' : 'It is suspended.';
+        return isSuspended ? 'Resumed.' : 'Suspended.';
       },
     });
   }
@@ -72,7 +74,7 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
       name: isCordoned ? 'Uncordon' : 'Cordon',
       run: async () => {
         await cordon(kind, object, !isCordoned);
-        return isCordoned ? 'It gets new pods again.' : 'It gets no new pods.';
+        return isCordoned ? 'Uncordoned: new pods can be scheduled on it.' : 'Cordoned: no new pods are scheduled on it.';
       },
     });
     if (may('create', { group: '', resource: 'pods' }, { subresource: 'eviction' })) {

@@ -49,12 +49,12 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
   return (
     <>
       <h1>Applications</h1>
-      {sorted.length === 0 && <p class="note">There are none{namespace && ` in ${namespace}`}.</p>}
+      {sorted.length === 0 && <p class="note">No applications{namespace && ` in ${namespace}`}.</p>}
       {lost.length > 0 && (
-        <section class="troubles" aria-label="Ways that lead to no application">
+        <section class="troubles" aria-label="Routes without an application">
           {lost.map((entrance) => (
             <article key={idOf(entrance)}>
-              <h2>A way that leads to no application</h2>
+              <h2>Route without an application</h2>
               <Ways entrance={entrance} />
             </article>
           ))}
@@ -99,7 +99,7 @@ function Ways({ entrance: { resource, kind, namespace, name, ways, problems } }:
             {resource !== 'services' && (
               <>
                 {' '}
-                over <a href={linkTo(['services', home, service])}>{service}</a>
+                via <a href={linkTo(['services', home, service])}>{service}</a>
                 {port && `:${port}`}
               </>
             )}{' '}
@@ -119,7 +119,7 @@ function Ways({ entrance: { resource, kind, namespace, name, ways, problems } }:
 /** A link, where a browser can follow it. */
 function Address({ text }: { text: string }) {
   const isPage = /^https?:\/\/[^*]+$/.test(text);
-  if (!isPage) return <span>{text.replace('://*', '://ANY-MACHINE')}</span>;
+  if (!isPage) return <span>{text.replace('://*', '://ANY-NODE')}</span>;
   return (
     <a href={text} target="_blank" rel="noopener noreferrer">
       {text.replace(/^https?:\/\//, '')}
@@ -148,7 +148,7 @@ function PartLine({ kind, object }: Part) {
     <li>
       <a href={linkTo([nameOf(kind), namespace, name])}>{name}</a>{' '}
       {kind.resource === 'cronjobs' ? (
-        <small>{lastScheduleTime ? `runs by “${object.spec?.schedule}”` : 'has not run yet'}</small>
+        <small>{lastScheduleTime ? `schedule “${object.spec?.schedule}”` : 'has not run yet'}</small>
       ) : (
         <span class={ready < wanted ? 'bad' : 'good'}>
           {ready} of {wanted} ready

@@ -14,8 +14,8 @@ export function VolumeTrash({ namespace }: { namespace: string | undefined }) {
   return (
     <section aria-label="Volume trash">
       <h2>Volumes in the trash</h2>
-      {failure && <p class="note">The trash cannot be read: {failure}</p>}
-      {items.length > 0 && <p class="note">Bring back the PVC or its namespace, and it has its data again.</p>}
+      {failure && <p class="note">Failed to list the trash: {failure}</p>}
+      {items.length > 0 && <p class="note">Restore the PVC or its namespace to get its data back.</p>}
       <ol class="events">
         {items.map(({ claim, volume, handle, machine, deletedAt, expiresAt }) => (
           <li key={`${machine}/${handle}`}>
@@ -24,7 +24,7 @@ export function VolumeTrash({ namespace }: { namespace: string | undefined }) {
           </li>
         ))}
       </ol>
-      {unreachable.length > 0 && <p class="note">No answer from {unreachable.join(', ')}.</p>}
+      {unreachable.length > 0 && <p class="note">No response from {unreachable.join(', ')}.</p>}
     </section>
   );
 }

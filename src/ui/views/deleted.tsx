@@ -39,7 +39,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
     <>
       <h1>Deleted {namespace && <small>in {namespace}</small>}</h1>
       <p class="tools">
-        <select aria-label="Since when" value={period} onChange={(event) => setPeriod(Number(event.currentTarget.value))}>
+        <select aria-label="Time range" value={period} onChange={(event) => setPeriod(Number(event.currentTarget.value))}>
           {periods.map(([name, ms]) => (
             <option key={ms} value={ms}>
               In {name}
@@ -49,7 +49,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
       </p>
       {failure && <p role="alert">{failure}</p>}
       {!answer && !failure && <p class="note">Loading …</p>}
-      {answer?.items.length === 0 && <p class="note">Nothing that is still missing was deleted in this time.</p>}
+      {answer?.items.length === 0 && <p class="note">No deleted objects to restore in this time range.</p>}
       <ol class="events">
         {answer?.items.map(({ object, kind, namespace: within, name, revision, at, user, program }) => {
           const [kindName = ''] = object.split('/');
@@ -64,14 +64,14 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
               {user && ` by ${user}`}
               {program && ` with ${program}`}{' '}
               <button type="button" aria-expanded={chosen === key} onClick={() => setChosen(key)}>
-                Bring back …
+                Restore …
               </button>
               {chosen === key && <Restoration of={{ kindName, namespace: within, name }} then={{ revision }} onClose={close} />}
             </li>
           );
         })}
       </ol>
-      {answer?.more && <p class="note">Older ones are not shown.</p>}
+      {answer?.more && <p class="note">Older deletions are not shown.</p>}
       <VolumeTrash namespace={namespace} />
       <LatestRestorations />
     </>

@@ -30,7 +30,7 @@ export function RecentEvents({ namespace, of }: { namespace?: string | undefined
     <section aria-label="Events">
       <h2>Events</h2>
       {failure && <p role="alert">{failure}</p>}
-      {!loading && !failure && events.length === 0 && <p class="note">Nothing in the last hour.</p>}
+      {!loading && !failure && events.length === 0 && <p class="note">No events in the last hour.</p>}
       <ol class="events">
         {events.map((event) => (
           <li key={event.metadata.uid} class={event.type === 'Warning' ? 'warning' : ''}>

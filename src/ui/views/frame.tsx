@@ -19,15 +19,15 @@ const ways: readonly [name: string, path: string[]][] = [
   ['Overview', []],
   ['Applications', ['applications']],
   ['Pods', ['pods']],
-  ['Machines', ['nodes']],
+  ['Nodes', ['nodes']],
   ['Services', ['services']],
   ['Ingresses', ['ingresses.networking.k8s.io']],
   ['Volumes', ['persistentvolumeclaims']],
   ['Events', ['events']],
   ['Deleted', ['deleted']],
-  ['All kinds', ['kinds']],
+  ['All resources', ['kinds']],
 ];
-const people: (typeof ways)[number] = ['People', ['access']];
+const people: (typeof ways)[number] = ['Users', ['access']];
 
 export function Frame() {
   const { path, query } = place.value;
@@ -37,7 +37,7 @@ export function Frame() {
   return (
     <>
       <a class="skip" href="#main" target="_self">
-        Skip to the content
+        Skip to content
       </a>
       <header>
         <a class="brand" href={linkTo([])}>
@@ -93,7 +93,7 @@ function SearchBox() {
           type="search"
           aria-label="Search"
           aria-keyshortcuts="/"
-          placeholder="Search: name, image, address, label  ( / )"
+          placeholder="Search: name, image, IP address, label  ( / )"
           value={place.value.query.get('q') ?? ''}
         />
       </form>

@@ -38,7 +38,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
     <>
       <MomentForm onChoose={(at) => setChosen({ at })} />
       {chosen && 'at' in chosen && restoration}
-      {changes.length === 0 && <p class="note">It has not changed for as long as the history goes back.</p>}
+      {changes.length === 0 && <p class="note">No changes in the retained history.</p>}
       <ol class="events">
         {changes.map(({ at, revision, user, program, type, fields }, index) => {
           const before = revisionBefore(changes, index);
@@ -49,7 +49,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
               {program && ` with ${program}`}{' '}
               {before !== undefined && (
                 <button type="button" aria-expanded={Boolean(isChosen(before))} onClick={() => setChosen({ revision: before })}>
-                  Back to before this
+                  Revert to before this change
                 </button>
               )}
               <FieldChanges fields={fields} />
@@ -61,7 +61,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
       {missing.map(({ from, to }) => (
         <p class="note" key={from}>
           Changes from {new Date(from).toLocaleString()} {to ? `to ${new Date(to).toLocaleString()}` : 'until now'} are missing:
-          this part of the history is damaged, or was never written.
+          this part of the history is corrupted or was never written.
         </p>
       ))}
     </>
@@ -77,9 +77,9 @@ function MomentForm({ onChoose }: { onChoose(atMs: number): void }) {
   return (
     <form class="tools" onSubmit={submit}>
       <label>
-        As it was at <input name="at" type="datetime-local" required max={localText(new Date())} />
+        Restore to point in time <input name="at" type="datetime-local" required max={localText(new Date())} />
       </label>
-      <button type="submit">Show what would change</button>
+      <button type="submit">Preview restore</button>
     </form>
   );
 }

@@ -11,7 +11,7 @@ import { linkTo } from '../place.ts';
 
 export function KindList({ name, namespace }: { name: string; namespace: string | undefined }) {
   const kind = kindNamed(name);
-  if (!kind) return <p role="alert">This cluster has no kind “{name}”.</p>;
+  if (!kind) return <p role="alert">This cluster has no resource type “{name}”.</p>;
   return <ObjectList key={name} kind={kind} namespace={namespace} />;
 }
 

@@ -14,7 +14,7 @@ export function Kinds() {
   const groups = Map.groupBy(listed, ({ group }) => group);
   return (
     <>
-      <h1>All kinds</h1>
+      <h1>All resources</h1>
       <div class="groups">
         {[...groups].map(([group, found]) => (
           <section key={group}>

@@ -37,7 +37,7 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
   const textOf = (line: LogLine) => `${hasSeveral ? `${line.pod}/${line.container} ` : ''}${plainText(line.text)}`;
   /** Saves everything, even what is older than the lines on the page. */
   const download: Work = async (tell, signal) => {
-    tell('It is being read …');
+    tell('Downloading …');
     const found = (await wholeLog(followed, previous, signal)).filter(hasWanted);
     const name = `${pod ?? namespace}.log`;
     save(
@@ -47,7 +47,7 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
         { type: 'text/plain' },
       ),
     );
-    return `${found.length} lines are in ${name}.`;
+    return `Saved ${found.length} lines to ${name}.`;
   };
   return (
     <>
@@ -55,8 +55,8 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
       <p class="tools">
         <input
           type="search"
-          aria-label="Search in the log"
-          placeholder="Search in the log"
+          aria-label="Search logs"
+          placeholder="Search logs"
           value={filter}
           onInput={(event) => setFilter(event.currentTarget.value)}
         />
@@ -69,16 +69,16 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
           </select>
         )}
         <label>
-          <input type="checkbox" checked={previous} onChange={(event) => setPrevious(event.currentTarget.checked)} /> before the
-          last restart
+          <input type="checkbox" checked={previous} onChange={(event) => setPrevious(event.currentTarget.checked)} /> Previous
+          container
         </label>
         <ActionButtons of={pod ?? 'the logs'} actions={[{ name: 'Download', run: download, isOurs: true }]} />
         <span role="status">
           {shown.length === lines.length ? `${lines.length} lines` : `${shown.length} of ${lines.length} lines`}
         </span>
       </p>
-      {previous && lines.length === 0 && <p class="note">There is no log from before a restart.</p>}
-      {sources.length > sourcesMax && <p>Only the first {sourcesMax} containers are followed.</p>}
+      {previous && lines.length === 0 && <p class="note">No logs from a previous container.</p>}
+      {sources.length > sourcesMax && <p>Only the first {sourcesMax} containers are streamed.</p>}
       <Lines lines={shown} textOf={textOf} />
     </>
   );

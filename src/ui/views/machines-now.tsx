@@ -33,12 +33,12 @@ export function Machines() {
   const ready = machines.filter(({ state }) => codesIn(state).includes('Ready')).length;
   const shown = few ? machines : machines.filter(({ state }) => state !== 'Ready').slice(0, shownMax);
   return (
-    <section aria-label="Machines">
+    <section aria-label="Nodes">
       <h2>
-        Machines{' '}
+        Nodes{' '}
         <small>
           {ready === machines.length ? `all ${ready} ready` : `${ready} of ${machines.length} ready`}
-          {usage.length > 0 && `; use in the last ${spanOf(usage)}`}
+          {usage.length > 0 && `; usage in the last ${spanOf(usage)}`}
         </small>
       </h2>
       <Upgrade />
@@ -54,7 +54,7 @@ export function Machines() {
           </li>
         ))}
       </ul>
-      {!few && <a href={linkTo(['nodes'])}>All machines</a>}
+      {!few && <a href={linkTo(['nodes'])}>All nodes</a>}
     </section>
   );
 }
@@ -82,14 +82,16 @@ export function IfOneFailed() {
   if (!answer || !worst) return null;
   const together = [...Map.groupBy(answer.failures, ({ effects }) => effects.join('; '))];
   return (
-    <section aria-label="If a machine failed now">
-      <h2>If a machine failed now</h2>
+    <section aria-label="If a node failed now">
+      <h2>If a node failed now</h2>
       <p>
         {worst.harm === 'none' ? (
-          <span class="good">Any one of them may fail: all of it would run on, or start again elsewhere.</span>
+          <span class="good">
+            The cluster tolerates the failure of any one node: workloads would keep running or be rescheduled.
+          </span>
         ) : (
           <>
-            <strong class={worst.harm === 'all' ? 'bad' : 'waiting'}>{worst.machine}</strong> would be missed most:{' '}
+            <strong class={worst.harm === 'all' ? 'bad' : 'waiting'}>{worst.machine}</strong> would have the most impact:{' '}
             {worst.effects[0]}.
           </>
         )}
@@ -104,7 +106,7 @@ export function IfOneFailed() {
           </div>
         ))}
       </dl>
-      {together.length > groupsMax && <p class="note">{together.length - groupsMax} more would do less harm.</p>}
+      {together.length > groupsMax && <p class="note">{together.length - groupsMax} more with less impact.</p>}
     </section>
   );
 }

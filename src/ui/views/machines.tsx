@@ -19,11 +19,11 @@ export function Machines() {
   const [offer, setOffer] = useState<JoinOffer>();
   const join = async () => {
     setOffer(await call<JoinOffer>(joinPath, { method: 'POST' }));
-    return 'The command for the new machine is below.';
+    return 'The join command is shown below.';
   };
   const actions = [
-    ...(mayPost(joinPath) ? [{ name: 'Add a machine', run: join }] : []),
-    ...(mayPost(snapshotPath) ? [{ name: 'Save a snapshot', question: snapshotQuestion, run: saveSnapshot, isOurs: true }] : []),
+    ...(mayPost(joinPath) ? [{ name: 'Add node', run: join }] : []),
+    ...(mayPost(snapshotPath) ? [{ name: 'Download backup', question: snapshotQuestion, run: saveSnapshot, isOurs: true }] : []),
   ];
   return (
     <>
@@ -44,9 +44,10 @@ function JoinCommand({ address, token, onClose }: JoinOffer & { onClose(): void 
   const file = `install -m 600 /dev/stdin /etc/default/kontiki <<< $'${settings}'`;
   const command = `${file} && systemctl enable --now kontiki`;
   return (
-    <section class="card" aria-label="Add a machine">
+    <section class="card" aria-label="Add node">
       <p>
-        Install Kontiki's package on the new machine, then run this there as root, within an hour. It is good for one machine:
+        Install the Kontiki package on the new host, then run this command there as root. The join token is valid for one node and
+        expires in an hour.
       </p>
       <pre class="log">{command}</pre>
       <p class="actions">
@@ -63,23 +64,23 @@ function JoinCommand({ address, token, onClose }: JoinOffer & { onClose(): void 
         <code>
           kontiki up --join {address} --token-file - &lt;&lt;&lt; {token}
         </code>
-        . Whoever has this token can join the cluster.
+        . Anyone with this token can join a node to the cluster.
       </p>
     </section>
   );
 }
 
 const snapshotQuestion =
-  'Save the whole state of the cluster to a file? It does not contain the content of volumes. Unless the cluster has a recovery key, whoever has this file can read all objects but the Secrets, so keep it safe.';
+  'Download a backup of the cluster state? It does not include volume data. Unless the cluster has a recovery key, anyone with this file can read all objects except Secrets, so keep it safe.';
 
 const saveSnapshot: Work = async (tell, signal) => {
-  tell('It is being made …');
+  tell('Creating the backup …');
   const content = await (await ask(snapshotPath, { method: 'POST', accept: '*/*', signal })).blob();
   const name = `kontiki-${new Date().toISOString().slice(0, 16).replace(':', '')}.snapshot`;
   save(name, content);
   const isEncrypted = (await content.slice(0, 18).text()) === 'age-encryption.org';
   const needed = isEncrypted
     ? 'To restore it you need the recovery key'
-    : 'To restore its Secrets you also need a copy of cluster.key from a machine that votes';
-  return `Saved as ${name}. To check it: kontiki snapshot verify. ${needed}.`;
+    : 'To restore its Secrets you also need a copy of cluster.key from a control-plane node';
+  return `Saved as ${name}. To verify it: kontiki backup verify. ${needed}.`;
 };

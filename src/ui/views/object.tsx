@@ -39,7 +39,7 @@ export function ObjectPage({ kindName, namespace, name }: { kindName: string; na
     // The button that deleted it has gone, too. Whoever has only a keyboard would begin at the top of the page.
     if (isGone && document.activeElement === document.body) document.getElementById('main')?.focus();
   }, [isGone]);
-  if (!kind) return <p role="alert">This cluster has no kind “{kindName}”.</p>;
+  if (!kind) return <p role="alert">This cluster has no resource type “{kindName}”.</p>;
   return (
     <>
       <h1>
@@ -50,7 +50,7 @@ export function ObjectPage({ kindName, namespace, name }: { kindName: string; na
         </small>
       </h1>
       {failure && <p role="alert">{failure}</p>}
-      {!object && !failure && <p role="status">{loading ? 'Loading …' : 'It does not exist.'}</p>}
+      {!object && !failure && <p role="status">{loading ? 'Loading …' : 'Not found.'}</p>}
       {isGone && <History of={{ kindName: nameOf(kind), namespace, name }} version={undefined} />}
       {object && <Known kind={kind} object={object} />}
     </>
@@ -121,7 +121,7 @@ function StateView({ kind, object, selector }: { kind: Kind; object: KubeObject;
         <dd>
           <Ago at={metadata.creationTimestamp} />
         </dd>
-        {ownerReferences.length > 0 && <dt>Belongs to</dt>}
+        {ownerReferences.length > 0 && <dt>Owned by</dt>}
         {ownerReferences.map((owner) => {
           const found = kindOfObject(owner.apiVersion, owner.kind);
           const link = found && linkTo([nameOf(found), ...(found.namespaced && namespace ? [namespace] : []), owner.name]);

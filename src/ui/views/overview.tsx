@@ -29,11 +29,11 @@ export function Overview({ namespace }: { namespace: string | undefined }) {
   return (
     <>
       <h1 class={`sentence ${!answer ? '' : count === 0 ? 'good' : 'bad'}`} aria-live="polite">
-        {!answer ? 'Looking …' : count === 0 ? 'All is well' : brokenText(troubles, count)}
+        {!answer ? 'Loading …' : count === 0 ? 'No problems found' : brokenText(troubles, count)}
       </h1>
       {failure && <p role="alert">{failure}</p>}
       {troubles.length > 0 && (
-        <section aria-label="What is broken" class="troubles">
+        <section aria-label="Problems" class="troubles">
           {troubles.map((trouble) => (
             <TroubleCard key={`${trouble.resource}/${trouble.namespace}/${trouble.name}`} trouble={trouble} />
           ))}
@@ -55,10 +55,10 @@ const namedMax = 3;
 /** `web, db and 2 more are broken` */
 function brokenText(troubles: readonly Trouble[], count: number): string {
   const names = troubles.slice(0, count > namedMax ? namedMax - 1 : namedMax).map(({ name }) => name);
-  if (names.length === 0) return `${count} ${count === 1 ? 'thing is' : 'things are'} broken`;
+  if (names.length === 0) return `${count} ${count === 1 ? 'object is' : 'objects are'} unhealthy`;
   if (count > names.length) names.push(`${count - names.length} more`);
   const last = names.pop();
-  return count === 1 ? `${last} is broken` : `${names.join(', ')} and ${last} are broken`;
+  return count === 1 ? `${last} is unhealthy` : `${names.join(', ')} and ${last} are unhealthy`;
 }
 
 function TroubleCard({ trouble }: { trouble: Trouble }) {

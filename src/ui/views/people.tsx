@@ -19,10 +19,8 @@ export function People() {
   const names = [...new Set(good.map(({ name }) => name))];
   return (
     <>
-      <h1>People</h1>
-      <p class="note">
-        Who has a certificate, which a kubeconfig contains. Accounts of your login provider and of programs are not listed here.
-      </p>
+      <h1>Users</h1>
+      <p class="note">Users with a client certificate in their kubeconfig. OIDC users and ServiceAccounts are not listed here.</p>
       <AddPerson onDone={again} />
       {failure && <p role="alert">{failure}</p>}
       {!answer && !failure && <p class="note">Loading …</p>}
@@ -41,21 +39,22 @@ function Person({ name, all, onDone }: { name: string; all: readonly AccessView[
   const used = Math.max(...own.map(({ usedMs = 0 }) => usedMs));
   const lastDay = new Date(Math.max(...own.map(({ untilMs }) => untilMs))).toLocaleDateString();
   const question = [
-    `Revoke all certificates of ${name} (${own.length}), at once and on all machines? What they have open ends, and the roles that they got here are removed.`,
-    name === person.value?.user.name ? 'You use one of them yourself now.' : '',
+    `Revoke all certificates of ${name} (${own.length})? This takes effect immediately on all nodes. Their open connections are closed, and the role bindings created here are removed.`,
+    name === person.value?.user.name ? 'You are signed in with one of them.' : '',
     endsAdministration(own, all)
-      ? "Nobody else has an administrator's certificate: afterwards only root on a control-plane machine can make one, with kontiki kubeconfig."
+      ? 'No other user has an admin certificate: afterwards only root on a control-plane node can create one, with kontiki kubeconfig.'
       : '',
   ];
   const revoke = async () => {
     const body = { who: name };
     await call<Revocation>(`${peoplePath}/revoke`, { method: 'POST', body });
     onDone();
-    return `${name} has no certificate any more.`;
+    return `Revoked all certificates of ${name}.`;
   };
   return (
     <li>
-      <strong>{name}</strong> {roles.join(', ') || 'has no role'}; until {lastDay}; {used > 0 ? <Ago at={used} /> : 'never'} used{' '}
+      <strong>{name}</strong> {roles.join(', ') || 'no role'}; expires {lastDay}; last used:{' '}
+      {used > 0 ? <Ago at={used} /> : 'never'}{' '}
       <ActionButtons of={name} actions={[{ name: 'Revoke', question: question.join(' ').trim(), run: revoke }]} />
     </li>
   );
@@ -74,12 +73,12 @@ function AddPerson({ onDone }: { onDone(): void }) {
       const { kubeconfig } = await call<{ kubeconfig: string }>(`${peoplePath}/add`, { method: 'POST', body });
       save(`${name}.kubeconfig`, new Blob([kubeconfig]));
       onDone();
-      return `Saved as ${name}.kubeconfig. Whoever has this file has the rights of ${name}, so give it to nobody else.`;
+      return `Saved as ${name}.kubeconfig. Anyone with this file has the permissions of ${name}, so share it only with that user.`;
     });
   };
   return (
     <details class="card">
-      <summary>Add a person</summary>
+      <summary>Add user</summary>
       <form class="tools" onSubmit={submit}>
         <label>
           Name <input name="name" required maxLength={64} autocomplete="off" />
@@ -98,18 +97,18 @@ function AddPerson({ onDone }: { onDone(): void }) {
           </select>
         </label>
         <label>
-          In{' '}
+          Scope{' '}
           <select name="namespace">
-            <option value="">the whole cluster</option>
+            <option value="">cluster-wide</option>
             {namespaces.sort().map((namespace) => (
               <option key={namespace}>{namespace}</option>
             ))}
           </select>
         </label>
         <label>
-          For <input name="days" type="number" min="1" max="365" value="365" required /> days
+          Valid for <input name="days" type="number" min="1" max="365" value="365" required /> days
         </label>
-        <button type="submit">Add and save the kubeconfig</button>
+        <button type="submit">Add and download kubeconfig</button>
       </form>
     </details>
   );

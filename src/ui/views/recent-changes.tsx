@@ -19,10 +19,10 @@ export function RecentChanges({ namespace }: { namespace: string | undefined }) 
   const query = new URLSearchParams(namespace && { namespace });
   const { answer, failure } = useAnswer<{ changes: Change[] }>(`/kontiki/history/recent?${query}`, lookMs);
   return (
-    <section aria-label="What changed lately">
-      <h2>What changed lately</h2>
+    <section aria-label="Recent changes">
+      <h2>Recent changes</h2>
       {failure && <p class="note">{failure}</p>}
-      {answer?.changes.length === 0 && <p class="note">Nobody has changed anything, as far as the history goes back.</p>}
+      {answer?.changes.length === 0 && <p class="note">No changes in the retained history.</p>}
       <ol class="events">
         {answer?.changes.map((change) => (
           <li key={`${change.at} ${change.user} ${change.did} ${change.objects[0]?.name}`}>
@@ -48,7 +48,7 @@ function Told({ change: { at, user, program, did, objects, count, how } }: { cha
         </span>
       ))}
       {count > objects.length && ` and ${count - objects.length} more`}
-      {how && ` ${how}`} {program && <small>{program === 'kontiki-ui' ? 'on the web page' : `with ${program}`}</small>}
+      {how && ` ${how}`} {program && <small>{program === 'kontiki-ui' ? 'in the dashboard' : `with ${program}`}</small>}
     </>
   );
 }
@@ -60,7 +60,7 @@ function Maker({ name }: { name: string }) {
   const [, namespace, program] = account.exec(name) ?? [];
   return program ? (
     <>
-      the program <strong>{program}</strong> in {namespace}
+      ServiceAccount <strong>{program}</strong> in {namespace}
     </>
   ) : (
     <strong>{name}</strong>

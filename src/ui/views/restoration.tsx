@@ -44,12 +44,12 @@ export function Restoration({ of, then, onClose }: { of: Restored; then: Then; o
       throw error;
     }
     onClose();
-    return plan.withoutData?.length ? `It is back, without the data of ${plan.withoutData.join(', ')}.` : 'It is as it was.';
+    return plan.withoutData?.length ? `Restored, without the data of ${plan.withoutData.join(', ')}.` : 'Restored.';
   };
   return (
-    <section class="card" aria-label="Way back" aria-live="polite">
+    <section class="card" aria-label="Restore preview" aria-live="polite">
       {failure && <p role="alert">{failure}</p>}
-      {!plan && !failure && <p>Looking what would change …</p>}
+      {!plan && !failure && <p>Computing changes …</p>}
       {plan && (
         <>
           {clashes.map((clash) => (
@@ -57,12 +57,12 @@ export function Restoration({ of, then, onClose }: { of: Restored; then: Then; o
               {clashText(clash)}{' '}
               {clash.object !== plan.object && (
                 <button type="button" onClick={() => setExcept([...except, clash.object])}>
-                  Leave it out
+                  Exclude
                 </button>
               )}{' '}
               {clash.reason === 'nodePort' && (
                 <button type="button" onClick={() => setNewPorts(true)}>
-                  Take another port
+                  Use another port
                 </button>
               )}
             </p>
@@ -77,10 +77,10 @@ export function Restoration({ of, then, onClose }: { of: Restored; then: Then; o
       )}
       <p class="actions">
         {plan && plan.steps.length > 0 && !clashes.some(({ isRefused }) => isRefused) && (
-          <ActionButtons of={name} actions={[{ name: 'Bring back', run }]} />
+          <ActionButtons of={name} actions={[{ name: 'Restore', run }]} />
         )}
         <button type="button" onClick={onClose}>
-          Leave it
+          Cancel
         </button>
       </p>
     </section>
@@ -93,12 +93,12 @@ function Changes({ steps }: { steps: readonly PlannedStep[] }) {
       <ul>
         {steps.slice(0, shownMax).map(({ title, changes }) => (
           <li key={title}>
-            change <strong>{title}</strong>
+            update <strong>{title}</strong>
             <FieldChanges fields={changes} />
           </li>
         ))}
       </ul>
-      {steps.length > shownMax && <p>and {steps.length - shownMax} further changes</p>}
+      {steps.length > shownMax && <p>and {steps.length - shownMax} more changes</p>}
     </>
   );
 }
@@ -124,7 +124,7 @@ function Creations({ steps }: { steps: readonly PlannedStep[] }) {
 
 function Outcome({ plan: { at, steps, notes } }: { plan: Plan }) {
   if (steps.length === 0 && notes.length > 0) return <p>Nothing would be written.</p>;
-  const text = steps.length === 0 ? 'It is as it was' : 'This brings it back as it was';
+  const text = steps.length === 0 ? 'It already matches its state from' : 'This restores its state from';
   return (
     <p>
       {text} <Ago at={at} />
@@ -138,8 +138,8 @@ export function LatestRestorations() {
   const { answer } = useAnswer<{ items: RestorationRun[] }>('/kontiki/history/restorations', 10_000);
   if (!answer?.items.length) return null;
   return (
-    <section aria-label="Brought back">
-      <h2>What you brought back</h2>
+    <section aria-label="Recent restores">
+      <h2>Your recent restores</h2>
       <ol class="events">
         {answer.items.slice(0, latestMax).map((run) => (
           <li key={run.id}>

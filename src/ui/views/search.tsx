@@ -61,7 +61,7 @@ export function Search({ text }: { text: string }) {
   return (
     <>
       <h1>“{text}”</h1>
-      <p role="status">{searching ? 'Searching …' : hits.length === 0 ? 'Nothing found.' : `${hits.length} found`}</p>
+      <p role="status">{searching ? 'Searching …' : hits.length === 0 ? 'No results.' : `${hits.length} found`}</p>
       <ul class="hits">
         {sorted.slice(0, shownMax).map(({ kind, item: { metadata }, where }) => (
           <li key={metadata.uid}>
@@ -76,7 +76,7 @@ export function Search({ text }: { text: string }) {
           </li>
         ))}
       </ul>
-      {sorted.length > shownMax && <p>Further ones are not shown: write more of the name.</p>}
+      {sorted.length > shownMax && <p>More results are not shown. Refine your search.</p>}
     </>
   );
 }

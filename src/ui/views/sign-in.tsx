@@ -18,13 +18,12 @@ export function SignIn() {
     <main class="sign-in">
       <h1>Kontiki</h1>
       <p>
-        On a machine of the cluster, or wherever you have a kubeconfig, run <code>kontiki ui</code>. It opens a link that signs
-        you in.
+        On a cluster node, or wherever you have a kubeconfig, run <code>kontiki ui</code>. It opens a link that signs you in.
       </p>
       {answer?.hasProvider && (
         <p>
           <a class="button" href="/ui/openid" target="_self">
-            Sign in with your organization’s account
+            Sign in with OIDC (single sign-on)
           </a>
         </p>
       )}

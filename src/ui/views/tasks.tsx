@@ -3,7 +3,7 @@ import { dismiss, type Task, tasks } from '../client/tasks.ts';
 
 export function Tasks() {
   return (
-    <section class="tasks" aria-label="What you have begun" aria-live="polite">
+    <section class="tasks" aria-label="Tasks" aria-live="polite">
       {tasks.value.map((task) => (
         <p key={task.id} class={task.state === 'failed' ? 'bad' : undefined}>
           <strong>{task.title}</strong> <span>{task.text}</span>

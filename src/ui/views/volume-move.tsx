@@ -22,11 +22,11 @@ export function VolumeMove({ claim }: { claim: KubeObject }) {
     return (
       <>
         <span>
-          Its volume moves from {here} to {move.to}. {move.text}
+          Its volume is moving from {here} to {move.to}. {move.text}
         </span>
         <ActionButtons
           of={`of ${name}`}
-          actions={[{ name: 'Cancel the move', run: (tell, signal) => moveVolume(volume, here, tell, signal) }]}
+          actions={[{ name: 'Cancel move', run: (tell, signal) => moveVolume(volume, here, tell, signal) }]}
         />
       </>
     );
@@ -37,11 +37,11 @@ export function VolumeMove({ claim }: { claim: KubeObject }) {
     .filter((node) => node !== here);
   const to = chosen !== undefined && others.includes(chosen) ? chosen : others[0];
   if (to === undefined) return null;
-  const question = `Move the volume of ${name} from ${here} to ${to}? It is copied while its pods run; then they stop, and start on ${to}.`;
+  const question = `Move the volume of ${name} from ${here} to ${to}? The data is copied while its pods are running. The pods then restart on ${to}.`;
   return (
     <>
       <label>
-        Its volume is on {here}. Other machine:{' '}
+        Its volume is on {here}. Move to node:{' '}
         <select value={to} onChange={(event) => setChosen(event.currentTarget.value)}>
           {others.map((node) => (
             <option key={node}>{node}</option>

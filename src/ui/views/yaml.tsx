@@ -12,7 +12,7 @@ const yaml = 'application/yaml';
 const withoutManagers = (text: string) => text.replace(/^ {2}managedFields:\n(?: {2,}[- ].*\n)*/m, '');
 
 const silence =
-  'This machine does not answer. Try again, or copy your text: when you stop editing, the page goes on with another machine.';
+  'This node is not responding. Try again, or copy your text: when you stop editing, the dashboard switches to another node.';
 
 export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
   const { namespace, name, resourceVersion } = object.metadata;
@@ -63,7 +63,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
       setEdited((text = '') => merged(stored, text, now));
       setStored(now);
       setOutdated(false);
-      setMessage('Your changes are now on top of those of others. Look at the difference before you save.');
+      setMessage('Your changes were merged with the latest version. Review the diff before you save.');
     } catch (error) {
       setMessage((error as Error).message);
     }
@@ -107,7 +107,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
           </button>
         ) : (
           <button type="button" disabled={!isWriting} onClick={() => void write(true)}>
-            Show the change
+            Preview changes
           </button>
         )}{' '}
         <button type="button" onClick={stop}>
@@ -117,7 +117,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
       {message && <p role="alert">{message}</p>}
       {isOutdated && (
         <button type="button" onClick={() => void update()}>
-          Take over the changes of others
+          Merge latest version
         </button>
       )}
       {preview && <Difference lines={preview} />}
@@ -126,7 +126,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
 }
 
 function Difference({ lines }: { lines: readonly Line[] }) {
-  if (lines.length === 0) return <p>This changes nothing.</p>;
+  if (lines.length === 0) return <p>No changes.</p>;
   return (
     <pre class="difference">
       {lines.map(({ type, text }, index) => (

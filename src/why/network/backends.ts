@@ -39,7 +39,7 @@ export async function missingBackends(
     return {
       state: 'no endpoints',
       why: ['it has neither a selector nor endpoints'],
-      cures: ['give it a selector, or EndpointSlices of its own'],
+      cures: ['add a selector, or create EndpointSlices for it'],
     };
   }
   const state = 'no ready pod';
@@ -64,7 +64,7 @@ function deadPorts(
   const found = dead.map(reason);
   return {
     isPortDead: true,
-    state: dead.length < all.length ? `working, but not port ${numbers}` : 'leads nowhere',
+    state: dead.length < all.length ? `working, except port ${numbers}` : 'has no usable port',
     why: found.map(({ why }) => why),
     cures: [...new Set(found.map(({ cure }) => cure))],
   };
@@ -75,9 +75,9 @@ const hasTarget = (pod: Pod, { targetPort, protocol = 'TCP' }: ServicePort) =>
 
 function unknownTarget({ port, targetPort }: ServicePort, pods: readonly Pod[]): { why: string; cure: string } {
   const names = [...new Set(pods.flatMap((pod) => containerPorts(pod).flatMap(({ name }) => name ?? [])))];
-  const known = names.length > 0 ? `; they have ${listed(names)}` : '';
+  const known = names.length > 0 ? `; they declare ${listed(names)}` : '';
   return {
-    why: `port ${port} leads to the port "${targetPort}", which none of its pods has${known}`,
+    why: `port ${port} has targetPort "${targetPort}", which none of its pods declares${known}`,
     cure: 'set its targetPort to a number, or to the name of a port of these pods',
   };
 }
@@ -97,18 +97,18 @@ export async function programAt(
   const answer = pod && protocol.toUpperCase() === 'TCP' ? await sources.knock(pod, port) : undefined;
   if (answer === 'open') return { closed: false, why: [] };
   if (answer === 'refused') {
-    const why = `no program in ${name} listens at port ${port}, or only at 127.0.0.1`;
+    const why = `nothing in ${name} listens on port ${port}, or only on 127.0.0.1`;
     return { closed: true, why: [`${why}${declared(pod, protocol, (known) => `; it declares ${known}`)}`] };
   }
   // Containers may listen at ports that they do not declare, so this is no more than a hint.
   const isDeclared = containerPorts(pod).some((one) => one.containerPort === port);
   const hint = isDeclared
     ? ''
-    : declared(pod, protocol, (known) => `${name} declares no port ${port}, only ${known}: perhaps no program listens on it`);
+    : declared(pod, protocol, (known) => `${name} declares no port ${port}, only ${known}: possibly nothing listens on it`);
   return { closed: false, why: hint ? [hint] : [] };
 }
 
-export const programCure = 'set its targetPort to the port at which the program listens';
+export const programCure = 'set its targetPort to the port that the container listens on';
 
 /** Empty when the pod declares no port of the protocol. */
 function declared(pod: Pod | undefined, protocol: string, text: (known: string) => string): string {

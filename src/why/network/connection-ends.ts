@@ -95,12 +95,12 @@ function endOf(pod: Pod, { pods, nodes }: Cluster): End | string {
   if (placed) return { name: `${namespace}/${name}`, ip: placed.ip, pod, ...(node && { node }) };
   const machine = nodes.find(({ metadata }) => metadata.name === node);
   if (pod.spec?.hostNetwork && machine) return { ...machineEnd(machine), name: `${namespace}/${name}` };
-  return `pod ${namespace}/${name} has no address: it is ${pod.status?.phase ?? 'Pending'} (kontiki why pod/${name} -n ${namespace})`;
+  return `pod ${namespace}/${name} has no IP address: it is ${pod.status?.phase ?? 'Pending'} (kontiki why pod/${name} -n ${namespace})`;
 }
 
 function machineEnd({ metadata, status }: Node): End {
   const ip = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? '';
-  return { name: `machine ${metadata.name}`, ip, node: metadata.name };
+  return { name: `node ${metadata.name}`, ip, node: metadata.name };
 }
 
 export function endAt(ip: string, { pods, nodes }: Cluster): End {
@@ -115,5 +115,5 @@ export function endAt(ip: string, { pods, nodes }: Cluster): End {
     };
   }
   const node = nodes.find(({ status }) => status?.addresses?.some(({ address }) => address === ip));
-  return { name: node ? `machine ${node.metadata.name}` : ip, ip, ...(node && { node: node.metadata.name }) };
+  return { name: node ? `node ${node.metadata.name}` : ip, ip, ...(node && { node: node.metadata.name }) };
 }

@@ -24,16 +24,16 @@ import { furtherNetworkAt } from './further-networks.ts';
 export async function explainConnection(asked: Asked, sources: Sources): Promise<Explanation> {
   const cluster = await lookAround(sources);
   const from = sourceOf(asked, cluster);
-  if (typeof from === 'string') return { state: 'refused', why: [from], cures: ['get that pod to run'] };
+  if (typeof from === 'string') return { state: 'refused', why: [from], cures: ['find out why that pod is not running'] };
   const service = serviceOf(asked, cluster);
   if (service) return throughService(from, service, asked, cluster, sources);
   const to = targetOf(asked, cluster);
-  if (typeof to === 'string') return { state: 'refused', why: [to], cures: ['get that pod to run'] };
+  if (typeof to === 'string') return { state: 'refused', why: [to], cures: ['find out why that pod is not running'] };
   const port = Number(asked.port);
-  if (!(port > 0 && port < 65_536)) throw badRequest(`a pod or an address needs the number of a port, not "${asked.port}"`);
+  if (!(port > 0 && port < 65_536)) throw badRequest(`a pod or an IP address requires a port number, not "${asked.port}"`);
   if (from.ip === undefined && to.pod) {
-    const why = 'addresses of pods cannot be reached from outside of the cluster';
-    return { state: 'refused', why: [why], cures: ['use a service of type LoadBalancer or NodePort, or an Ingress'] };
+    const why = 'pod IP addresses are not reachable from outside the cluster';
+    return { state: 'refused', why: [why], cures: ['use a Service of type LoadBalancer or NodePort, or an Ingress'] };
   }
   const further = to.pod ? undefined : await furtherNetworkAt(to.ip, from, cluster.all, sources);
   if (further?.blocked) return further.blocked;
@@ -42,7 +42,7 @@ export async function explainConnection(asked: Asked, sources: Sources): Promise
   if (verdict.state !== 'passes') return verdict;
   const program = await programAt(to.pod, to.name, port, asked.protocol, sources);
   const why = [...verdict.why, ...program.why];
-  return program.closed ? { state: 'refused', why, cures: ['start a program that listens there'] } : { ...verdict, why };
+  return program.closed ? { state: 'refused', why, cures: ['make the container listen on that port'] } : { ...verdict, why };
 }
 
 async function lookAround(sources: Sources): Promise<Cluster> {
@@ -76,9 +76,9 @@ export function judge(from: End, to: End, packet: Packet, view: PolicyView & { n
   const byMachine = !from.pod && from.node !== undefined && to.pod !== undefined;
   const toOwnMachine = from.pod !== undefined && !to.pod && to.node !== undefined && from.node === to.node;
   const always =
-    (same && 'a pod always reaches itself') ||
-    (byMachine && 'machines always reach pods, for their probes and Ingresses') ||
-    (toOwnMachine && 'a pod always reaches its own machine');
+    (same && 'a pod can always reach itself') ||
+    (byMachine && 'nodes can always reach pods, for probes and Ingress traffic') ||
+    (toOwnMachine && 'a pod can always reach its own node');
   if (always) return { state: 'passes', why: [always], cures: [] };
   const passedBy: string[] = [];
   for (const [end, peer, direction] of [
@@ -94,17 +94,19 @@ export function judge(from: End, to: End, packet: Packet, view: PolicyView & { n
       const names = listed(policies.map(({ name }) => `${namespace}/${name}`));
       const several = policies.length > 1;
       const side = direction === 'egress' ? 'out of' : 'into';
-      const why = `network ${several ? 'policies' : 'policy'} ${names} ${several ? 'allow' : 'allows'} no ${packet.protocol.toUpperCase()} to port ${packet.port} ${side} ${end.name}${direction === 'egress' ? ` to ${peer.name}` : ` from ${peer.name}`}`;
-      const cure = `allow it in a policy in ${namespace}, as ${direction}`;
+      const why = `${several ? 'NetworkPolicies' : 'NetworkPolicy'} ${names} ${several ? 'allow' : 'allows'} no ${packet.protocol.toUpperCase()} to port ${packet.port} ${side} ${end.name}${direction === 'egress' ? ` to ${peer.name}` : ` from ${peer.name}`}`;
+      const cure = `add an ${direction} rule for it to a NetworkPolicy in ${namespace}`;
       return { state: 'refused', why: [why], cures: [cure] };
     }
-    passedBy.push(`policy ${namespace}/${allowing[0]} allows it ${direction === 'egress' ? 'out of' : 'into'} ${end.name}`);
+    passedBy.push(
+      `NetworkPolicy ${namespace}/${allowing[0]} allows it ${direction === 'egress' ? 'out of' : 'into'} ${end.name}`,
+    );
   }
-  const why = passedBy.length > 0 ? passedBy : ['no network policy applies to it'];
+  const why = passedBy.length > 0 ? passedBy : ['no NetworkPolicy applies to it'];
   const left = view.nodes?.find(
     (node) => leavesPolicies(node) && [from, to].some((end) => end.pod && end.node === node.metadata.name),
   );
-  if (left) why.push(`${left.metadata.name} leaves policies to its CNI plugins, which may have others of their own`);
+  if (left) why.push(`${left.metadata.name} delegates network policy to its CNI plugins, which may enforce additional policies`);
   return { state: 'passes', why, cures: [] };
 }
 
@@ -122,7 +124,7 @@ async function throughService(
   if (spec?.type === 'ExternalName') {
     return {
       state: 'leaves the cluster',
-      why: [`the name of ${name} leads to ${spec.externalName}, outside of the cluster`],
+      why: [`${name} resolves to ${spec.externalName}, outside the cluster`],
       cures: [],
     };
   }
@@ -134,7 +136,7 @@ async function throughService(
       (each) =>
         `${each.port}${each.name ? ` (${each.name})` : ''}${(each.protocol ?? 'TCP') === 'TCP' ? '' : `/${each.protocol}`}`,
     );
-    const why = `service ${name} has no ${protocol} port ${asked.port}; it has ${listed(has) || 'none'}`;
+    const why = `Service ${name} has no ${protocol} port ${asked.port}; it has ${listed(has) || 'none'}`;
     return { state: 'refused', why: [why], cures: ['use one of its ports'] };
   }
   const own = dnsPods(isDnsService(service) ? service : undefined, nodeOf(from, cluster));
@@ -143,7 +145,7 @@ async function throughService(
     const to: End = { name: `${namespace}/${name}`, ip: answering.ip };
     const view = { ...cluster, pods: [...cluster.pods, ...own] };
     const verdict = judge(from, to, { protocol: asked.protocol, port: port.port }, view);
-    return { ...verdict, why: [...verdict.why, `each machine answers requests to ${name} itself`] };
+    return { ...verdict, why: [...verdict.why, `each node serves requests to ${name} locally`] };
   }
   const slices = await slicesOf(namespace, name, sources);
   const isHeadless = !spec?.clusterIP || spec.clusterIP === 'None';
@@ -154,8 +156,8 @@ async function throughService(
     ? frontends.find((each) => each.public && (each.port === port.port || each.port === port.nodePort))
     : frontends.find((each) => each.ip === spec?.clusterIP && each.port === port.port && each.protocol === asked.protocol);
   if (isOutside && !frontend) {
-    const why = `service ${name} is of type ${spec?.type ?? 'ClusterIP'}: its address works only inside the cluster`;
-    return { state: 'refused', why: [why], cures: ['make it of type LoadBalancer or NodePort, or add an Ingress'] };
+    const why = `Service ${name} is of type ${spec?.type ?? 'ClusterIP'}: its IP address is reachable only inside the cluster`;
+    return { state: 'refused', why: [why], cures: ['change its type to LoadBalancer or NodePort, or add an Ingress'] };
   }
   const direct = slices.flatMap(({ endpoints, ports }) => {
     const number = ports?.find((each) => (each.name ?? '') === (port.name ?? ''))?.port;
@@ -165,12 +167,16 @@ async function throughService(
   const backends = isHeadless ? direct : (frontend?.backends ?? []);
   if (backends.length === 0) {
     if (frontend?.drop) {
-      const why = `service ${name} uses only pods on the caller's machine (internalTrafficPolicy Local), and ${from.node} has no ready one`;
-      return { state: 'gets no answer', why: [why], cures: [`run a ready pod of it on ${from.node}`] };
+      const why = `Service ${name} routes only to pods on the client's node (internalTrafficPolicy Local), and ${from.node} has no ready one`;
+      return { state: 'times out', why: [why], cures: [`run one of its pods on ${from.node}`] };
     }
     const missing = await missingBackends(service, sources, port);
     const why = missing?.why.map(plain) ?? ['none of its pods is ready'];
-    return { state: 'refused', why: [`service ${name} leads nowhere: ${why[0]}`, ...why.slice(1)], cures: missing?.cures ?? [] };
+    return {
+      state: 'refused',
+      why: [`Service ${name} has no usable endpoint: ${why[0]}`, ...why.slice(1)],
+      cures: missing?.cures ?? [],
+    };
   }
   const verdicts = backends.map((backend) => {
     const end = endAt(backend.ip, cluster);
@@ -182,7 +188,7 @@ async function throughService(
   });
   const refused = verdicts.filter(({ state }) => state === 'refused');
   const what = verdicts.some(({ isPod }) => isPod) ? 'ready pod' : 'endpoint';
-  const leads = `service ${name} leads to ${counted(backends.length, what)}, port ${backends[0]?.port}`;
+  const leads = `Service ${name} routes to ${counted(backends.length, what)}, port ${backends[0]?.port}`;
   if (refused.length === 0) {
     const [first] = backends;
     const end = first && endAt(first.ip, cluster);

@@ -29,15 +29,15 @@ export async function furtherNetworkAt(
   const network = owner && has(owner);
   if (!network) return undefined;
   const { metadata, spec, status } = owner;
-  const note = `${ip} is the address of pod ${metadata.namespace}/${metadata.name} in the network ${network.name}`;
+  const note = `${ip} is the IP address of pod ${metadata.namespace}/${metadata.name} in the network ${network.name}`;
   const isNeighbour =
     caller.node !== undefined && caller.node === spec?.nodeName && !(caller.pod && furtherOf(caller.pod).length > 0);
   const type = isNeighbour ? await typeOf(network.name, sources) : undefined;
   if (type === undefined || !separated.includes(type)) return { note };
-  const why = `the caller is on its machine ${caller.node}, where the kernel separates the network card from its ${type} devices`;
+  const why = `the client is on the pod's node ${caller.node}, where the kernel isolates the parent interface from its ${type} interfaces`;
   const own = status?.podIP ? ` (${status.podIP})` : '';
-  const cures = [`use a service, or the pod's address in the cluster${own}`, 'make that network a bridge'];
-  return { note, blocked: { state: 'gets no answer', why: [note, why], cures } };
+  const cures = [`use a Service, or the pod's IP address in the cluster network${own}`, 'use the bridge plugin for that network'];
+  return { note, blocked: { state: 'times out', why: [note, why], cures } };
 }
 
 /** The type of the first plugin; undefined: unknown, or the caller may not read it. */

@@ -13,16 +13,15 @@ export async function explainIngressRoute(route: IngressRoute, sources: Sources)
   const namespace = route.metadata.namespace ?? '';
   const classes = (await sources.list(r.ingressClasses)) ?? [];
   if (!ownClassOfRoute(route, classes)) {
-    const cures = [
-      'name a class that the cluster serves in its annotation kubernetes.io/ingress.class: kubectl get ingressclasses',
-    ];
-    return { state: 'not served here', why: ['it belongs to Traefik, or to another class'], cures };
+    const cures = ['set its kubernetes.io/ingress.class annotation to a class that Kontiki serves: kubectl get ingressclasses'];
+    return { state: 'not served here', why: ['it belongs to Traefik or another ingress class'], cures };
   }
   const traefik = await traefikOf(sources);
-  if (!traefik) return { state: 'perhaps not served', why: ['you may not read Middlewares and TLSOptions'], cures: [] };
+  if (!traefik)
+    return { state: 'possibly not served', why: ['you have no permission to read Middlewares and TLSOptions'], cures: [] };
   const view = { ...traefik, routes: [route] };
   const services = await sources.list(r.services, { namespace });
-  if (!services) return { state: 'perhaps not served', why: ['you may not read Services'], cures: [] };
+  if (!services) return { state: 'possibly not served', why: ['you have no permission to read Services'], cures: [] };
   const serviceOf = (of: string, name: string) =>
     of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
   const secrets = await readSecrets(secretsOfRoutes(view), sources);
@@ -37,14 +36,14 @@ export async function explainIngressRoute(route: IngressRoute, sources: Sources)
     }),
   );
   const failing = looked.flat();
-  const why = [...problems.why, ...failing.map(({ name, why }) => `clients of the service ${name} get status 503: ${why[0]}`)];
+  const why = [...problems.why, ...failing.map(({ name, why }) => `clients of Service ${name} get HTTP 503: ${why[0]}`)];
   if (why.length > 0) {
     const cures = [...problems.cures, ...failing.flatMap(({ cures }) => cures)];
-    return { state: 'not wholly served', why: [...why, ...problems.open], cures: [...new Set(cures)] };
+    return { state: 'not fully served', why: [...why, ...problems.open], cures: [...new Set(cures)] };
   }
   const names = [...new Set(wanted.map(({ name }) => name))].join(', ');
   return {
-    state: problems.isPerhapsClosed ? 'perhaps not served' : 'served',
+    state: problems.isPerhapsClosed ? 'possibly not served' : 'served',
     why: [...problems.open, `requests go to ${names || 'no service'}`],
     cures: [],
   };

@@ -29,19 +29,22 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
   if (!isServed(ingress, classes)) {
     const found = classes.find(({ metadata }) => metadata.name === className);
     const why = !className
-      ? 'it names no class, and the cluster has no default one'
+      ? 'it has no ingressClassName, and there is no default IngressClass'
       : found
-        ? `its class ${className} is served by ${found.spec?.controller}, not by the cluster`
-        : `there is no class ${className}`;
+        ? `its IngressClass ${className} belongs to the controller ${found.spec?.controller}, not to Kontiki`
+        : `IngressClass ${className} does not exist`;
     return {
       state: 'not served here',
       isServed: false,
-      why: [annotated ? `${why}; its annotation ${classAnnotation} names it` : why],
-      cures: [`name one that is served in its ${annotated ? 'annotation' : 'ingressClassName'}: kubectl get ingressclasses`],
+      why: [annotated ? `${why}; it is set by the annotation ${classAnnotation}` : why],
+      cures: [
+        `set its ${annotated ? 'annotation' : 'ingressClassName'} to a class that Kontiki serves: kubectl get ingressclasses`,
+      ],
     };
   }
   const services = await sources.list(r.services, { namespace });
-  if (!services) return { state: 'perhaps not served', isServed: false, why: ['you may not read Services'], cures: [] };
+  if (!services)
+    return { state: 'possibly not served', isServed: false, why: ['you have no permission to read Services'], cures: [] };
   const neighbours = ((await sources.list(r.ingresses, { namespace })) ?? []).filter(
     (one) => one.metadata.uid !== ingress.metadata.uid,
   );
@@ -52,8 +55,8 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
   const unread =
     namesObjects(ingress) && !traefik ? 'Middlewares or TLSOptions' : pluginsOf(ingress).length > 0 && !kong ? 'KongPlugins' : '';
   if (unread) {
-    const why = [`its annotations name ${unread}, which you may not read`];
-    return { state: 'perhaps not served', isServed: false, why, cures: [] };
+    const why = [`its annotations reference ${unread}, which you have no permission to read`];
+    return { state: 'possibly not served', isServed: false, why, cures: [] };
   }
   const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
   const secrets = await readSecrets(
@@ -79,14 +82,14 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
   const taken = await ingressPortsMissing(ingress, classes, sources);
   const dead = failing.map(({ name, isPortDead, state, why }) => ({
     service: name,
-    why: `service ${name} ${isPortDead ? state : `has ${state}`}, so its clients get status 503: ${why[0]}`,
+    why: `Service ${name} ${isPortDead ? state : `has ${state}`}, so its clients get HTTP 503: ${why[0]}`,
   }));
   const why = [...problems.why, ...taken, ...dead.map((one) => one.why)];
   if (why.length > 0) {
     const cures = [
       ...problems.cures,
       ...failing.flatMap((each) => each.cures),
-      ...(taken.length > 0 ? ['free the port there'] : []),
+      ...(taken.length > 0 ? ['free the port on those nodes'] : []),
     ];
     const ofServices = { ...problems.ofServices };
     for (const [service, reasons] of Object.entries(groupedByService(dead))) {
@@ -102,9 +105,13 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
   );
   const isClosed = silent.some(({ closed }) => closed);
   return {
-    state: isClosed ? 'not fully served' : problems.isPerhapsClosed ? 'perhaps not served' : 'served',
+    state: isClosed ? 'not fully served' : problems.isPerhapsClosed ? 'possibly not served' : 'served',
     isServed: !isClosed && !problems.isPerhapsClosed,
-    why: [...problems.open, `requests come in at ${listed(addresses) || 'no address yet'}`, ...silent.flatMap(({ why }) => why)],
+    why: [
+      ...problems.open,
+      addresses.length > 0 ? `it accepts requests at ${listed(addresses)}` : 'it has no address yet',
+      ...silent.flatMap(({ why }) => why),
+    ],
     cures: isClosed ? [programCure] : [],
   };
 }

@@ -35,7 +35,7 @@ export async function portsMissing(service: Service, slices: readonly EndpointSl
   const own = ports.map(({ port, protocol = 'TCP' }) => ({ port, protocol }));
   const served = own.flatMap((port) => {
     const names = machines.flatMap((machine) => (isServed(machine, port) ? machine.metadata.name : []));
-    return names.length > 0 ? [`Ingresses or Gateways have the port ${port.port} on ${listed(names)}`] : [];
+    return names.length > 0 ? [`Ingresses or Gateways already use port ${port.port} on ${listed(names)}`] : [];
   });
   return [...(rival ? [rival] : []), ...served, ...taken([...own, ...nodePorts])];
 }

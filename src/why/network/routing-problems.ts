@@ -48,8 +48,8 @@ export function knownProblems(problems: readonly RoutingProblem[], { unread }: R
   const open = hidden.map((one) => {
     const secrets = listed(unreadOf(one));
     return one.cause?.type === 'certificate'
-      ? `its certificate is in the Secret ${secrets}, which you may not read: if it is not valid, clients get a self-signed one`
-      : `who may come in is in Secrets that you may not read, so perhaps nobody may: ${secrets}`;
+      ? `its certificate is in the Secret ${secrets}, which you have no permission to read: if it is invalid, clients get a self-signed one`
+      : `its authentication settings are in Secrets that you have no permission to read; if they are invalid, all clients are denied: ${secrets}`;
   });
   return {
     why: known.map(({ message }) => message),
@@ -77,10 +77,10 @@ function secretsOf(cause: Cause | undefined): readonly string[] {
 }
 
 function cureOf(cause: Cause | undefined): string[] {
-  if (cause?.type === 'service') return [`create the service ${cause.name}, or name another`];
-  if (cause?.type === 'port') return [`name a port that ${cause.service} has: ${listed(cause.ports.map(String))}`];
+  if (cause?.type === 'service') return [`create Service ${cause.name}, or reference another one`];
+  if (cause?.type === 'port') return [`use one of the ports of ${cause.service}: ${listed(cause.ports.map(String))}`];
   const names = secretsOf(cause).map((key) => key.slice(key.indexOf('/') + 1));
   if (names.length === 0) return [];
-  if (cause?.type === 'visitors') return [`say who may come in, in the Secret ${listed(names, 'or')}`];
+  if (cause?.type === 'visitors') return [`add valid credentials to the Secret ${listed(names, 'or')}`];
   return [`put a certificate and its key into the Secret ${names[0]} (kubectl create secret tls)`];
 }

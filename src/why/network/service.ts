@@ -12,7 +12,7 @@ export async function explainService(service: Service, sources: Sources): Promis
   if (spec?.type === 'ExternalName') {
     return {
       state: 'an alias (ExternalName)',
-      why: [`its name leads to ${spec.externalName}, outside of the cluster`],
+      why: [`its name resolves to ${spec.externalName}, outside the cluster`],
       cures: [],
     };
   }
@@ -23,24 +23,24 @@ export async function explainService(service: Service, sources: Sources): Promis
   const address = pending
     ? [
         own
-          ? 'it has no address for clients outside yet'
-          : `it waits for an address from ${spec?.loadBalancerClass}, which is not part of the cluster`,
+          ? 'it has no external IP address yet'
+          : `it is waiting for an external IP address from ${spec?.loadBalancerClass}, which is not built into Kontiki`,
       ]
     : [];
   const slices = await slicesOf(metadata.namespace ?? '', metadata.name, sources);
   const taken = own ? await portsMissing(service, slices, sources) : [];
-  const cures = taken.length > 0 ? ['free the port there, or use another one'] : [];
+  const cures = taken.length > 0 ? ['free the port on those nodes, or use another port'] : [];
   if (missing) return { ...missing, why: [...missing.why, ...address, ...taken], cures: [...missing.cures, ...cures] };
   const endpoints = slices.flatMap(({ endpoints }) => endpoints ?? []);
   const ready = endpoints.filter(({ conditions }) => conditions?.ready !== false);
   const ips = listed([...new Set(ready.flatMap(({ addresses }) => addresses[0] ?? []))]);
-  const where = spec?.clusterIP && spec.clusterIP !== 'None' ? `${spec.clusterIP} leads` : 'its name leads';
+  const where = spec?.clusterIP && spec.clusterIP !== 'None' ? `${spec.clusterIP} routes` : 'its name resolves';
   const others = endpoints.length - ready.length;
   const what = ready.some(({ targetRef }) => targetRef?.kind === 'Pod') ? 'ready pod' : 'endpoint';
   const programs = await silentPorts(service, slices, sources);
-  const working = taken.length > 0 ? 'working, but not on every machine' : 'working';
+  const working = taken.length > 0 ? 'working, but not on every node' : 'working';
   return {
-    state: programs.closed ? 'leads to a port at which no program listens' : pending ? 'no address outside yet' : working,
+    state: programs.closed ? 'nothing listens on its target port' : pending ? 'external IP pending' : working,
     why: [
       ...address,
       ...taken,

@@ -151,7 +151,7 @@ async function ofRoute(
     ...refusals(route.status?.parents.flatMap(({ conditions }) => conditions)),
     ...parents.flatMap(listenerProblems),
   ]);
-  if (parents.length === 0) problems.add('none of its parentRefs is a Gateway that exists and that you may read');
+  if (parents.length === 0) problems.add('none of its parentRefs is an existing Gateway that you have permission to read');
   for (const { matches = [], backendRefs = [] } of rules) {
     const paths = [...new Set(matches.length > 0 ? matches.map(({ path }) => path?.value ?? '') : [''])];
     for (const { name, port, kind = 'Service', namespace: home = namespace } of backendRefs) {
@@ -159,7 +159,7 @@ async function ofRoute(
       for (const origin of origins) for (const path of paths) ways.push(behind.way(origin + path, home, name, port));
       const found = behind.port(home, name, port);
       const missing = found && (await missingBackends(found.service, sources, found.port));
-      if (missing) dead.set(name, `service ${name} ${missing.isPortDead ? '' : 'has '}${missing.state}: ${missing.why[0]}`);
+      if (missing) dead.set(name, `Service ${name} ${missing.isPortDead ? '' : 'has '}${missing.state}: ${missing.why[0]}`);
     }
   }
   const problemsOf = groupedByService([...dead].map(([service, why]) => ({ service, why })));

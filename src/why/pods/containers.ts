@@ -20,7 +20,7 @@ export function stuckContainer(
   switch (reason) {
     case 'CrashLoopBackOff': {
       const delay = findingsOn(events, 'restart-delayed').find((one) => one.container === name);
-      const next = delay ? `${durationText(delay.seconds)} after its last end` : 'delayed';
+      const next = delay ? `${durationText(delay.seconds)} after its last exit` : 'delayed';
       const why = `container ${restartWords(container, events, nowMs)}; the next start is ${next}`;
       const inits = spec?.initContainers ?? [];
       const own = [...(spec?.containers ?? []), ...inits].find((each) => each.name === name);
@@ -37,7 +37,7 @@ export function stuckContainer(
       if (wanted?.imagePullPolicy === 'Always' && images.includes(fullName(wanted.image ?? ''))) {
         return {
           state: reason,
-          why: `${spec?.nodeName} has the image ${wanted.image}, but by its imagePullPolicy Always container ${name} waits for the registry, too: ${why}`,
+          why: `${spec?.nodeName} has the image ${wanted.image}, but container ${name} has imagePullPolicy Always and needs the registry: ${why}`,
           cure: 'set its imagePullPolicy to IfNotPresent, or push the image to the registry',
         };
       }
@@ -55,18 +55,18 @@ export function stuckContainer(
       return {
         state: 'starting',
         why,
-        cure: event ? findingCure(findingOn(event), metadata.namespace ?? '') : 'wait until its machine has created it',
+        cure: event ? findingCure(findingOn(event), metadata.namespace ?? '') : 'wait until its node has created it',
       };
     }
     default: {
-      const why = `container ${name} waits: ${[reason, plain(message)].filter(Boolean).join(': ')}`;
+      const why = `container ${name} is waiting: ${[reason, plain(message)].filter(Boolean).join(': ')}`;
       const place = ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `spec.${list}{${name}}`);
       const own = events.find(({ type, involvedObject: { fieldPath = '' } }) => type === 'Warning' && place.includes(fieldPath));
       const failure = own && findingOn(own);
       return {
         state: reason || 'starting',
         why,
-        cure: restartCount > 0 ? 'make its program keep running' : findingCure(failure, metadata.namespace ?? ''),
+        cure: restartCount > 0 ? 'keep its main process from exiting' : findingCure(failure, metadata.namespace ?? ''),
       };
     }
   }
@@ -94,10 +94,10 @@ function crashCure(
     const limit = own?.resources?.limits?.memory;
     return limit ? `raise its memory limit of ${limit}, or make ${name} use less` : `make ${name} use less memory`;
   }
-  if (reason === 'StartError') return 'name a program in its command that the image contains';
-  if (probe) return `make its ${probe} probe succeed, or let it wait longer (initialDelaySeconds, failureThreshold)`;
-  if (exitCode === 0) return `make the program in ${name} keep running (a program that finishes belongs in a Job)`;
-  return `make the program in ${name} ${wanted}: ${logs} --previous shows its last output`;
+  if (reason === 'StartError') return 'set its command to an executable that exists in the image';
+  if (probe) return `fix its ${probe} probe, or give the container more time (initialDelaySeconds, failureThreshold)`;
+  if (exitCode === 0) return `keep the process in ${name} running (use a Job for a process that runs to completion)`;
+  return `make the process in ${name} ${wanted}: ${logs} --previous shows its last output`;
 }
 
 /** `web has ended 3 times, last 5 s ago with exit code 1 after 2 s`. */
@@ -117,7 +117,7 @@ export function restartWords(
   const answer = failure ? ` (${plain(failure.answer)})` : '';
   const because = probe ? ` because its ${probe} probe failed${answer}` : '';
   const said = reason === 'StartError' && message ? `: ${plain(message)}` : '';
-  return `${name} was restarted ${times}; it last ended ${sinceText(finishedAt, nowMs)} ago with ${exitText(exitCode, reason)}${ran}${because}${said}`;
+  return `${name} was restarted ${times}; it last terminated ${sinceText(finishedAt, nowMs)} ago with ${exitText(exitCode, reason)}${ran}${because}${said}`;
 }
 
 /** The latest first, like the events. */

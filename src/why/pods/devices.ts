@@ -10,9 +10,7 @@ export function deviceWords(resource: string, machines: readonly Node[]): string
   const told = machines.flatMap((machine) =>
     devicesOf(machine)
       .filter((state) => state.resource === resource)
-      .map(
-        ({ device, pod }) => `${device} of ${machine.metadata.name} ${pod ? `is used by ${pod}` : 'is missing or out of order'}`,
-      ),
+      .map(({ device, pod }) => `${device} on ${machine.metadata.name} ${pod ? `is used by ${pod}` : 'is missing or unhealthy'}`),
   );
   const left = told.length - toldMax;
   if (told.length === 0) return undefined;

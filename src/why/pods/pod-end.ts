@@ -10,14 +10,14 @@ export function leaving(pod: Pod, lost: boolean, nowMs: number): Explanation {
   const state = 'being deleted';
   const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds = 0 } = metadata;
   if (lost) {
-    const why = `its machine ${spec?.nodeName} is silent, so it is unknown whether the pod has stopped`;
+    const why = `its node ${spec?.nodeName} is unreachable, so it is unknown whether the pod has stopped`;
     if (needsLease(pod))
       return {
         state,
         why: [why],
-        cures: ['bring that machine back, or wait until its lease has expired (a few seconds after it fell silent)'],
+        cures: ['bring that node back online, or wait until its lease expires (a few seconds after its last heartbeat)'],
       };
-    return { state, why: [why], cures: ['bring the machine back, or remove it: kubectl delete node, kontiki member remove'] };
+    return { state, why: [why], cures: ['bring the node back online, or remove it: kubectl delete node, kontiki member remove'] };
   }
   const leftMs = Date.parse(deletionTimestamp ?? '') - nowMs;
   if (leftMs > 0) {
@@ -25,9 +25,13 @@ export function leaving(pod: Pod, lost: boolean, nowMs: number): Explanation {
     return { state, why: [why], cures: [] };
   }
   if (finalizers.length > 0) {
-    return { state, why: [`finalizers delay the deletion: ${listed(finalizers)}`], cures: ['let whoever set them remove them'] };
+    return {
+      state,
+      why: [`deletion is blocked by finalizers: ${listed(finalizers)}`],
+      cures: ['check the controllers that own these finalizers'],
+    };
   }
-  return { state, why: [`${spec?.nodeName ?? 'its machine'} has not reported its end yet`], cures: [] };
+  return { state, why: [`${spec?.nodeName ?? 'its node'} has not reported its termination yet`], cures: [] };
 }
 
 export function ended({ status }: Pod): Explanation {
@@ -35,11 +39,13 @@ export function ended({ status }: Pod): Explanation {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const failed = containers.flatMap(({ name, state }) => {
     const { exitCode = 0, reason: why, message: said } = state?.terminated ?? {};
-    return exitCode === 0 ? [] : [`container ${name} ended with ${exitText(exitCode, why)}${said ? `: ${plain(said)}` : ''}`];
+    return exitCode === 0
+      ? []
+      : [`container ${name} terminated with ${exitText(exitCode, why)}${said ? `: ${plain(said)}` : ''}`];
   });
   const own = [reason, message].filter((text) => text !== undefined && text !== '').map((text) => plain(text as string));
   const why = [...(own.length > 0 ? [own.join(': ')] : []), ...failed];
-  if (phase === 'Succeeded') return { state: phase, why: ['all of its containers have ended with exit code 0'], cures: [] };
-  const cures = ['create it again, best by a controller such as a Job: a failed pod is not restarted'];
+  if (phase === 'Succeeded') return { state: phase, why: ['all of its containers have terminated with exit code 0'], cures: [] };
+  const cures = ['recreate it, preferably through a controller such as a Job: a failed pod is not restarted'];
   return { state: phase, why: why.length > 0 ? why : ['it has failed'], cures };
 }

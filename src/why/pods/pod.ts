@@ -35,8 +35,10 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
     const isDaemon = metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === 'DaemonSet');
     return {
       state: 'unknown',
-      why: [`its machine ${spec.nodeName} has been silent for ${since}`],
-      cures: [`bring the machine back${isDaemon ? '' : '; otherwise its controller, if it has one, replaces the pod elsewhere'}`],
+      why: [`its node ${spec.nodeName} has been unreachable for ${since}`],
+      cures: [
+        `bring the node back online${isDaemon ? '' : '; otherwise its controller, if it has one, recreates the pod on another node'}`,
+      ],
     };
   }
   const events = await sources.events(pod);
@@ -49,8 +51,8 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
     const since = sinceText(initializing.state?.running?.startedAt, sources.nowMs);
     return {
       state: phase,
-      why: [`its init container ${initializing.name} has run for ${since}`],
-      cures: [`wait until that container has ended: kubectl logs ${metadata.name} -c ${initializing.name} shows what it does`],
+      why: [`its init container ${initializing.name} has been running for ${since}`],
+      cures: [`wait for that container to complete: kubectl logs ${metadata.name} -c ${initializing.name} shows its progress`],
     };
   }
   const isStarting = containers.length === 0 || stuck.some(({ state }) => state?.waiting?.reason === 'ContainerCreating');
@@ -88,22 +90,24 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
     const isProbed = [...(spec.containers ?? []), ...(spec.initContainers ?? [])].some(
       (each) => (each.readinessProbe || each.startupProbe) && unready.some(({ name }) => name === each.name),
     );
-    const cures = isProbed || event ? [`make its ${probe?.probe ?? 'readiness'} probe succeed`] : [];
+    const cures = isProbed || event ? [`find out why its ${probe?.probe ?? 'readiness'} probe fails`] : [];
     return { state: 'running, not ready', why: [why, ...restarts], cures };
   }
   const over = kept.filter(isOver);
   const left = listed(kept.flatMap((each) => (each.state?.running && !sidecars.has(each.name) ? [each.name] : [])));
   if (over.length > 0 && left) {
-    const ends = over.map(({ name, state }) => `${name} has ended with ${exitText(state?.terminated?.exitCode ?? 0, undefined)}`);
+    const ends = over.map(
+      ({ name, state }) => `${name} has terminated with ${exitText(state?.terminated?.exitCode ?? 0, undefined)}`,
+    );
     return {
       state: 'running',
-      why: [`${listed(ends)}, and the pod still runs ${left}`, ...restarts],
-      cures: [`end ${left}, too`],
+      why: [`${listed(ends)}, but the pod is still running ${left}`, ...restarts],
+      cures: [`make ${left} exit too`],
     };
   }
   const notReady = status?.conditions?.find(({ type, status }) => type === 'Ready' && status !== 'True');
   if (notReady) {
-    const why = plain(notReady.message ?? notReady.reason ?? 'its condition Ready is not true');
+    const why = plain(notReady.message ?? notReady.reason ?? 'its Ready condition is not True');
     return { state: 'running, not ready', why: [why, ...restarts], cures: [] };
   }
   const since = sinceText(status?.startTime, sources.nowMs);

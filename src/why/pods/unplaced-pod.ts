@@ -18,7 +18,7 @@ export async function pendingClaim(pod: Pod, sources: Sources): Promise<{ why: s
     const claim = await sources.find(r.persistentVolumeClaims, pod.metadata.namespace, name);
     if (!claim || (claim.status?.phase === 'Bound' && !(await lossOfClaim(claim, sources)))) continue;
     const { why, cures, awaitsPod } = await lookAtClaim(claim, sources);
-    if (!awaitsPod) return { why: `claim ${name}: ${why[0]}`, cures };
+    if (!awaitsPod) return { why: `PVC ${name}: ${why[0]}`, cures };
   }
   return undefined;
 }
@@ -34,32 +34,32 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
       state,
       why: [why],
       cures: [
-        `find out what keeps ${listed(names, 'or')} back, or remove the annotation ${startAfter} and the scheduling gate from the template`,
+        `find out what is blocking ${listed(names, 'or')}, or remove the annotation ${startAfter} and the scheduling gate from the template`,
       ],
     };
   }
   const gates = (spec?.schedulingGates ?? []).map(({ name }) => name);
   if (gates.length > 0) {
-    const keep = gates.length === 1 ? 'keeps' : 'keep';
-    const why = `${counted(gates.length, 'scheduling gate')} ${keep} it back: ${listed(gates)}`;
-    return { state, why: [why], cures: ['let whoever set the gates remove them'] };
+    const block = gates.length === 1 ? 'blocks' : 'block';
+    const why = `${counted(gates.length, 'scheduling gate')} ${block} it: ${listed(gates)}`;
+    return { state, why: [why], cures: ['check the controllers that own these scheduling gates'] };
   }
   const scheduler = spec?.schedulerName ?? 'default-scheduler';
   if (scheduler !== 'default-scheduler') {
     return {
       state,
-      why: [`it waits for the scheduler ${scheduler}, which is not part of the cluster`],
+      why: [`it is waiting for the scheduler ${scheduler}, which is not built into Kontiki`],
       cures: ['start that scheduler'],
     };
   }
   const records = await sources.decisions(r.pods, pod);
   const last = records.findLast(({ decision }) => ['unplaced', 'binding-failed', 'placed'].includes(decision.type))?.decision;
-  const room = status?.nominatedNodeName ? [`pods of lower priority make room for it on ${status.nominatedNodeName}`] : [];
+  const room = status?.nominatedNodeName ? [`lower-priority pods are being preempted for it on ${status.nominatedNodeName}`] : [];
   if (last?.type === 'unplaced') {
     const { why, cures } = placementWords(last);
     const filters = new Set(last.refusals.map(({ filter }) => filter));
     const labels = Object.entries(spec?.nodeSelector ?? {}).map(([key, value]) => `${key}=${value}`);
-    const asked = filters.has('NodeAffinity') && labels.length > 0 ? `; its nodeSelector asks for ${listed(labels)}` : '';
+    const asked = filters.has('NodeAffinity') && labels.length > 0 ? `; its nodeSelector requires ${listed(labels)}` : '';
     const claim = filters.has('VolumeBinding') ? await pendingClaim(pod, sources) : undefined;
     const lacking = new Set(last.refusals.flatMap(({ short }) => (short?.resource.includes('/') ? short.resource : [])));
     const machines = lacking.size > 0 ? await sources.list(r.nodes) : undefined;
@@ -80,12 +80,12 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
     const volumes = claims.length === 1 ? 'volume' : 'volumes';
     return {
       state,
-      why: [`it goes to ${last.node} as soon as its ${volumes} can be used there`],
+      why: [`it will be bound to ${last.node} as soon as its ${volumes} can be used there`],
       cures: [
         `find out what its ${volumes} ${claims.length === 1 ? 'waits' : 'wait'} for: ${claims.map((name) => `kontiki why pvc/${name}`).join(', ')}`,
       ],
     };
   }
   const told = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False')?.message;
-  return { state, why: [told ? plain(told) : 'the scheduler has not tried it yet', ...room], cures: [] };
+  return { state, why: [told ? plain(told) : 'the scheduler has not processed it yet', ...room], cures: [] };
 }

@@ -35,8 +35,8 @@ export async function lookAtClaim(
   if (metadata.deletionTimestamp) {
     const why =
       users.length > 0
-        ? `pods still use it: ${listed(users)}`
-        : `finalizers delay the deletion: ${listed(metadata.finalizers ?? [])}`;
+        ? `it is still in use by these pods: ${listed(users)}`
+        : `deletion is blocked by finalizers: ${listed(metadata.finalizers ?? [])}`;
     return { state: 'being deleted', why: [why], cures: users.length > 0 ? ['delete these pods'] : [] };
   }
   if (state === 'Bound') {
@@ -55,18 +55,18 @@ export async function lookAtClaim(
       why: [
         ...(fault ? [`its volume ${ioFaultText(fault)}`] : []),
         ...(fullMs === undefined ? [] : [`its volume ${fullText(fullMs)}`]),
-        `it has the volume ${spec?.volumeName}`,
+        `it is bound to PV ${spec?.volumeName}`,
         ...(copies?.why ?? []),
         used,
       ],
       cures: [
         ...(fault ? [ioFaultFix(fault)] : []),
-        ...(fullMs === undefined ? [] : ['delete what is not needed, or ask for more in its resources.requests.storage']),
+        ...(fullMs === undefined ? [] : ['free up space, or expand the PVC (spec.resources.requests.storage)']),
         ...(copies?.cures ?? []),
       ],
     };
   }
-  if (state === 'Lost') return { state, why: [`its volume ${spec?.volumeName} is gone`], cures: ['restore the volume'] };
+  if (state === 'Lost') return { state, why: [`its PV ${spec?.volumeName} no longer exists`], cures: ['restore the PV'] };
   const name = storageClassOf(claim);
   const storageClass = name ? await sources.find(r.storageClasses, undefined, name) : undefined;
   const event = (await sources.events(claim))[0];
@@ -74,29 +74,31 @@ export async function lookAtClaim(
   if (name && !storageClass) {
     return {
       state,
-      why: [`there is no storage class ${name}`, ...told],
-      cures: [`create the class ${name}, or a volume with that class`],
+      why: [`StorageClass ${name} does not exist`, ...told],
+      cures: [`create StorageClass ${name}, or a PV with that storageClassName`],
     };
   }
   const impossible = storageClass?.provisioner === localProvisioner && (await whyNever(claim, storageClass, sources));
   if (impossible) {
-    const cures = ['create it again, with settings that this class supports or with another class'];
-    return { state, why: [`class ${name} cannot give it a volume: ${impossible}`], cures };
+    const cures = ['recreate the PVC with settings that this StorageClass supports, or with another StorageClass'];
+    return { state, why: [`StorageClass ${name} cannot provision a volume for it: ${impossible}`], cures };
   }
   const isAwaited = waitsForPod(storageClass) && !metadata.annotations?.[selectedNode];
   if (isAwaited) return { ...awaiting(users, name), awaitsPod: true };
-  const why = name ? `class ${name} has not given it a volume yet` : 'it names no storage class, and no existing volume fits';
-  return { state, why: [why, ...told], cures: ['create a volume that fits its size, access modes and selector'] };
+  const why = name
+    ? `StorageClass ${name} has not provisioned a volume for it yet`
+    : 'it has no StorageClass, and no existing PV matches';
+  return { state, why: [why, ...told], cures: ['create a PV that matches its size, access modes and selector'] };
 }
 
 function awaiting([first, ...others]: readonly string[], storageClass: string | undefined): Explanation {
   const why = first
-    ? `it waits until ${listed([first, ...others])} is placed on a machine`
-    : 'it gets a volume when a pod uses it';
+    ? `it is waiting for ${listed([first, ...others])} to be scheduled`
+    : 'its volume is provisioned when a pod uses it';
   return {
     state: 'Pending',
-    why: [`${why} (class ${storageClass}: WaitForFirstConsumer)`],
-    cures: [first ? `find out what that pod waits for: kontiki why pod/${first}` : 'start a pod that uses it'],
+    why: [`${why} (StorageClass ${storageClass}: WaitForFirstConsumer)`],
+    cures: [first ? `find out why that pod is pending: kontiki why pod/${first}` : 'start a pod that uses it'],
   };
 }
 

@@ -14,10 +14,10 @@ export function copiesWords(volume: PersistentVolume, isReady: (node: string) =>
   const copies = copiesOf(volume)!;
   const { name, namespace } = volume.spec?.claimRef ?? {};
   const claim = `${name} -n ${namespace}`;
-  const choose = `choose the replica that counts (kontiki volume resolve ${claim} --keep NODE); the others are kept as orphans`;
+  const choose = `choose the replica to keep (kontiki volume resolve ${claim} --keep NODE); the others become orphaned replicas`;
   if (copies.conflict) {
     const used = Object.entries(copies.conflict).map(
-      ([node, { usedAt }]) => `the one on ${node} was last used ${sinceText(usedAt, nowMs)} ago`,
+      ([node, { usedAt }]) => `the replica on ${node} was last used ${sinceText(usedAt, nowMs)} ago`,
     );
     return {
       why: ['its replicas have diverged: each has writes that the others lack, so its pods wait', ...used],
@@ -29,15 +29,15 @@ export function copiesWords(volume: PersistentVolume, isReady: (node: string) =>
     return {
       why: [`the cluster was restored, and ${listed(down)} may have newer data, so its pods wait`],
       cures: [
-        `let ${listed(down)} join again, under the same name`,
-        `go on without that data (kontiki volume accept-loss ${claim})`,
+        `rejoin ${listed(down)} under the same node name`,
+        `accept the loss of that data (kontiki volume accept-loss ${claim})`,
       ],
     };
   }
   const { why, cures } = syncWords(copies, claim, isReady, nowMs);
   const differing = differingReplicas(volume);
   if (differing.length > 0) {
-    why.unshift(`its replicas on ${listed(differing)} differ: one of the disks has damaged data`);
+    why.unshift(`its replicas on ${listed(differing)} differ: one of the disks has corrupted data`);
     cures.push(choose);
   }
   for (const [node, address] of Object.entries(unreachableOf(volume))) {
@@ -55,16 +55,18 @@ function syncWords(copies: Copies, claim: string, isReady: (node: string) => boo
   if (living.length === 0) {
     const [is, has] = current.length === 1 ? ['is', 'has'] : ['are', 'have'];
     const why = `only ${listed(current)}, which ${is} not ready, ${has} its latest writes`;
-    const loss = `give them up (kontiki volume accept-loss ${claim})`;
-    return { why: [why], cures: [`bring ${listed(current, 'or')} back`, ...(older.length > 0 ? [loss] : [])] };
+    const loss = `accept the loss of those writes (kontiki volume accept-loss ${claim})`;
+    return { why: [why], cures: [`bring ${listed(current, 'or')} back online`, ...(older.length > 0 ? [loss] : [])] };
   }
-  const away = current.filter((name) => !isReady(name)).map((name) => `the copy on ${name}, which is not ready, is complete`);
+  const away = current
+    .filter((name) => !isReady(name))
+    .map((name) => `the replica on ${name} is in sync, but its node is not ready`);
   const late = Object.entries(behind).map(([name, { since }]) =>
     isReady(name)
-      ? `the copy on ${name} has been incomplete for ${sinceText(since, nowMs)}`
-      : `the copy on ${name}, which is not ready, is incomplete`,
+      ? `the replica on ${name} has been out of sync for ${sinceText(since, nowMs)}`
+      : `the replica on ${name} is out of sync, and its node is not ready`,
   );
-  const why = [`${living.length} of ${wanted} copies can be used, on ${listed(living)}`, ...away, ...late];
+  const why = [`${living.length} of ${wanted} replicas are available, on ${listed(living)}`, ...away, ...late];
   if (living.length >= wanted || holdersOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
-  return { why, cures: ['add a machine that its pods can use, with room for a copy'] };
+  return { why, cures: ['add a node that its pods can run on, with free space for a replica'] };
 }

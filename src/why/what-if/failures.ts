@@ -62,6 +62,6 @@ export function failuresText(failures: readonly MachineFailure[]): string {
       namedMax,
     )}: ${effects}`;
   });
-  if (together.length > linesMax) lines.push(`  and ${together.length - linesMax} more with less harm`);
-  return lines.length > 0 ? `If a machine failed now:\n${lines.join('\n')}\n` : '';
+  if (together.length > linesMax) lines.push(`  and ${together.length - linesMax} more with less impact`);
+  return lines.length > 0 ? `If a node failed now:\n${lines.join('\n')}\n` : '';
 }

@@ -101,7 +101,7 @@ export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly
   const { name } = machine.metadata;
   const isAway = staying !== undefined;
   if (isAway && !rehearsal.nodes.some((node) => node !== machine && lives(node))) {
-    const effects = ['everything would stop, as no other machine runs'];
+    const effects = ['all workloads would stop: no other node is ready'];
     return { machine: name, effects, harm: 'all', weight: Number.POSITIVE_INFINITY, forDisk: [] };
   }
   const majority = isAway ? lostMajority(name, voting) : [];
@@ -117,36 +117,36 @@ export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly
   const leaving = pods.filter((pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && copies.get(workloadOf(pod))?.has(name));
   const down = leaving.filter((pod) => copies.get(workloadOf(pod))?.size === 1);
   const tell = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
-  const back = isAway ? 'it is back' : 'it takes pods again';
+  const back = isAway ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
     ...(blockers.length > 0 ? [`the drain would wait for a replica on another node: ${lastReplicaText(name, blockers)}`] : []),
     ...tell(
       crowded.map(({ pod }) => pod),
-      `would find no place elsewhere: ${crowded[0] && placementWords(crowded[0].decision).why}`,
+      `could not be scheduled on another node: ${crowded[0] && placementWords(crowded[0].decision).why}`,
     ),
-    ...tell(forDisk, `would be down until ${back}, for volumes on its disk`),
-    ...tell(staying ?? [], 'would be down until it is back, as they tolerate that it is away'),
+    ...tell(forDisk, `would be down until ${back}, because of local volumes on it`),
+    ...tell(staying ?? [], 'would be down until the node recovers, because of tolerations for an unreachable node'),
     ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
       tell(
         held.map(({ pod }) => pod),
-        `would stay and hold up the drain: ${why}`,
+        `would block the drain: ${why}`,
       ),
     ),
-    ...tell(gone, `would be gone: no controller starts a new one${isAway ? '' : ' (a drain needs --force for this)'}`),
+    ...tell(gone, `would not be recreated: no controller${isAway ? '' : ' (a drain needs --force for this)'}`),
     ...(isAway && onDisk.length > 0
       ? [
-          `${counted(onDisk.length, 'volume')} would be missing, only on its disk: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
+          `${counted(onDisk.length, 'volume')} would be unavailable, stored only on this node: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
         ]
       : []),
-    ...tell(delayed, 'would be down until replicas are built on a node where they fit'),
-    ...tell(down, 'would be down until started elsewhere, with no copy on another machine'),
+    ...tell(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
+    ...tell(down, 'would be down until rescheduled, with no replica running on another node'),
   ];
   const lasting =
     homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isAway ? onDisk.length : blockers.length);
   return {
     machine: name,
-    effects: effects.length > 0 ? effects : ['all would go on'],
+    effects: effects.length > 0 ? effects : ['all workloads would keep running'],
     harm: majority.length > 0 ? 'all' : lasting > 0 ? 'some' : 'none',
     weight: majority.length * 1e9 + lasting * 1e3 + down.length + delayed.length,
     forDisk,
@@ -155,8 +155,8 @@ export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly
 
 function whyKept(budgets: readonly PodDisruptionBudget[]): string {
   const names = listed(budgets.map(nameOf));
-  if (budgets.length > 1) return `evictions are refused while several disruption budgets protect a pod, here ${names}`;
-  return `the disruption budget ${names} lets no more of them go`;
+  if (budgets.length > 1) return `a pod that matches several PodDisruptionBudgets cannot be evicted: ${names}`;
+  return `PodDisruptionBudget ${names} allows no more disruptions`;
 }
 
 function lostMajority(name: string, voting: readonly Voter[]): string[] {
@@ -165,7 +165,7 @@ function lostMajority(name: string, voting: readonly Voter[]): string[] {
   const left = voting.filter((voter) => voter.lives && voter.name !== name).length;
   if (left >= needed) return [];
   return [
-    `nothing could be changed or started until it is back: ${left} of ${voting.length} voting machines would be left, ${needed} are needed`,
+    `quorum would be lost, so nothing could be changed or scheduled until the node recovers: ${left} of ${voting.length} voters would remain, ${needed} are needed`,
   ];
 }
 

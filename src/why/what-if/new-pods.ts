@@ -38,7 +38,7 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
   const planOf = await plans(resource, workload, client, signal);
   const first = planOf(from);
   if (first.pod.spec?.resourceClaims?.some(({ resourceClaimTemplateName }) => resourceClaimTemplateName)) {
-    throw badRequest('pods that get devices by a resourceClaimTemplateName cannot be tried yet');
+    throw badRequest('what-if does not support pods that use resourceClaimTemplateName yet');
   }
   const nameOf = ({ metadata }: NewObject<Pod>, index: number) =>
     metadata.name ?? `${metadata.generateName}new-${index - from + 1}`;
@@ -64,7 +64,7 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
   const made: NewPods = {
     pods: [],
     claims: [],
-    ...(quota && { refusal: `the quota ${namespace}/${quota} has no room for them` }),
+    ...(quota && { refusal: `ResourceQuota ${namespace}/${quota} would be exceeded` }),
   };
   for (let index = from; index < from + room; index++) {
     const plan = planOf(index);
@@ -118,7 +118,7 @@ async function currentSet({ metadata, spec }: Deployment, client: Client, signal
       set.metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === metadata.uid) &&
       sameTemplate(set.spec?.template, spec?.template),
   );
-  if (!found) throw badRequest(`the Deployment ${metadata.name} has just changed, and has no ReplicaSet for that yet: try again`);
+  if (!found) throw badRequest(`Deployment ${metadata.name} has just changed and has no new ReplicaSet yet: try again`);
   return found;
 }
 

@@ -62,7 +62,8 @@ export async function tryManifest({ object, file, line, lineOf }: Manifest, tria
     file,
     line,
   };
-  if (!resource) return { ...shown, change: 'refused', why: `the cluster has no kind ${object.kind} in ${object.apiVersion}` };
+  if (!resource)
+    return { ...shown, change: 'refused', why: `the cluster does not serve kind ${object.kind} in ${object.apiVersion}` };
   const of = { ...(namespace && { namespace }), signal };
   try {
     const before = name ? await ifFound(caller.get(resource, name, of)) : undefined;

@@ -39,9 +39,9 @@ export function effectsOnNew(outcome: Outcome, pods: readonly Pod[]): { effects:
   const displaced = [...others, ...outcome.gone];
   const effects = [
     ...[...Map.groupBy(waiting, ({ decision }) => placementWords(decision).why)].map(
-      ([why, { length }]) => `${counted(length, 'new pod')} would find no machine: ${why}`,
+      ([why, { length }]) => `${counted(length, 'new pod')} could not be scheduled: ${why}`,
     ),
-    ...(displaced.length > 0 ? [`${namesOf(displaced)} would have to make room, being of lower priority`] : []),
+    ...(displaced.length > 0 ? [`${namesOf(displaced)} would be preempted by pods with a higher priority`] : []),
   ];
   return { effects, cures: [...new Set(outcome.homeless.flatMap(({ decision }) => placementWords(decision).cures))] };
 }
@@ -58,11 +58,11 @@ export function fatesOf(
     ...homeless.map(({ pod, decision }) => ({ ...of(pod), fate: 'waits' as const, why: placementWords(decision).why })),
     ...kept.map(({ pod, budgets }) => {
       const names = budgets.map(({ metadata }) => metadata.name);
-      return { ...of(pod), fate: 'stays' as const, why: `disruption budget ${listed(names)}` };
+      return { ...of(pod), fate: 'stays' as const, why: `PodDisruptionBudget ${listed(names)}` };
     }),
     ...held.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'its node has the last in-sync replica of its volume' })),
-    ...staying.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'it tolerates that its machine is away' })),
-    ...gone.map((pod) => ({ ...of(pod), fate: 'ends' as const, why: 'no controller starts a new one' })),
+    ...staying.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'it tolerates an unreachable node' })),
+    ...gone.map((pod) => ({ ...of(pod), fate: 'ends' as const, why: 'no controller recreates it' })),
     ...moved.map(({ pod, node }) => ({ ...of(pod), fate: 'moves' as const, to: node, afterSeconds: delayOf(pod) })),
   ];
 }
@@ -76,7 +76,7 @@ export function textOf(
   const ways = [...Map.groupBy(moved, ({ pod, node }) => `on ${node}${delayOf(pod) ? `, after ${delayOf(pod)} s` : ''}`)].sort();
   if (ways.length > 0) lines.push('Pods would start:');
   for (const [way, pods] of ways.slice(0, movesMax)) lines.push(`  ${way}: ${namesOf(pods.map(({ pod }) => pod))}`);
-  if (ways.length > movesMax) lines.push(`  and on ${ways.length - movesMax} more; all are in the output of -o json`);
+  if (ways.length > movesMax) lines.push(`  and ${ways.length - movesMax} more; use -o json to list all`);
   if (cures.length > 0) lines.push(fixText(cures));
   return `${lines.join('\n')}\n`;
 }

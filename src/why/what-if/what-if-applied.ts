@@ -40,7 +40,7 @@ const namedMax = 6;
 
 export function whatIfApplied(options: AppliedOptions): (asked: Question) => Promise<AppliedAnswer> {
   return fewAtOnce(async ({ manifests, namespace, copy, signal }) => {
-    if (manifests.length > manifestsMax) throw badRequest(`at most ${manifestsMax} objects can be tried at once`);
+    if (manifests.length > manifestsMax) throw badRequest(`too many objects: at most ${manifestsMax} can be simulated at once`);
     const cluster = await copy(signal);
     try {
       await demandMachines(cluster.caller, signal);
@@ -92,8 +92,8 @@ class Attempt {
     const placed = effectsOnNew(outcome, [...made, ...lone]);
     const refused = written.filter(({ change }) => change === 'refused');
     const problems = [
-      ...refused.map(({ object, why, file, line }) => `${object} would be refused: ${why} (${file}:${line})`),
-      ...stuck.map(({ of, why }) => `the roll-out of ${of.name} would not get on: ${why}`),
+      ...refused.map(({ object, why, file, line }) => `${object} would be rejected: ${why} (${file}:${line})`),
+      ...stuck.map(({ of, why }) => `the rollout of ${of.name} would be stuck: ${why}`),
       ...refusals,
       ...placed.effects,
     ];
@@ -112,7 +112,7 @@ class Attempt {
         pod: fullName(pod),
         ...fromOf(pod),
         fate: 'ends' as const,
-        why: 'it is replaced, or no longer wanted',
+        why: 'it is replaced or scaled down',
       })),
     ];
     const objects = written.map(({ object, change, why, file, line }) => ({ object, change, ...(why && { why }), file, line }));
@@ -139,7 +139,7 @@ class Attempt {
       if (ending.length + coming.length > 0) found.push({ ...replacement, after, name: `${namespace}/${after.metadata.name}` });
     }
     const count = found.reduce((sum, { coming }) => sum + coming.length, 0);
-    if (count > podsMax) throw badRequest(`${count} pods would be created; at most ${podsMax} can be tried`);
+    if (count > podsMax) throw badRequest(`${count} pods would be created; at most ${podsMax} can be simulated`);
     return found;
   }
 
@@ -156,7 +156,7 @@ class Attempt {
       const waiting = homeless.filter(({ pod }) => made.includes(pod));
       if (waiting.length < made.length || (made.length === 0 && refusal === undefined)) continue;
       const { why, cures } = waiting[0] ? placementWords(waiting[0].decision) : { why: '', cures: [] };
-      const reason = waiting[0] ? `a new pod would find no place beside the old ones: ${why}` : (refusal ?? '');
+      const reason = waiting[0] ? `a new pod could not be scheduled while the old ones are running: ${why}` : (refusal ?? '');
       // They count for quotas while they wait.
       found.push({ of, waiting: (await this.#create(of, first)).made, why: reason, cures: [...cures] });
     }
@@ -252,17 +252,17 @@ function summaryOf(written: readonly TriedManifest[]): string[] {
   return [
     ...named('created', 'created'),
     ...named('changed', 'changed'),
-    ...(same > 0 ? [`${counted(same, 'object')} would stay as ${same === 1 ? 'it is' : 'they are'}`] : []),
+    ...(same > 0 ? [`${counted(same, 'object')} would be unchanged`] : []),
   ];
 }
 
 function rolloutText({ name, ending, coming, down }: Rolled): string[] {
   if (ending.length === 0) return [];
   const pods = counted(ending.length, 'pod');
-  if (coming.length === 0) return [`${pods} of ${name} would end`];
-  if (down === 0) return [`${pods} of ${name} would be replaced, each after its successor is ready`];
+  if (coming.length === 0) return [`${pods} of ${name} would be terminated`];
+  if (down === 0) return [`${pods} of ${name} would be replaced, each after its replacement is ready`];
   const all = down >= ending.length;
-  return [`${pods} of ${name} would be replaced, ${all ? 'and be down meanwhile' : `${down} at a time down meanwhile`}`];
+  return [`${pods} of ${name} would be replaced, ${all ? 'with downtime' : `with ${down} unavailable at a time`}`];
 }
 
 const isEphemeral = ({ ephemeral }: { ephemeral?: unknown }) => ephemeral !== undefined;

@@ -30,7 +30,7 @@ export function whatIf(options: WhatIfOptions): (asked: Question) => Promise<Wha
   return fewAtOnce(async ({ query, client, signal }) => {
     const [change, of] = [query.get('change') ?? '', query.get('of') ?? ''];
     if (change !== 'fails' && change !== 'drain' && change !== 'scale') {
-      throw badRequest(`"${change}" is no change that can be tried: it is fails, drain or scale`);
+      throw badRequest(`unknown change "${change}": expected fails, drain or scale`);
     }
     await demandMachines(client, signal);
     return change === 'scale' ? scaling(query, client, options, signal) : machineChange(change, of, options, signal);
@@ -71,7 +71,7 @@ async function scaling(
   const namespace = query.get('namespace') || 'default';
   const to = Number(query.get('replicas') || Number.NaN);
   if (!scalable.includes(resource))
-    throw badRequest(`only deployments, statefulsets and replicasets can be tried, not a ${resource.kind}`);
+    throw badRequest(`cannot simulate scaling a ${resource.kind}: only Deployments, StatefulSets and ReplicaSets are supported`);
   if (!Number.isInteger(to) || to < 0 || to > replicasMax) throw badRequest(`replicas must be a number from 0 to ${replicasMax}`);
   const workload = await client.get<KubeObject & { spec?: { replicas?: number } }>(resource as never, name, {
     namespace,
@@ -88,7 +88,7 @@ async function scaling(
   const from = workload.spec?.replicas ?? 1;
   const about = `If ${resource.kind} ${namespace}/${name} had ${counted(to, 'pod')} now`;
   if (to <= from) {
-    const effects = [to === from ? 'nothing would change' : `${counted(from - to, 'pod')} would end`];
+    const effects = [to === from ? 'nothing would change' : `${counted(from - to, 'pod')} would be terminated`];
     return { about, effects, harm: 'none', pods: [], cures: [], text: `${about}:\n  ${effects}\n` };
   }
   const system = options.client();
@@ -100,7 +100,7 @@ async function scaling(
   const refused = to - from - pods.length;
   const effects = [...(refused > 0 ? [`${counted(refused, 'pod')} would not be created: ${refusal}`] : []), ...onNew];
   const harm: WhatIfAnswer['harm'] = effects.length > 0 ? 'some' : 'none';
-  const told = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would find a machine`];
+  const told = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would be scheduled`];
   const found = { about, effects: told, harm, pods: fatesOf(outcome, () => 0), cures };
   return { ...found, text: textOf(found, outcome, () => 0) };
 }

@@ -4,15 +4,15 @@ import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 import { counted, listed, plain, solved } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 
-const measurable = 'give every container of its pods a request for that resource, and wait until they are ready';
+const measurable = 'set a request for that resource on every container of its pods, and wait until they are ready';
 const served =
   'install an adapter that serves this metric, such as prometheus-adapter or KEDA, or correct the name of the metric';
 
 /** The cures, by the reason of the condition that is false. */
 const curesByReason: Readonly<Record<string, string>> = {
-  ScalingDisabled: 'give its target a pod',
+  ScalingDisabled: 'scale its target to at least 1 replica',
   FailedGetScale: 'create its target, or correct spec.scaleTargetRef',
-  InvalidSelector: 'give its target a selector for its pods',
+  InvalidSelector: 'set a pod selector on its target',
   AmbiguousSelector: 'keep only one autoscaler for these pods',
   FailedGetResourceMetric: measurable,
   FailedGetContainerResourceMetric: measurable,
@@ -28,7 +28,7 @@ export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscale
   const measured = (status?.currentMetrics ?? []).flatMap((each, index) => {
     const { name, amount } = readMetric(each, 'current');
     const wanted = readMetric(spec?.metrics?.[index], 'target').amount;
-    return amount ? [`${name} at ${amount}, wanted ${wanted}`] : [];
+    return amount ? [`${name} at ${amount}, target ${wanted}`] : [];
   });
   const why: string[] = [];
   const cures: string[] = [];
@@ -48,11 +48,11 @@ export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscale
   const able = of('AbleToScale');
   if (able?.status === 'True' && ['ScaleUpStabilized', 'ScaleDownStabilized'].includes(able.reason ?? ''))
     why.push(plain(able.message ?? ''));
-  if (conditions.length === 0) why.push('the autoscaler has not checked it yet');
+  if (conditions.length === 0) why.push('the autoscaler has not evaluated it yet');
   // While it cannot tell what is needed, it wants nothing.
   const size =
     currentReplicas === desiredReplicas || desiredReplicas === 0
       ? counted(currentReplicas, 'pod')
-      : `from ${currentReplicas} to ${counted(desiredReplicas, 'pod')}`;
+      : `scaling from ${currentReplicas} to ${counted(desiredReplicas, 'pod')}`;
   return { state: `${target?.kind} ${target?.name}: ${size}`, why, cures };
 }

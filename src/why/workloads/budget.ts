@@ -15,21 +15,25 @@ export async function explainBudget(budget: PodDisruptionBudget, sources: Source
   const all = await sources.list(r.pods, { namespace: metadata.namespace ?? '' });
   const pods = all?.filter((pod) => labelSelectorMatches(spec?.selector, pod.metadata.labels));
   if (pods?.length === 0) {
-    return { state: 'protects no pod', why: ['no pod has the labels of its selector'], cures: ['give these labels to its pods'] };
+    return {
+      state: 'protects no pod',
+      why: ['no pod matches its selector'],
+      cures: ['make its selector match the labels of the pods'],
+    };
   }
   const { reason, message = '' } = disruptionCondition(budget) ?? {};
   if (reason === 'SyncFailed') {
     const why = `the expected number of pods is unknown: ${plain(message)}`;
-    return { state: 'no pod may be evicted', why: [why], cures: ['set minAvailable to a number'] };
+    return { state: 'no pod can be evicted', why: [why], cures: ['set minAvailable to a number'] };
   }
   const why = [`it needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`];
   const leaving = Object.keys(disruptedPods);
   if (leaving.length > 0) why.push(`${listed(leaving)} ${leaving.length === 1 ? 'is' : 'are'} being evicted`);
-  if (disruptionsAllowed > 0) return { state: `${counted(disruptionsAllowed, 'pod')} may be evicted now`, why, cures: [] };
+  if (disruptionsAllowed > 0) return { state: `${counted(disruptionsAllowed, 'pod')} can be evicted now`, why, cures: [] };
   const unready = await unreadyPods(
     pods?.filter((pod) => !isFinished(pod)),
     sources,
   );
   const cures = ['run more healthy pods than it needs', 'lower minAvailable or raise maxUnavailable'];
-  return { state: 'no pod may be evicted now', why: [...why, ...unready.why], cures };
+  return { state: 'no pod can be evicted now', why: [...why, ...unready.why], cures };
 }

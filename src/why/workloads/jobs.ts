@@ -28,12 +28,12 @@ export async function explainJob(job: Job, sources: Sources): Promise<Explanatio
     return {
       state: 'failed',
       why: [why, tries],
-      cures: ['create it again: a failed Job is not restarted'],
+      cures: ['recreate it: a failed Job is not restarted'],
     };
   }
   if (spec?.managedBy && spec.managedBy !== clusterOwn) {
-    const why = `it is managed by the controller ${spec.managedBy}, which is not part of the cluster`;
-    return { state: 'running', why: [why], cures: ['let that controller continue it'] };
+    const why = `it is managed by the controller ${spec.managedBy}, which is not built into Kontiki`;
+    return { state: 'running', why: [why], cures: ['check that this controller is running'] };
   }
   if (spec?.suspend)
     return { state: 'suspended', why: ['it is suspended: no pods are created'], cures: ['set spec.suspend to false'] };
@@ -47,7 +47,8 @@ export async function explainJob(job: Job, sources: Sources): Promise<Explanatio
   );
   const why = `${succeeded} of ${counted(wanted, 'pod')} succeeded, ${active} running, ${tries}`;
   const unmade = active < Math.min(spec?.parallelism ?? 1, wanted - succeeded) ? await whyNotMade(job, sources) : undefined;
-  const pause = active === 0 && failed > 0 && !unmade ? ['the next try is delayed; the delay doubles with each failure'] : [];
+  const pause =
+    active === 0 && failed > 0 && !unmade ? ['the next retry is in back-off; the delay doubles with each failure'] : [];
   return {
     state: 'running',
     why: [why, ...(unmade ? [unmade] : []), ...unready.why, ...pause],
@@ -64,8 +65,8 @@ export async function explainCronJob(job: CronJob, sources: Sources): Promise<Ex
   const nextMs = parseSchedule(schedule, timeZone, lastScheduledMs(job)).next(nowMs);
   const next =
     nextMs === undefined
-      ? `its schedule "${schedule}" has no future time`
-      : `it is due in ${durationText((nextMs - nowMs) / 1_000)}, by "${schedule}" in ${timeZone ?? 'UTC'}`;
+      ? `its schedule "${schedule}" never fires again`
+      : `its next run is in ${durationText((nextMs - nowMs) / 1_000)} (schedule "${schedule}", time zone ${timeZone ?? 'UTC'})`;
   const busy = active.length > 0 && concurrencyPolicy !== 'Allow';
   const names = listed(active.map(({ name = '' }) => name));
   const rule = concurrencyPolicy === 'Forbid' ? 'the next run is skipped while it is running' : 'the next run replaces it';
@@ -99,7 +100,7 @@ async function latestRun({ metadata }: CronJob, sources: Sources): Promise<Pick<
     const { why } = await explainJob(last, sources);
     return {
       why: [`its last run ${name} failed: ${why[0]}`],
-      cures: [`make its container succeed: kubectl logs job/${name}`],
+      cures: [`fix the failing container: kubectl logs job/${name}`],
     };
   }
   const pods = await sources.list(r.pods, {

@@ -21,7 +21,7 @@ export async function rolloutCircle(
     const patch = JSON.stringify({ spec: { strategy: { type: 'Recreate', rollingUpdate: null } } });
     const command = `kubectl patch deployment ${name} -n ${namespace} --type=merge -p '${patch}'`;
     return {
-      why: [`the rollout waits for itself: ${pod.metadata.name} needs ${what}, which an old pod has until the new one is ready`],
+      why: [`the rollout is deadlocked: ${pod.metadata.name} needs ${what}, which an old pod holds until the new one is ready`],
       cures: [`set its strategy to Recreate, which deletes old pods first: ${command}`],
     };
   }
@@ -38,5 +38,5 @@ async function wanted(pod: Pod, others: readonly Pod[], sources: Sources): Promi
   if (ports.length > 0) return `host port ${listed([...new Set(ports)])}`;
   if (!last.refusals.some(({ filter }) => filter === 'VolumeRestrictions')) return undefined;
   const claims = claimNamesOf(pod).filter((claim) => others.some((other) => claimNamesOf(other).includes(claim)));
-  return claims.length > 0 ? `the ReadWriteOncePod volume of claim ${listed(claims)}` : undefined;
+  return claims.length > 0 ? `the ReadWriteOncePod PVC ${listed(claims)}` : undefined;
 }

@@ -29,19 +29,19 @@ export async function explainDeployment(deployment: Deployment, sources: Sources
   const stuck = progress?.reason === 'ProgressDeadlineExceeded';
   const rolling = updatedReplicas < replicas || existing > updatedReplicas;
   if (paused) {
-    why.push('it is paused: changes of its template wait');
+    why.push('it is paused: template changes are not rolled out');
     cures.push('resume it (kubectl rollout resume)');
   } else if (rolling || stuck) {
     const { maxSurge = '25%', maxUnavailable = '25%' } = strategy?.rollingUpdate ?? {};
     const rules =
       strategy?.type === 'Recreate'
         ? 'all old pods are deleted before new ones are created (Recreate)'
-        : `up to ${maxSurge} above and ${maxUnavailable} below are allowed meanwhile (maxSurge, maxUnavailable)`;
+        : `maxSurge ${maxSurge}, maxUnavailable ${maxUnavailable}`;
     const old = existing - updatedReplicas;
     why.push(
-      `a rollout ${stuck ? 'is stuck' : 'is in progress'}: ${updatedReplicas} of ${counted(replicas, 'pod')} new, ${old} old; ${rules}`,
+      `a rollout ${stuck ? 'is stuck' : 'is in progress'}: ${updatedReplicas} of ${counted(replicas, 'pod')} updated, ${old} old; ${rules}`,
     );
-    if (stuck) cures.push('make the new pods ready, or undo the change (kubectl rollout undo)');
+    if (stuck) cures.push('fix the new pods, or roll back (kubectl rollout undo)');
   }
   const pods = await ownPods(deployment, spec?.selector, replicas, sources);
   const unready = await unreadyPods(pods, sources);
@@ -83,7 +83,7 @@ async function explainReplicas(
     why: [
       ...(failure ? [`pods cannot be created: ${plain(failure.message ?? '')}`] : []),
       ...unready.why,
-      ...(owner ? [`its size is set by ${owner.kind} ${owner.name}`] : []),
+      ...(owner ? [`it is scaled by ${owner.kind} ${owner.name}`] : []),
       ...(await scaledBy(set, sources)),
     ],
     cures: [...(failure ? [solved] : []), ...unready.cures],
@@ -104,17 +104,17 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
   const areOld = pods?.some(({ metadata }) => !metadata.deletionTimestamp && metadata.labels?.[revisionLabel] !== updateRevision);
   if (updateRevision !== currentRevision || areOld) {
     const partition = updateStrategy?.rollingUpdate?.partition ?? 0;
-    let rule = 'one at a time from the highest number, each when the one before is ready';
+    let rule = 'one at a time from the highest ordinal, each after the previous one is ready';
     if (updateStrategy?.type === 'OnDelete') {
       rule = onDelete;
       cures.push(oldOnesDeleted);
     } else if (partition > 0) {
-      rule = `pods below number ${(ordinals?.start ?? 0) + partition} keep the old template (partition)`;
+      rule = `pods below ordinal ${(ordinals?.start ?? 0) + partition} keep the old template (partition)`;
       cures.push('lower its partition');
     }
-    why.push(`a rollout is in progress: ${updatedReplicas} of ${counted(wanted, 'pod')} new; ${rule}`);
+    why.push(`a rollout is in progress: ${updatedReplicas} of ${counted(wanted, 'pod')} updated; ${rule}`);
   } else if (readyReplicas < wanted && !isNextTried) {
-    why.push('its pods start in order: each waits until the one before is ready');
+    why.push('its pods start in order: each waits until the previous one is ready');
   }
   return {
     state: `${sizeState(readyReplicas, wanted)}, ${readyReplicas} of ${wanted} ready`,
@@ -144,21 +144,23 @@ export async function explainDaemonSet(set: DaemonSet, sources: Sources): Promis
     why: [
       ...(unmade ? [unmade] : []),
       ...unready.why,
-      ...(updated < existing ? [`${updated} of ${counted(existing, 'pod')} new${waitsForDeletion ? `; ${onDelete}` : ''}`] : []),
+      ...(updated < existing
+        ? [`${updated} of ${counted(existing, 'pod')} updated${waitsForDeletion ? `; ${onDelete}` : ''}`]
+        : []),
       ...(await rolloutCause(r.daemonSets, set, sources)),
-      ...(lost.length > 0 ? [`it has no new pods for ${namesOf(lost)}: not ready`] : []),
+      ...(lost.length > 0 ? [`it creates no pods on nodes that are not ready: ${namesOf(lost)}`] : []),
       ...(unfit.length > 0
-        ? [`it is not for ${namesOf(unfit)}: labels or taints do not fit its node selector, affinity or tolerations`]
+        ? [`it does not run on ${namesOf(unfit)}: labels or taints do not match its node selector, affinity or tolerations`]
         : []),
     ],
     cures: [...(unmade ? [solved] : []), ...unready.cures, ...(waitsForDeletion ? [oldOnesDeleted] : [])],
   };
 }
 
-const onDelete = 'a pod gets the new template when it is deleted (OnDelete)';
+const onDelete = 'a pod is updated only when it is deleted (OnDelete)';
 const oldOnesDeleted = 'delete its old pods';
 
-const sizeState = (has: number, wanted: number) => (has >= wanted ? 'complete' : 'incomplete');
+const sizeState = (has: number, wanted: number) => (has >= wanted ? 'healthy' : 'degraded');
 
 async function scaledBy({ kind, metadata }: KubeObject, sources: Sources): Promise<string[]> {
   const all = await sources.list(r.horizontalPodAutoscalers, { namespace: metadata.namespace ?? '' });
@@ -166,8 +168,8 @@ async function scaledBy({ kind, metadata }: KubeObject, sources: Sources): Promi
   if (!found) return [];
   const { minReplicas = 1, maxReplicas } = found.spec ?? {};
   const last = found.status?.lastScaleTime as string | undefined;
-  const when = last ? `, last ${sinceText(last, sources.nowMs)} ago` : '';
+  const when = last ? `, last scaled ${sinceText(last, sources.nowMs)} ago` : '';
   return [
-    `its size is set by the autoscaler ${found.metadata.name}, from ${minReplicas} to ${maxReplicas}${when}: kontiki why hpa/${found.metadata.name}`,
+    `it is scaled by HorizontalPodAutoscaler ${found.metadata.name}, between ${minReplicas} and ${maxReplicas}${when}: kontiki why hpa/${found.metadata.name}`,
   ];
 }

@@ -40,7 +40,7 @@ test('published ports are those of the machines, and what is for this machine al
     [5000],
   );
   assert.equal(notes, ['4 services.web.ports']);
-  assert.throws(() => webOf('ports: [http]'), /compose.yaml:4: "http" is no port/);
+  assert.throws(() => webOf('ports: [http]'), /compose.yaml:4: invalid port "http"/);
 });
 
 test('a long port', () => {
@@ -52,7 +52,7 @@ test('commands are split as a shell does, and keep what Kubernetes would replace
   const { container } = webOf('command: sh -c "echo \'a b\' $$(date)"\nentrypoint: ["/init"]');
   assert.equal(container.args, ['sh', '-c', "echo 'a b' $$(date)"]);
   assert.equal(container.command, ['/init']);
-  assert.throws(() => webOf('command: echo "a'), /compose.yaml:4: a quotation mark/);
+  assert.throws(() => webOf('command: echo "a'), /compose.yaml:4: unterminated quote/);
 });
 
 test('variables come from files, the file itself and whoever runs it', () => {
@@ -62,7 +62,7 @@ test('variables come from files, the file itself and whoever runs it', () => {
   });
   const found = Object.fromEntries((container.env ?? []).map(({ name, value }) => [name, value]));
   assert.equal(found, { A: '1', B: '2', C: '$A', D: 'x\ny', HOME: '/root' });
-  assert.throws(() => webOf('env_file: none.env'), /compose.yaml:4: the file \/shop\/none.env is missing/);
+  assert.throws(() => webOf('env_file: none.env'), /compose.yaml:4: the file \/shop\/none.env does not exist/);
   assert.is(webOf('env_file: [{path: none.env, required: false}]').container.env, undefined);
 });
 
@@ -75,7 +75,7 @@ test('a named volume is a claim of a StatefulSet, and keeps its files', () => {
   assert.equal(volumes, [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]);
   assert.equal(containers[0]?.volumeMounts, [{ name: 'data', mountPath: '/data' }]);
   assert.equal(notesOf(found), ['6 volumes.data']);
-  assert.throws(() => webOf('volumes: ["data:/data"]'), /compose.yaml:4: the file declares no volume data/);
+  assert.throws(() => webOf('volumes: ["data:/data"]'), /compose.yaml:4: the volume data is not declared/);
 });
 
 test('a volume on a file server needs no claim', () => {
@@ -213,11 +213,11 @@ volumes: {data: {}}`);
       converted(
         'services:\n  a: {image: a, depends_on: [b]}\n  b: {image: a, depends_on: [c]}\n  c: {image: a, depends_on: [a]}',
       ),
-    /compose.yaml:2: a depends on itself, by way of others/,
+    /compose.yaml:2: dependency cycle: a depends on itself/,
   );
   assert.throws(
     () => converted('services:\n  a: {image: a}\n  b: {image: a, depends_on: {a: {condition: up}}}'),
-    /compose.yaml:3: "up" is no condition/,
+    /compose.yaml:3: invalid condition "up"/,
   );
 });
 

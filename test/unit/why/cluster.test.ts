@@ -61,7 +61,7 @@ test('nothing is broken while pods are ready, just starting, finished or leaving
     pod('done', { phase: 'Succeeded', conditions: condition('False', 500) }),
     pod('leaving', crashing, { deletionTimestamp: ago(5) }),
   );
-  assert.equal([state, troubles], ['all is well', []]);
+  assert.equal([state, troubles], ['healthy', []]);
 });
 
 test('a workload with several broken pods is one thing, with the log that tells more', async () => {
@@ -81,7 +81,7 @@ test('a workload with several broken pods is one thing, with the log that tells 
     pod('web-1-a', crashing, { ownerReferences }),
     pod('web-1-b', crashing, { ownerReferences }),
   );
-  assert.is(state, '1 thing broken');
+  assert.is(state, '1 problem');
   const [trouble] = troubles;
   assert.equal([trouble?.resource, trouble?.namespace, trouble?.name], ['deployments.apps', 'shop', 'web']);
   assert.equal(trouble?.pod, { name: 'web-1-a', container: 'app', previous: true });

@@ -61,14 +61,14 @@ test('a conversion webhook that is gone keeps a definition and its namespace, an
     const conversion = { strategy: 'Webhook', webhook: { conversionReviewVersions: ['v1'], clientConfig } };
     const versions = ['v1', 'v2'].map((version) => ({ name: version, served: true, storage: version === 'v2', schema }));
     await client.patch(r.customResourceDefinitions, name, 'merge', { spec: { versions, conversion } });
-    assert.match((await ask(`crd/${name}`)).text, 'there is no service nowhere/gone');
+    assert.match((await ask(`crd/${name}`)).text, 'Service nowhere/gone does not exist');
     await client.delete(r.customResourceDefinitions, name);
     await client.delete(r.namespaces, 'sea');
     const ofNamespace = async () => (await ask('ns/sea')).why.join('\n');
-    await until('the namespace waits for them', async () => (await ofNamespace()).includes(`${name} cannot be read`));
+    await until('the namespace waits for them', async () => (await ofNamespace()).includes(`${name} cannot be listed`));
     const { state, why, cures } = await ask(`crd/${name}`);
     assert.equal([state, why.length], ['being deleted', 1]);
-    assert.match(why[0] ?? '', 'there is no service nowhere/gone');
+    assert.match(why[0] ?? '', 'Service nowhere/gone does not exist');
     assert.equal(patchIn(cures), patchIn((await ask('namespace/sea')).cures));
     await client.patch(r.customResourceDefinitions, name, 'merge', patchIn(cures));
     await until('the definition goes', () => gone(r.customResourceDefinitions as r.Resource, name));
@@ -116,7 +116,10 @@ test('while pods stop, nothing else counts as left: the cluster deletes the rest
     await client.create(r.apiServices, { metadata: { name: 'v1.away.example' }, spec });
     const status = { conditions: [{ type: 'Available', status: 'False', reason: 'ServiceNotFound' }] };
     await client.patch(r.apiServices, 'v1.away.example', 'merge', { status }, { subresource: 'status' });
-    assert.match((await ask('ns/sea')).why[1] ?? '', /v1\.away\.example is away.+kubectl delete apiservice v1\.away\.example$/);
+    assert.match(
+      (await ask('ns/sea')).why[1] ?? '',
+      /v1\.away\.example is unavailable.+kubectl delete apiservice v1\.away\.example$/,
+    );
   } finally {
     await it.close();
   }

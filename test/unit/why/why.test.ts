@@ -119,7 +119,7 @@ test('a pod that was killed for memory: how its memory grew until then', async (
   });
   assert.match(
     (await ask({ of: 'pod/web' })).text,
-    /the pod used 20 MiB, and 63 MiB 60 min later: kontiki top pod web -n default shows the curve/,
+    /the pod used 20 MiB, and 63 MiB 60 min later: kontiki top pod web -n default shows the graph/,
   );
 });
 
@@ -142,7 +142,7 @@ test('a pod that fits nowhere: how many machines for which reason, with the numb
   ${why}
 To fix it: free 4 GiB of memory on one machine, or tolerate the taint gpu=yes:NoSchedule.
 Decisions:
-  5 s ago: not placed: ${why}
+  5 s ago: not scheduled: ${why}
 `,
   );
 });
@@ -196,13 +196,13 @@ test('a rollout that waits for its own host port or its own volume names the str
   const told = async (...refusals: ReturnType<typeof refusal>[]) => {
     decided.set('pods/default/new', { type: 'unplaced', machines: 1, refusals });
     const { why, cures } = await ask({ of: 'deploy/web' });
-    const [circle] = why.filter((text) => text.includes('waits for itself'));
+    const [circle] = why.filter((text) => text.includes('is deadlocked'));
     return [circle?.match(/needs (.+), which/)?.[1], cures.some((cure) => cure.includes('"type":"Recreate"'))];
   };
   const holder = (name: string) => refusal('NodePorts', { holders: [{ what: 'pod', name, port: '80' }] });
   assert.equal(await told(holder('default/old')), ['host port 80', true]);
   assert.equal(await told(holder('default/other')), [undefined, false]);
-  assert.equal(await told(refusal('VolumeRestrictions', {})), ['the ReadWriteOncePod volume of claim db', true]);
+  assert.equal(await told(refusal('VolumeRestrictions', {})), ['the ReadWriteOncePod PVC db', true]);
 });
 
 test('a pod that waits for a device is told who has it, and where it is missing', async () => {
@@ -219,9 +219,9 @@ test('a pod that waits for a device is told who has it, and where it is missing'
   decided.set('pods/default/home', { type: 'unplaced', machines: 2, refusals });
   assert.equal((await ask({ of: 'pod/home' })).why, [
     `2 machines looked at: all lack ${zigbee} (it needs 1, none is free)`,
-    `${zigbee}: /dev/serial/x of a is missing or out of order, /dev/ttyUSB0 of b is used by default/other`,
+    `${zigbee}: /dev/serial/x on a is missing or unhealthy, /dev/ttyUSB0 on b is used by default/other`,
   ]);
-  assert.ok((await ask({ of: 'node/a' })).why.includes('shop/ai has its device GPU-1 (example.com/gpu)'));
+  assert.ok((await ask({ of: 'node/a' })).why.includes('shop/ai uses its device GPU-1 (example.com/gpu)'));
   const earlier = { name: 'c', annotations: { [devicesAnnotation]: `${zigbee}: missing /dev/x` } };
   await add(r.nodes, { metadata: earlier, status: {} } as never);
   assert.ok((await ask({ of: 'node/c' })).why.includes(`${zigbee}: missing /dev/x`));
@@ -246,7 +246,7 @@ test('a service and an Ingress tell on which machines others have their port', a
     endpoints: [{ addresses: ['10.42.1.2'] }],
   } as never);
   const { state, why } = await ask({ of: 'svc/ssh' });
-  assert.equal([state, why[0]], ['working, but not on every machine', 'Another program has the port 22 on a']);
+  assert.equal([state, why[0]], ['working, but not on every node', 'Another program has the port 22 on a']);
   await add(r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } } as never);
   await add(r.ingresses, { metadata: { name: 'web', namespace: 'default' }, spec: { ingressClassName: 'own' } } as never);
   assert.equal((await ask({ of: 'ing/web' })).why, ['Another program has the port 80 on a. Ingresses are not served there']);
@@ -269,7 +269,7 @@ test('a pod that has a machine and waits for its volume there says so', async ()
   await add(r.pods, pod('db-0', { phase: 'Pending' }, { nodeName: undefined as never, volumes }));
   decided.set('pods/default/db-0', { type: 'placed', node: 'a', machines: 3, fitting: 2, points: 80 });
   const { why, cures } = await ask({ of: 'pod/db-0' });
-  assert.equal(why, ['it goes to a as soon as its volume can be used there']);
+  assert.equal(why, ['it will be bound to a as soon as its volume can be used there']);
   assert.equal(cures, ['find out what its volume waits for: kontiki why pvc/data-db-0']);
 });
 
@@ -320,7 +320,7 @@ const podTable: [what: string, pod: Pod, state: string, why: RegExp][] = [
       containerStatuses: [container({ restartCount: 3, state: { waiting: back }, lastState: { terminated } })],
     }),
     'CrashLoopBackOff',
-    /restarted 3 times; it last ended 10 s ago with exit code 1 after 2 s; the next start is delayed/,
+    /restarted 3 times; it last terminated 10 s ago with exit code 1 after 2 s; the next start is delayed/,
   ],
   [
     'too little memory',
@@ -335,7 +335,7 @@ const podTable: [what: string, pod: Pod, state: string, why: RegExp][] = [
       ],
     }),
     'CrashLoopBackOff',
-    /exit code 137, killed because it used more memory than its limit/,
+    /exit code 137, OOMKilled: it exceeded its memory limit/,
   ],
   [
     'an image that is not there',
@@ -356,7 +356,7 @@ const podTable: [what: string, pod: Pod, state: string, why: RegExp][] = [
     'gates',
     pod('p', { phase: 'Pending' }, { nodeName: undefined as never, schedulingGates: [{ name: 'quota' }] }),
     'Pending',
-    /^1 scheduling gate keeps it back: quota$/,
+    /^1 scheduling gate blocks it: quota$/,
   ],
   [
     'a sidecar that is not ready',
@@ -386,10 +386,10 @@ const podTable: [what: string, pod: Pod, state: string, why: RegExp][] = [
       { restartPolicy: 'Never', containers: ['work', 'proxy'].map((name) => ({ name, image: 'web:1' })) },
     ),
     'running',
-    /^work has ended with exit code 0, and the pod still runs proxy$/,
+    /^work has terminated with exit code 0, but the pod is still running proxy$/,
   ],
   [
-    'all is well',
+    'healthy',
     pod('p', {
       phase: 'Running',
       startTime: ago(600) as never,
@@ -419,7 +419,7 @@ test('an image that is there does not help a pod that always asks the registry',
   const waiting = { reason: 'ImagePullBackOff', message: 'no such tag' };
   await add(r.pods, pod('p', { phase: 'Pending', containerStatuses: [container({ state: { waiting } })] }, { containers }));
   const { why, cures } = await ask({ of: 'pod/p' });
-  assert.match(why[0] ?? '', /^a has the image web:1, but by its imagePullPolicy Always/);
+  assert.match(why[0] ?? '', /^a has the image web:1, but container web has imagePullPolicy Always/);
   assert.match(cures[0] ?? '', 'IfNotPresent');
 });
 
@@ -433,10 +433,7 @@ test('a Deployment tells of its rollout and why its new pods are not ready; a se
   await add(r.services, serviceNamed('web'), serviceNamed('lost', 'nobody'));
   const deployment = await ask({ of: 'deploy/web' });
   assert.is(deployment.state, 'rollout stuck, 3 of 3 available');
-  assert.match(
-    deployment.why[0] ?? '',
-    /^a rollout is stuck: 1 of 3 pods new, 3 old; up to 25% above and 25% below are allowed meanwhile/,
-  );
+  assert.match(deployment.why[0] ?? '', /^a rollout is stuck: 1 of 3 pods updated, 3 old; maxSurge 25%, maxUnavailable 25%/);
   assert.match(deployment.why[1] ?? '', /^web-2 is ImagePullBackOff: the image web:1/);
   assert.equal((await ask({ of: 'svc/lost' })).why, ['no pod in default has the labels app=nobody']);
   assert.is((await ask({ of: 'service/web' })).why[0], 'none of the 1 pod that it selects is ready');
@@ -445,13 +442,13 @@ test('a Deployment tells of its rollout and why its new pods are not ready; a se
     metadata: { name: 'shop', namespace: 'default' },
     spec: { ingressClassName: 'other', defaultBackend: backend },
   } as never);
-  assert.equal((await ask({ of: 'ing/shop' })).why, ['there is no class other']);
+  assert.equal((await ask({ of: 'ing/shop' })).why, ['IngressClass other does not exist']);
   await add(r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } } as never);
   await add(r.ingresses, {
     metadata: { name: 'all', namespace: 'default' },
     spec: { ingressClassName: 'own', defaultBackend: backend },
   } as never);
-  const nobody = 'service lost has no ready pod, so its clients get status 503: no pod in default has the labels app=nobody';
+  const nobody = 'Service lost has no ready pod, so its clients get HTTP 503: no pod in default has the labels app=nobody';
   assert.equal((await ask({ of: 'ing/all' })).why, [nobody]);
 });
 
@@ -472,16 +469,16 @@ test('a service whose ports have other names than those of its endpoints, or tha
   await add(r.pods, pod('web-1', { phase: 'Running', conditions: readiness('True'), podIP: '10.42.0.2' }));
   const other = 'port 8080 has no name, but the port of its endpoints is called http; the two names must be equal';
   const service = await ask({ of: 'svc/nas' });
-  assert.equal([service.state, service.why, service.cures], ['leads nowhere', [other], ['call port 8080 http']]);
+  assert.equal([service.state, service.why, service.cures], ['has no usable port', [other], ['call port 8080 http']]);
   const connection = await ask({ from: 'web-1', to: 'nas:8080' });
-  assert.equal([connection.state, connection.why], ['refused', [`service nas leads nowhere: ${other}`]]);
+  assert.equal([connection.state, connection.why], ['refused', [`Service nas has no usable endpoint: ${other}`]]);
   assert.equal((await ask({ of: 'svc/web' })).why, [
-    'port 80 leads to the port "https", which none of its pods has; they have http',
+    'port 80 has targetPort "https", which none of its pods declares; they declare http',
   ]);
   await add(r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } } as never);
   const defaultBackend = { service: { name: 'nas', port: { number: 8080 } } };
   await add(r.ingresses, { metadata: named('nas'), spec: { ingressClassName: 'own', defaultBackend } } as never);
-  assert.equal((await ask({ of: 'ing/nas' })).why, [`service nas leads nowhere, so its clients get status 503: ${other}`]);
+  assert.equal((await ask({ of: 'ing/nas' })).why, [`Service nas has no usable port, so its clients get HTTP 503: ${other}`]);
 });
 
 test('an Ingress that an old annotation gives to others, and a service whose port its pod does not name', async () => {
@@ -489,23 +486,23 @@ test('an Ingress that an old annotation gives to others, and a service whose por
   const annotations = { 'kubernetes.io/ingress.class': 'traefik' };
   await add(r.ingresses, { metadata: { ...named('old'), annotations }, spec: {} } as never);
   const old = await ask({ of: 'ing/old' });
-  assert.equal(old.why, ['there is no class traefik; its annotation kubernetes.io/ingress.class names it']);
+  assert.equal(old.why, ['IngressClass traefik does not exist; it is set by the annotation kubernetes.io/ingress.class']);
   const spec = { type: 'LoadBalancer', clusterIP: '10.43.0.9', selector: { app: 'web' }, ports: [{ port: 53, targetPort: 81 }] };
   await add(r.services, { metadata: named('dns'), spec } as never);
   await add(r.endpointSlices, sliceOf('dns', { port: 81 }, { kind: 'Pod', name: 'web-1' }) as never);
   await add(r.pods, pod('web-1', { phase: 'Running', conditions: readiness('True'), podIP: '10.1.1.1' }));
   assert.equal((await ask({ of: 'svc/dns' })).why, [
-    'it has no address for clients outside yet',
-    '10.43.0.9 leads to 1 ready pod: 10.1.1.1',
-    'pod web-1 declares no port 81, only 80: perhaps no program listens on it',
+    'it has no external IP address yet',
+    '10.43.0.9 routes to 1 ready pod: 10.1.1.1',
+    'pod web-1 declares no port 81, only 80: possibly nothing listens on it',
   ]);
   open.ports = [80];
   const closed = await ask({ of: 'svc/dns' });
-  assert.is(closed.state, 'leads to a port at which no program listens');
-  assert.is(closed.why.at(-1), 'no program in pod web-1 listens at port 81, or only at 127.0.0.1; it declares 80');
-  assert.equal(closed.cures, ['set its targetPort to the port at which the program listens']);
+  assert.is(closed.state, 'nothing listens on its target port');
+  assert.is(closed.why.at(-1), 'nothing in pod web-1 listens on port 81, or only on 127.0.0.1; it declares 80');
+  assert.equal(closed.cures, ['set its targetPort to the port that the container listens on']);
   open.ports = [81];
-  assert.equal((await ask({ of: 'svc/dns' })).state, 'no address outside yet');
+  assert.equal((await ask({ of: 'svc/dns' })).state, 'external IP pending');
 });
 
 test('a name in the network that another device has is told until it is free', async () => {
@@ -518,7 +515,7 @@ test('a name in the network that another device has is told until it is free', a
   const taken = { reason: 'NameTaken', message, finding: { type: 'name-taken', name: 'music.local' } } as const;
   await add(r.events, eventOf('Service', 'music', { ...taken, lastTimestamp: ago(60) }));
   const { why, cures } = await ask({ of: 'svc/music' });
-  assert.equal([why.at(-1), cures], [message, ['choose another name than music.local, or rename the other device']]);
+  assert.equal([why.at(-1), cures], [message, ['choose a name other than music.local, or rename the other device']]);
   const free = { reason: 'NameAnnounced', message: '', finding: { type: 'name-free', name: 'music.local' } } as const;
   await add(r.events, eventOf('Service', 'music', free));
   assert.equal((await ask({ of: 'svc/music' })).cures, []);
@@ -537,10 +534,10 @@ test('an IngressRoute tells what keeps its clients out', async () => {
   const routes = [rule('/', {}), rule('/staff', { middlewares: [{ name: 'login' }] })];
   await add(ingressRoutes[0]!, { metadata: named('shop'), spec: { routes } } as never);
   const { state, why } = await ask({ of: 'ingressroute/shop' });
-  assert.is(state, 'not wholly served');
+  assert.is(state, 'not fully served');
   assert.match(
     why.join('\n'),
-    /default\/login does not exist[\s\S]*service web get status 503: no pod in default has the labels app=web/,
+    /default\/login does not exist[\s\S]*Service web get HTTP 503: no pod in default has the labels app=web/,
   );
   const annotations = { 'kubernetes.io/ingress.class': 'traefik' };
   await add(ingressRoutes[0]!, { metadata: { ...named('theirs'), annotations }, spec: { routes } } as never);
@@ -577,23 +574,26 @@ test('an Ingress that lets nobody in is not called served, also to somebody who 
     [
       'not fully served',
       ['Nobody can log in with the Secret staff: it does not exist'],
-      ['say who may come in, in the Secret staff'],
+      ['add valid credentials to the Secret staff'],
     ],
   );
   hideSecrets();
   const hidden = await ask();
-  assert.is(hidden.state, 'perhaps not served');
-  assert.is(hidden.why[0], 'who may come in is in Secrets that you may not read, so perhaps nobody may: default/staff');
+  assert.is(hidden.state, 'possibly not served');
+  assert.is(
+    hidden.why[0],
+    'its authentication settings are in Secrets that you have no permission to read; if they are invalid, all clients are denied: default/staff',
+  );
 });
 
 test('whoever may not read Secrets is told of everything else, whatever it is called', async () => {
   const { ask, hideSecrets } = await withIngress('secret-santa', {}, { tls: [{ secretName: 'cert' }] });
-  const missing = 'The service secret-santa does not exist. Its clients get status 503';
+  const missing = 'The service secret-santa does not exist. Its clients get HTTP 503';
   assert.is((await ask()).why.length, 2);
   hideSecrets();
   const { state, why, cures } = await ask();
-  assert.equal([state, why[0], cures], ['not fully served', missing, ['create the service secret-santa, or name another']]);
-  assert.match(why[1] ?? '', /^its certificate is in the Secret default\/cert, which you may not read/);
+  assert.equal([state, why[0], cures], ['not fully served', missing, ['create Service secret-santa, or reference another one']]);
+  assert.match(why[1] ?? '', /^its certificate is in the Secret default\/cert, which you have no permission to read/);
 });
 
 test('an Ingress with a plugin of Kong that is not there, or that may not be read', async () => {
@@ -627,9 +627,9 @@ test('a CronJob tells what the pod of its latest run waits for', async () => {
 
 const crashes: [ended: object, cure: string][] = [
   [{ exitCode: 137, reason: 'OOMKilled' }, 'raise its memory limit of 20Mi, or make web use less'],
-  [{ exitCode: 128, reason: 'StartError' }, 'name a program in its command that the image contains'],
-  [{ exitCode: 0 }, 'make the program in web keep running (a program that finishes belongs in a Job)'],
-  [{ exitCode: 3 }, 'make the program in web keep running: kubectl logs p -c web -n default --previous shows its last output'],
+  [{ exitCode: 128, reason: 'StartError' }, 'set its command to an executable that exists in the image'],
+  [{ exitCode: 0 }, 'keep the process in web running (use a Job for a process that runs to completion)'],
+  [{ exitCode: 3 }, 'make the process in web keep running: kubectl logs p -c web -n default --previous shows its last output'],
 ];
 test('what would keep a container running depends on how it ended', async () => {
   for (const [terminated, cure] of crashes) {
@@ -653,10 +653,10 @@ test('a ReplicationController and a ReplicaSet tell why pods are missing, and wh
   await add(r.horizontalPodAutoscalers, { metadata, spec: { scaleTargetRef, maxReplicas: 4 } } as never);
   await add(r.pods, unbound('web-1'));
   const quota = 'pods cannot be created: pods "web-" is forbidden: exceeded quota: few';
-  const pod = 'web-1 is Pending: the scheduler has not tried it yet';
+  const pod = 'web-1 is Pending: the scheduler has not processed it yet';
   const controller = await ask({ of: 'rc/web' });
-  assert.is(controller.state, 'incomplete, 0 of 2 ready');
-  assert.equal(controller.why, [quota, pod, 'its size is set by the autoscaler web, from 1 to 4: kontiki why hpa/web']);
+  assert.is(controller.state, 'degraded, 0 of 2 ready');
+  assert.equal(controller.why, [quota, pod, 'it is scaled by HorizontalPodAutoscaler web, between 1 and 4: kontiki why hpa/web']);
   assert.equal((await ask({ of: 'rs/web' })).why, [quota, pod]);
 });
 
@@ -690,17 +690,17 @@ const rolloutTable: [resource: r.Resource, spec: object, why: string, cures: str
   [
     r.statefulSets,
     onDelete,
-    'a rollout is in progress: 1 of 2 pods new; a pod gets the new template when it is deleted (OnDelete)',
+    'a rollout is in progress: 1 of 2 pods updated; a pod is updated only when it is deleted (OnDelete)',
     ['delete its old pods'],
   ],
   [
     r.statefulSets,
     { ...partition, ordinals: { start: 5 } },
-    'a rollout is in progress: 1 of 2 pods new; pods below number 6 keep the old template (partition)',
+    'a rollout is in progress: 1 of 2 pods updated; pods below ordinal 6 keep the old template (partition)',
     ['lower its partition'],
   ],
-  [r.daemonSets, onDelete, '1 of 2 pods new; a pod gets the new template when it is deleted (OnDelete)', ['delete its old pods']],
-  [r.daemonSets, {}, '1 of 2 pods new', []],
+  [r.daemonSets, onDelete, '1 of 2 pods updated; a pod is updated only when it is deleted (OnDelete)', ['delete its old pods']],
+  [r.daemonSets, {}, '1 of 2 pods updated', []],
 ];
 for (const [resource, spec, why, cures] of rolloutTable) {
   test(`a ${resource.kind} with old pods: ${why}`, async () => {
@@ -757,13 +757,13 @@ test('machines that are lost: a StatefulSet waits for its pod there, a DaemonSet
   Object.assign(leaving.metadata, { ownerReferences, deletionTimestamp: ago(5) });
   await add(r.pods, leaving);
   const { why, cures } = await ask({ of: 'sts/x' });
-  assert.is(why[0], 'x-0 is being deleted: its machine a is silent, so it is unknown whether the pod has stopped');
-  assert.equal(cures, ['bring that machine back, or wait until its lease has expired (a few seconds after it fell silent)']);
+  assert.is(why[0], 'x-0 is being deleted: its node a is unreachable, so it is unknown whether the pod has stopped');
+  assert.equal(cures, ['bring that node back online, or wait until its lease expires (a few seconds after its last heartbeat)']);
   const none = { matchLabels: { app: 'none' } };
   await add(r.daemonSets, { metadata, spec: { selector: none, template }, status: { desiredNumberScheduled: 1 } } as never);
   assert.equal((await ask({ of: 'ds/x' })).why, [
-    'it has no new pods for a: not ready',
-    'it is not for c: labels or taints do not fit its node selector, affinity or tolerations',
+    'it creates no pods on nodes that are not ready: a',
+    'it does not run on c: labels or taints do not match its node selector, affinity or tolerations',
   ]);
 });
 
@@ -776,27 +776,27 @@ const failedSync = {
 };
 const budgetTable: [state: string, spec: object, status: object, why: string[], cured: boolean][] = [
   [
-    '1 pod may be evicted now',
+    '1 pod can be evicted now',
     needsTwo,
     { disruptionsAllowed: 1, desiredHealthy: 2, currentHealthy: 3 },
     ['it needs 2 healthy pods and has 3'],
     false,
   ],
   [
-    'no pod may be evicted now',
+    'no pod can be evicted now',
     needsTwo,
     { disruptionsAllowed: 0, desiredHealthy: 2, currentHealthy: 2, disruptedPods: { 'web-2': ago(1) } },
-    ['it needs 2 healthy pods and has 2', 'web-2 is being evicted', 'web-1 is Pending: the scheduler has not tried it yet'],
+    ['it needs 2 healthy pods and has 2', 'web-2 is being evicted', 'web-1 is Pending: the scheduler has not processed it yet'],
     true,
   ],
   [
-    'no pod may be evicted',
+    'no pod can be evicted',
     { maxUnavailable: 1, selector },
     { conditions: [failedSync] },
     ['the expected number of pods is unknown: found no controllers for pod "x"'],
     true,
   ],
-  ['protects no pod', { selector: { matchLabels: { app: 'none' } } }, {}, ['no pod has the labels of its selector'], true],
+  ['protects no pod', { selector: { matchLabels: { app: 'none' } } }, {}, ['no pod matches its selector'], true],
 ];
 for (const [state, spec, status, why, cured] of budgetTable) {
   test(`a budget: ${state}`, async () => {
@@ -811,7 +811,7 @@ for (const [state, spec, status, why, cured] of budgetTable) {
 test('a Job that is left to another controller says so', async () => {
   const { ask, add } = world();
   await add(r.jobs, { metadata: { name: 'x', namespace: 'default' }, spec: { managedBy: 'example.com/queue' } } as never);
-  const why = 'it is managed by the controller example.com/queue, which is not part of the cluster';
+  const why = 'it is managed by the controller example.com/queue, which is not built into Kontiki';
   assert.equal((await ask({ of: 'job/x' })).why, [why]);
 });
 
@@ -859,15 +859,15 @@ test('a claim with a mirrored volume says which copies can be used, and what cou
     } as never);
     return ask({ of: 'pvc/data' });
   };
-  const loss = 'give them up (kontiki volume accept-loss data -n default)';
+  const loss = 'accept the loss of those writes (kontiki volume accept-loss data -n default)';
   const away = await look({ one: 'Unknown', two: 'True' });
   assert.is(away.why[1], 'only one, which is not ready, has its latest writes');
-  assert.equal(away.cures, ['bring one back', loss]);
+  assert.equal(away.cures, ['bring one back online', loss]);
   const alone = await look({ one: 'True' }, { behind: {} });
-  assert.is(alone.why[1], '1 of 2 copies can be used, on one');
-  assert.equal(alone.cures, ['add a machine that its pods can use, with room for a copy']);
+  assert.is(alone.why[1], '1 of 2 replicas are available, on one');
+  assert.equal(alone.cures, ['add a node that its pods can run on, with free space for a replica']);
   const healing = await look({ one: 'True', two: 'True' });
-  assert.match(healing.why[2] ?? '', /^the copy on two has been incomplete for /);
+  assert.match(healing.why[2] ?? '', /^the replica on two has been out of sync for /);
   assert.equal(healing.cures, []);
   const gone = await look({ two: 'True' });
   assert.equal([gone.state, gone.cures[0]], ['Lost', loss]);
@@ -879,7 +879,10 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
   const put = (resource: r.Resource, spec: object, status: object = {}) => add(resource, { metadata, spec, status } as never);
   await add(r.storageClasses, { metadata: { name: 'local' }, volumeBindingMode: 'WaitForFirstConsumer' } as never);
   await put(r.persistentVolumeClaims, { storageClassName: 'local' }, { phase: 'Pending' });
-  assert.is((await ask({ of: 'pvc/x' })).why[0], 'it gets a volume when a pod uses it (class local: WaitForFirstConsumer)');
+  assert.is(
+    (await ask({ of: 'pvc/x' })).why[0],
+    'its volume is provisioned when a pod uses it (StorageClass local: WaitForFirstConsumer)',
+  );
   const disks = { metadata: { name: 'disks' }, provisioner: 'kontiki.io/local', volumeBindingMode: 'WaitForFirstConsumer' };
   await add(r.storageClasses, disks as never);
   const shared = { storageClassName: 'disks', accessModes: ['ReadWriteMany'] };
@@ -889,7 +892,7 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
     status: { phase: 'Pending' },
   } as never);
   const never = "a volume on a machine's own disk can be ReadWriteOnce or ReadWriteOncePod, not ReadWriteMany";
-  assert.equal((await ask({ of: 'pvc/files' })).why, [`class disks cannot give it a volume: ${never}`]);
+  assert.equal((await ask({ of: 'pvc/files' })).why, [`StorageClass disks cannot provision a volume for it: ${never}`]);
   const failed = {
     type: 'Failed',
     status: 'True',
@@ -903,14 +906,14 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
     '2 failures (backoffLimit allows 1)',
   ]);
   await put(r.cronJobs, { schedule: '30 12 * * *' });
-  assert.is((await ask({ of: 'cj/x' })).why[0], 'it is due in 30 min, by "30 12 * * *" in UTC');
+  assert.is((await ask({ of: 'cj/x' })).why[0], 'its next run is in 30 min (schedule "30 12 * * *", time zone UTC)');
   const often = {
     metadata: { ...metadata, name: 'often' },
     spec: { schedule: '@every 10m' },
     status: { lastScheduleTime: ago(240) },
   };
   await add(r.cronJobs, often as never);
-  assert.is((await ask({ of: 'cj/often' })).why[0], 'it is due in 6 min, by "@every 10m" in UTC');
+  assert.is((await ask({ of: 'cj/often' })).why[0], 'its next run is in 6 min (schedule "@every 10m", time zone UTC)');
   const cpu = (amounts: object) => ({ type: 'Resource', resource: { name: 'cpu', ...amounts } });
   const spec = {
     maxReplicas: 4,
@@ -925,7 +928,7 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
     currentMetrics: measured,
     conditions: [limited],
   });
-  assert.equal((await ask({ of: 'hpa/x' })).why, ['cpu at 130%, wanted 50%', 'more than the maximum (1 to 4)']);
+  assert.equal((await ask({ of: 'hpa/x' })).why, ['cpu at 130%, target 50%', 'more than the maximum (1 to 4)']);
   const fast = { ...limited, reason: 'ScaleUpLimit', message: 'faster than the maximum scale rate' };
   await add(r.horizontalPodAutoscalers, {
     metadata: { ...metadata, name: 'slow' },
@@ -947,7 +950,7 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
   const selector = { matchLabels: { app: 'web' } };
   await put(r.podDisruptionBudgets, { selector }, { disruptionsAllowed: 0, desiredHealthy: 1, currentHealthy: 1 });
   const machine = await ask({ of: 'node/a' });
-  assert.is(machine.why[1], 'default/web may not be evicted now: budget x needs 1 healthy pod and has 1');
+  assert.is(machine.why[1], 'default/web cannot be evicted now: PodDisruptionBudget x needs 1 healthy pod and has 1');
 });
 
 test('a claim and a machine tell when their room will be used up', async () => {
@@ -980,7 +983,7 @@ test('the DNS of the machines: it answers, unless a policy lets nothing out to i
 const lackTable: [finding: Finding | undefined, cure: string][] = [
   [{ type: 'runtime-away', endpoint: 'unix:///run/x.sock' }, 'start the container runtime at unix:///run/x.sock'],
   [{ type: 'network-wrong', place: '/etc/cni/net.d/10-flannel.conflist' }, 'correct /etc/cni/net.d/10-flannel.conflist'],
-  [{ type: 'network-missing', folder: '/etc/cni/net.d' }, "apply the network's manifest"],
+  [{ type: 'network-missing', folder: '/etc/cni/net.d' }, "apply the CNI plugin's manifest"],
   [{ type: 'network-plugin-missing', plugin: 'flannel' }, 'install the CNI plugin flannel on the machine'],
   [
     { type: 'missing', kind: 'NetworkAttachmentDefinition', name: 'home', namespace: 'net' },
@@ -1022,8 +1025,8 @@ test('a container that its probe has ended: which one, what it said, and when it
   ];
   for (const [reason, finding] of findings) await add(r.events, eventOf('Pod', 'p', { reason, message: 'any words', finding }));
   const { why, cures } = await ask({ of: 'pod/p' });
-  assert.match(why[0]!, 'because its liveness probe failed (status 500); the next start is 20 s after its last end');
-  assert.match(cures[0]!, /^make its liveness probe succeed/);
+  assert.match(why[0]!, 'because its liveness probe failed (status 500); the next start is 20 s after its last exit');
+  assert.match(cures[0]!, /^fix its liveness probe/);
 });
 
 test('a container that is not ready is told of its probe, also by events of an earlier release', async () => {
@@ -1056,17 +1059,17 @@ test('an address of a further network: whose it is, and why its own machine does
   await add(networkAttachmentDefinitions, { metadata: { name: 'home', namespace: 'default' }, spec: { config } } as never);
   const to = '192.168.1.50:8123';
   const blocked = await ask({ from: 'near', to });
-  assert.is(blocked.state, 'gets no answer');
+  assert.is(blocked.state, 'times out');
   assert.match(
     blocked.why[1]!,
-    'the caller is on its machine a, where the kernel separates the network card from its macvlan devices',
+    "the client is on the pod's node a, where the kernel isolates the parent interface from its macvlan interfaces",
   );
   assert.equal(await ask({ from: 'far', to }).then(({ state, why }) => [state, why]), [
     'passes',
     [
-      '192.168.1.50 is the address of pod default/media in the network default/home',
-      'no network policy applies to it',
-      'b leaves policies to its CNI plugins, which may have others of their own',
+      '192.168.1.50 is the IP address of pod default/media in the network default/home',
+      'no NetworkPolicy applies to it',
+      'b delegates network policy to its CNI plugins, which may enforce additional policies',
     ],
   ]);
 });
@@ -1078,10 +1081,7 @@ test('who may not read others is not told of them; errors say what is wrong', as
   client.intercept = ({ resource, namespace }) => {
     if (resource === 'nodes' || namespace === 'secret') throw forbidden({ group: '', resource }, '', 'no');
   };
-  assert.is(
-    (await ask({ of: 'pod/p' })).decisions[0]?.text,
-    'evicted from a to make room for another pod, which has a higher priority',
-  );
+  assert.is((await ask({ of: 'pod/p' })).decisions[0]?.text, 'preempted on a by another pod, which has a higher priority');
   const refused = (query: Record<string, string>) =>
     ask(query).then(
       () => 'an answer',
@@ -1092,48 +1092,51 @@ test('who may not read others is not told of them; errors say what is wrong', as
   assert.is(await refused({ of: 'pod/gone' }), 'pods "gone" not found', 'its namespace may have been that of others');
   await add(r.namespaces, { metadata: { name: 'default' } });
   assert.is((await ask({ of: 'pod/gone' })).state, 'gone');
-  assert.match(await refused({ of: 'secret/x' }), /^kontiki why does not know the kind "secret"; it knows pod, deployment/);
-  assert.match(await refused({ of: 'web' }), /^"web" names no object: write KIND\/NAME/);
+  assert.match(
+    await refused({ of: 'secret/x' }),
+    /^kontiki why does not support the resource type "secret"; supported types: pod, deployment/,
+  );
+  assert.match(await refused({ of: 'web' }), /^invalid object "web": use TYPE\/NAME/);
   assert.match(await refused({ of: 'node/a' }), /^nodes is forbidden/);
-  assert.match(await refused({ from: 'p', to: 'db' }), /^"db" names no port: write FROM TO:PORT/);
+  assert.match(await refused({ from: 'p', to: 'db' }), /^"db" has no port: use FROM TO:PORT/);
 });
 
 const decisionTable: [Decision, string][] = [
   [
     { type: 'placed', node: 'a', machines: 3, fitting: 2, points: 80, next: { node: 'b', points: 70 } },
-    'placed on a: 2 of 3 machines could take it; it had 80 points, b 70',
+    'scheduled on a: 2 of 3 nodes feasible; its score was 80, next best b with 70',
   ],
   [{ type: 'binding-failed', node: 'a', message: 'no.' }, 'could not be bound to a: no'],
   [{ type: 'evicted', how: 'taint', message: '', node: 'a', taints: ['gone'] }, 'evicted from a by its taint gone'],
   [
     { type: 'evicted', how: 'request', message: '', node: 'a', cordoned: true },
-    'evicted from a by a drain: the machine is cordoned',
+    'evicted from a by a drain: the node is cordoned',
   ],
-  [{ type: 'evicted', how: 'machine', message: 'low on memory.', node: 'a' }, 'evicted from a by the machine: low on memory'],
+  [{ type: 'evicted', how: 'machine', message: 'low on memory.', node: 'a' }, 'evicted from a by the node: low on memory'],
   [
     { type: 'restarted', container: 'web', restarts: 2, exitCode: 137, reason: 'Error', ranSeconds: 7, probe: 'liveness' },
-    'container web restarted (restart 2): it had ended with exit code 137 (killed) after 7 s because its liveness probe failed',
+    'container web restarted (restart 2): it had terminated with exit code 137 (killed) after 7 s because its liveness probe failed',
   ],
   [
     { type: 'failed-over', node: 'a', silentSeconds: 7, fenced: true },
-    'lost with a, which had been silent for 7 s and had certainly stopped it',
+    'failed over from a, which had been unreachable for 7 s and was fenced',
   ],
   [
     { type: 'scaled-by-load', from: 2, to: 4, metrics: [{ name: 'cpu', is: '130%', wanted: '50%' }], limit: 'at most 4' },
-    'scaled from 2 to 4: cpu at 130%, wanted 50%; at most 4',
+    'scaled from 2 to 4: cpu at 130%, target 50%; at most 4',
   ],
   [
     { type: 'rollout-step', set: 'web-1', from: 0, to: 1, wanted: 4, maxSurge: 1, maxUnavailable: 0 },
-    'web-1 from 0 to 1 pod; up to 1 above and 0 below the 4 wanted are allowed meanwhile',
+    'web-1 scaled from 0 to 1 pod (desired 4, maxSurge 1, maxUnavailable 0)',
   ],
   [{ type: 'rollout', is: 'stuck', revision: '2', message: 'too slow.' }, 'the rollout of revision 2 is stuck: too slow'],
   [
     { type: 'evicted', how: 'request', message: '', node: 'a', rebalanced: true },
-    'moved from a to use a machine that has joined (rebalancing)',
+    'moved from a to use a newly joined node (rebalancing)',
   ],
-  [{ type: 'eviction-refused', message: 'needs 2.' }, 'its eviction was refused: needs 2'],
+  [{ type: 'eviction-refused', message: 'needs 2.' }, 'its eviction was denied: needs 2'],
   [{ type: 'ended', is: 'Failed', reason: 'DeadlineExceeded', message: 'Job took too long' }, 'failed: Job took too long'],
-  [{ type: 'ended', is: 'Suspended', reason: 'JobSuspended', message: 'Job suspended' }, 'suspended: it gets no pods'],
+  [{ type: 'ended', is: 'Suspended', reason: 'JobSuspended', message: 'Job suspended' }, 'suspended: no pods are created'],
 ];
 
 test('each decision has its sentence', () => {
@@ -1163,8 +1166,8 @@ test('a machine that pods only avoid is not called closed to them', async () => 
   ];
   await add(r.nodes, { ...nodeNamed('a'), spec: { taints } } as never);
   assert.equal((await ask({ of: 'node/a' })).why.slice(0, 2), [
-    'only pods that tolerate gpu:NoSchedule go there',
-    'pods that do not tolerate kontiki.io/unsteady:PreferNoSchedule go elsewhere if they can',
+    'only pods that tolerate gpu:NoSchedule are scheduled on it',
+    'pods that do not tolerate kontiki.io/unsteady:PreferNoSchedule prefer other nodes',
   ]);
 });
 

@@ -52,7 +52,7 @@ test('what the local cluster decides, and what no machine would take, is refused
   const refused = (text: string, reason: RegExp) => assert.throws(() => readSettings(fileOf(text)), reason);
   refused(
     'nodeName: mine\ncluster: {podCidr: 10.1.0.0/16}',
-    /settings\.yaml: the local cluster decides nodeName, cluster\.podCidr/,
+    /settings\.yaml: the local cluster manages these settings, so remove them from the file: nodeName, cluster\.podCidr/,
   );
   refused('agent: {podMax: 20}', /podsMax/);
   assert.throws(() => readSettings(join(folder, 'missing')), /cannot read the configuration/);

@@ -20,7 +20,7 @@ test('variables have defaults, and .env counts less than what the person has set
   assert.is(image('a§{EMPTY-b}§{EMPTY:-c}§{TAG:+d}§{NONE+e}'), 'acd');
   assert.is(image('a$$TAG$'), 'a$TAG$');
   assert.throws(() => image('§{NONE:?say which}'), /compose.yaml:1: the variable NONE must be set: say which/);
-  assert.throws(() => image('§{TAG'), /compose.yaml:1: \$\{ has no \}/);
+  assert.throws(() => image('§{TAG'), /compose.yaml:1: unterminated \$\{/);
   assert.equal(notesOf(converted(text('a$NONE'), given)), ['1 NONE']);
 });
 
@@ -74,15 +74,18 @@ test('a service extends another one, also of another file, whose paths count fro
   );
   assert.equal(envOf(found), { A: '1', B: '2' });
   assert.throws(() => converted('services: {a: {image: x, extends: b}, b: {extends: a}}'), /extends itself/);
-  assert.throws(() => converted('services: {a: {extends: b}}'), /compose.yaml:1: there is no service b/);
+  assert.throws(() => converted('services: {a: {extends: b}}'), /compose.yaml:1: cannot extend the service b/);
 });
 
 test('included files bring their services and variables', () => {
   const files = { 'db/compose.yaml': 'services: {db: {image: "db:$TAG"}}', 'db/.env': 'TAG=5' };
   const found = converted('include: [db/compose.yaml]\nservices: {web: {image: a}}', { files });
   assert.is(containerOf(found, 'db').image, 'db:5');
-  assert.throws(() => converted('include: [db/compose.yaml]\nservices: {db: {image: a}}', { files }), /a service db, too/);
-  assert.throws(() => converted('include: [compose.yaml]\nservices: {}'), /included by itself/);
+  assert.throws(
+    () => converted('include: [db/compose.yaml]\nservices: {db: {image: a}}', { files }),
+    /also defines the service db/,
+  );
+  assert.throws(() => converted('include: [compose.yaml]\nservices: {}'), /include cycle/);
 });
 
 test('only the services of chosen profiles run', () => {
@@ -90,7 +93,7 @@ test('only the services of chosen profiles run', () => {
   const names = (profiles: string[]) => namesOf(converted(text, { profiles })).filter((name) => name.startsWith('Deployment/'));
   assert.equal(names([]), ['Deployment/web']);
   assert.equal(names(['dev']), ['Deployment/web', 'Deployment/debug']);
-  assert.throws(() => converted('services: {a: {image: a, profiles: [x]}}'), /^compose.yaml: each of its services belongs to/);
+  assert.throws(() => converted('services: {a: {image: a, profiles: [x]}}'), /^compose.yaml: all services belong to/);
 });
 
 test('anchors may be used often, and a merged value has the line where it is used', () => {
@@ -104,8 +107,8 @@ test('a mistake is one sentence with its place', () => {
   assert.throws(() => converted('services:\n  web: nginx\n'), /^compose.yaml:2: /);
   assert.throws(() => converted('services:\n  web:\n    image: a\n    image: b\n'), /line 4: key "image" already set/);
   assert.throws(() => converted('services: ['), /^compose.yaml: yaml: /);
-  assert.throws(() => converted('a: 1'), /^compose.yaml: it has no services/);
-  assert.throws(() => converted('services: {web: {image: a, ports: {a: 1}}}'), /^compose.yaml:1: a list is expected here/);
+  assert.throws(() => converted('a: 1'), /^compose.yaml: no services are defined/);
+  assert.throws(() => converted('services: {web: {image: a, ports: {a: 1}}}'), /^compose.yaml:1: expected a list/);
 });
 
 test.run();

@@ -18,7 +18,7 @@ test('the content of a namespace is counted, and lost data is named', () => {
   ];
   assert.is(
     contentText(counts),
-    'Everything in it is deleted: 2 persistentvolumeclaims, 1 service. Only local and mirrored volumes can be brought back, while the trash keeps them.',
+    'Everything in it is deleted: 2 persistentvolumeclaims, 1 service. Only local and replicated volumes can be restored, and only while they are in the trash.',
   );
   assert.is(contentText([{ resource: 'configmaps', kind: 'ConfigMap', count: 1 }]), 'It is empty.');
 });

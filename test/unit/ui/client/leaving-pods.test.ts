@@ -22,13 +22,13 @@ test('a drained machine keeps pods of DaemonSets, and the question names what en
     ['web', 'alone', 'db-0'],
   );
   assert.equal(drainText('m1', pods, new Set(['shop/data-db-0', 'other/data-db-0'])).split(/(?<=[.?]) /), [
-    'Move 3 pods of m1 to other machines, and give it no new ones?',
-    'Nothing starts these again, so they end for good: alone.',
-    'These wait until m1 takes pods again, or until you move their volumes: db-0.',
-    'What these have in emptyDir volumes is lost: web.',
+    'Cordon m1 and evict 3 pods?',
+    'These pods have no controller and will not be recreated: alone.',
+    'These pods stay Pending until m1 is uncordoned or you move their volumes: db-0.',
+    'These pods lose their emptyDir data: web.',
   ]);
-  assert.not.match(drainText('m1', pods, new Set(['other/data-db-0'])), 'These wait');
-  assert.match(drainText('m1', [], new Set()), /none that would have to move/);
+  assert.not.match(drainText('m1', pods, new Set(['other/data-db-0'])), 'stay Pending');
+  assert.match(drainText('m1', [], new Set()), /no pods to evict/);
 });
 
 test('a drain waits for the placeholder of a last replica, which the question does not name', () => {

@@ -12,7 +12,7 @@ test('the page reads volumes and moves as the machines write them', () => {
   assert.is(nodeOfVolume({ metadata: {}, spec: { csi } }), 'm1');
   const volume = { metadata: { annotations: { [moveTarget]: 'm3' } }, spec: { csi, nodeAffinity: onNode('m2') } };
   assert.is(nodeOfVolume(volume), 'm2');
-  assert.equal(moveOf(volume), { to: 'm3', text: 'It is being copied; its pods run on.' });
+  assert.equal(moveOf(volume), { to: 'm3', text: 'The data is being copied; its pods keep running.' });
   assert.is(moveOf({ ...volume, metadata: { annotations: { [moveTarget]: 'm2' } } }), undefined);
   assert.is(nodeOfVolume({ metadata: {}, spec: { csi: { driver: 'other' } } }), undefined);
 });

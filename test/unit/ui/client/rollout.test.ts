@@ -17,14 +17,14 @@ test('a Deployment is done when all pods are new and ready, and the old ones hav
   assert.is(of('deployments', spec, { ...done, observedGeneration: 1 }).isOver, false);
   assert.equal(of('deployments', spec, { replicas: 4, updatedReplicas: 2, availableReplicas: 3 }), {
     isOver: false,
-    text: '2 of 3 pods are new, 3 are ready, 1 old still to end.',
+    text: '2 of 3 pods updated, 3 ready, 1 old pending termination.',
   });
   const conditions = [{ reason: 'ProgressDeadlineExceeded', message: 'It waits.' }];
   assert.match(
     of('deployments', spec, { ...done, updatedReplicas: 1, conditions }).text,
-    /^It does not get on: It waits\. 1 of 3/,
+    /^The rollout is stuck: It waits\. 1 of 3/,
   );
-  assert.is(of('deployments', { replicas: 0 }, { replicas: 0 }).text, 'It has no pods now.');
+  assert.is(of('deployments', { replicas: 0 }, { replicas: 0 }).text, 'Scaled to 0.');
 });
 
 test('a StatefulSet counts the pods that it is told to leave, a DaemonSet those of the machines', () => {
@@ -32,7 +32,7 @@ test('a StatefulSet counts the pods that it is told to leave, a DaemonSet those 
   assert.is(of('statefulsets', { replicas: 3 }, status).isOver, false);
   assert.is(of('statefulsets', { replicas: 3, updateStrategy: { rollingUpdate: { partition: 2 } } }, status).isOver, true);
   const onMachines = { desiredNumberScheduled: 2, updatedNumberScheduled: 2, numberAvailable: 1 };
-  assert.is(of('daemonsets', {}, onMachines).text, '2 of 2 pods are new, 1 are ready.');
+  assert.is(of('daemonsets', {}, onMachines).text, '2 of 2 pods updated, 1 ready.');
   assert.is(of('daemonsets', {}, { ...onMachines, numberAvailable: 2 }).isOver, true);
 });
 

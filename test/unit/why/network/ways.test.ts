@@ -72,7 +72,7 @@ test('an Ingress leads over its service to ready pods; a wrong port and a missin
   assert.is(secret?.ways[0]?.address, 'https://secret.example/cart');
   assert.match(secret?.problems.join() ?? '', /Secret none has no usable certificate/);
   assert.equal(secret?.problemsOf, {}, 'it is about all ways');
-  assert.match(text, 'http://shop.example/cart leads over service web:web to 1 ready pod\n');
+  assert.match(text, 'http://shop.example/cart routes through Service web:web to 1 ready pod\n');
 });
 
 test('a route has the scheme, port and refusals of its listener; an open Service has its own address', async () => {

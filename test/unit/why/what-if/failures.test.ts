@@ -65,11 +65,18 @@ test('where there is room, only workloads without a copy elsewhere are missed fo
     [pod('web', 'a'), pod('web', 'b'), pod('api', 'a'), pod('log', 'c', {}, 'DaemonSet')],
   );
   assert.equal(found, [
-    { machine: 'a', effects: ['shop/api would be down until started elsewhere, with no copy on another machine'], harm: 'none' },
-    { machine: 'b', effects: ['all would go on'], harm: 'none' },
-    { machine: 'c', effects: ['all would go on'], harm: 'none' },
+    {
+      machine: 'a',
+      effects: ['shop/api would be down until rescheduled, with no replica running on another node'],
+      harm: 'none',
+    },
+    { machine: 'b', effects: ['all workloads would keep running'], harm: 'none' },
+    { machine: 'c', effects: ['all workloads would keep running'], harm: 'none' },
   ]);
-  assert.match(failuresText(found), /^If a machine failed now:\n {2}a: shop\/api .*\n {2}b or c: all would go on\n$/);
+  assert.match(
+    failuresText(found),
+    /^If a node failed now:\n {2}a: shop\/api .*\n {2}b or c: all workloads would keep running\n$/,
+  );
 });
 
 test('pods that fit only together nowhere, those with volumes there, and those that nobody starts again', async () => {
@@ -107,10 +114,10 @@ test('pods that fit only together nowhere, those with volumes there, and those t
   assert.is(worst?.machine, 'a');
   assert.is(worst?.harm, 'some');
   const [crowded = '', ...rest] = worst?.effects ?? [];
-  assert.match(crowded, /^shop\/large would find no place elsewhere: 2 machines looked at: all lack cpu/);
-  assert.match(rest[0] ?? '', /^shop\/db would be down until it is back/);
-  assert.match(rest[1] ?? '', /^shop\/alone-.* would be gone/);
-  assert.is(rest[2], '1 volume would be missing, only on its disk: shop/data');
+  assert.match(crowded, /^shop\/large could not be scheduled on another node: 2 machines looked at: all lack cpu/);
+  assert.match(rest[0] ?? '', /^shop\/db would be down until the node recovers/);
+  assert.match(rest[1] ?? '', /^shop\/alone-.* would not be recreated/);
+  assert.is(rest[2], '1 volume would be unavailable, stored only on this node: shop/data');
   assert.equal(
     others.map(({ harm }) => harm),
     ['some', 'some'],
@@ -136,14 +143,14 @@ test('a pod with a mirrored volume goes on with the other copy', async () => {
       ],
     );
   const [a] = await look(['a', 'b']);
-  assert.equal(a?.effects, ['shop/db would be down until started elsewhere, with no copy on another machine']);
+  assert.equal(a?.effects, ['shop/db would be down until rescheduled, with no replica running on another node']);
   const [alone] = await look(['a']);
-  assert.match(alone?.effects.join() ?? '', /shop\/db would be down until it is back.*1 volume would be missing/);
+  assert.match(alone?.effects.join() ?? '', /shop\/db would be down until the node recovers.*1 volume would be unavailable/);
 });
 
 test('an important pod takes the place of others, which are then without one', async () => {
   const [a] = await lookAt(['a', 'b'], [pod('urgent', 'a', { cpu: '3', priority: 10 }), pod('idle', 'b', { cpu: '3' })]);
-  assert.match(a?.effects.join() ?? '', 'shop/idle would find no place elsewhere');
+  assert.match(a?.effects.join() ?? '', 'shop/idle could not be scheduled on another node');
 });
 
 test('a cluster without its majority, and the last machine', async () => {
@@ -151,10 +158,10 @@ test('a cluster without its majority, and the last machine', async () => {
   assert.is(a?.harm, 'all');
   assert.match(
     a?.effects[0] ?? '',
-    /^nothing could be changed or started until it is back: 1 of 3 voting machines would be left, 2 are needed$/,
+    /^quorum would be lost, so nothing could be changed or scheduled until the node recovers: 1 of 3 voters would remain, 2 are needed$/,
   );
   assert.is(none.length, 1, 'the dead one has failed already');
-  assert.match((await lookAt(['a'], []))[0]?.effects[0] ?? '', 'everything would stop');
+  assert.match((await lookAt(['a'], []))[0]?.effects[0] ?? '', 'all workloads would stop');
 });
 
 test.run();

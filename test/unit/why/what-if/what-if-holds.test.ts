@@ -283,9 +283,9 @@ test('apply: objects that need each other, in one file', async () => {
     const { text, objects: told, pods, harm } = await tryApply(world, objects);
     assert.is(harm, 'some');
     assert.match(text, /^If all\.yaml were applied now:\n {2}Namespace shop, CustomResourceDefinition boats\.example\.com, /);
-    assert.match(text, /\n {2}ConfigMap shop\/Bad_Name would be refused: .*\(all\.yaml:1\)\n/);
-    assert.match(text, /\n {2}Ship shop\/two would be refused: the cluster has no kind Ship in example\.com\/v2/);
-    assert.match(text, /\n {2}1 new pod would find no machine: 3 machines looked at: all lack cpu/);
+    assert.match(text, /\n {2}ConfigMap shop\/Bad_Name would be rejected: .*\(all\.yaml:1\)\n/);
+    assert.match(text, /\n {2}Ship shop\/two would be rejected: the cluster does not serve kind Ship in example\.com\/v2/);
+    assert.match(text, /\n {2}1 new pod could not be scheduled: 3 machines looked at: all lack cpu/);
     assert.is(told.find(({ object }) => object === 'Boat shop/one')?.change, 'created');
     assert.equal(pods.map(({ pod: name, fate }) => `${name} ${fate}`).sort(), [
       'shop/big waits',
@@ -318,13 +318,13 @@ test('apply: what a roll-out takes down, and one that cannot begin', async () =>
     await client.create(r.statefulSets, db as never, { namespace, fieldManager: 'kubectl-client-side-apply' });
     await clock.advance(10_000);
     const same = await tryApply(world, all('web:1'));
-    assert.is(same.text, 'If all.yaml were applied now:\n  2 objects would stay as they are\n');
+    assert.is(same.text, 'If all.yaml were applied now:\n  2 objects would be unchanged\n');
     const { text, pods } = await tryApply(world, all('web:2'));
     assert.match(
       text,
-      /roll-out of default\/web would not get on: a new pod would find no place beside the old ones: 3 machines/,
+      /rollout of default\/web would be stuck: a new pod could not be scheduled while the old ones are running: 3 machines/,
     );
-    assert.match(text, /\n {2}2 pods of default\/db would be replaced, 1 at a time down meanwhile\n/);
+    assert.match(text, /\n {2}2 pods of default\/db would be replaced, with 1 unavailable at a time\n/);
     assert.equal(
       pods.filter(({ fate }) => fate === 'waits').map(({ pod }) => pod.slice(0, 'default/web-'.length)),
       ['default/web-'],

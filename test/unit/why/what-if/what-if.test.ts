@@ -62,10 +62,10 @@ test('a machine fails: the majority, who waits and why, and where the others sta
   assert.is(harm, 'all');
   const [about, majority, crowded, gone, down, ...rest] = text.split('\n');
   assert.is(about, 'If a failed now:');
-  assert.match(majority ?? '', /^ {2}nothing could be changed .* 1 of 2 voting machines would be left, 2 are needed$/);
-  assert.match(crowded ?? '', /^ {2}shop\/big would find no place elsewhere: 2 machines looked at: all lack cpu/);
-  assert.match(gone ?? '', /^ {2}shop\/alone would be gone: no controller starts a new one$/);
-  assert.match(down ?? '', /^ {2}shop\/db would be down until started elsewhere/);
+  assert.match(majority ?? '', /^ {2}quorum would be lost, .* 1 of 2 voters would remain, 2 are needed$/);
+  assert.match(crowded ?? '', /^ {2}shop\/big could not be scheduled on another node: 2 machines looked at: all lack cpu/);
+  assert.match(gone ?? '', /^ {2}shop\/alone would not be recreated: no controller$/);
+  assert.match(down ?? '', /^ {2}shop\/db would be down until rescheduled/);
   assert.is(rest[0], 'Pods would start:');
   assert.match(
     text,
@@ -80,9 +80,9 @@ test('a machine fails: the majority, who waits and why, and where the others sta
 test('a machine is drained: budgets hold pods back, and the majority stays', async () => {
   const { text, harm, pods } = await ask('drain', 'a');
   assert.is(harm, 'some');
-  assert.match(text, /^If a were drained now:\n {2}shop\/big would find no place elsewhere/);
-  assert.match(text, 'shop/db would stay and hold up the drain: the disruption budget shop/db lets no more of them go');
-  assert.is(pods.find(({ fate }) => fate === 'stays')?.why, 'disruption budget db');
+  assert.match(text, /^If a were drained now:\n {2}shop\/big could not be scheduled on another node/);
+  assert.match(text, 'shop/db would block the drain: PodDisruptionBudget shop/db allows no more disruptions');
+  assert.is(pods.find(({ fate }) => fate === 'stays')?.why, 'PodDisruptionBudget db');
 });
 
 test('a drain waits for the last in-sync replica, and a pod without room beside the other one gets a new replica', async () => {
@@ -105,7 +105,7 @@ test('a drain waits for the last in-sync replica, and a pod without room beside 
   assert.is(held.pods.find(({ pod }) => pod === 'shop/writer')?.fate, 'stays');
   const moved = await ask('drain', 'a', { more: withVolume(['a', 'b'], '1950m') });
   assert.not.match(moved.text, 'the drain would wait');
-  assert.match(moved.text, 'shop/writer would be down until replicas are built');
+  assert.match(moved.text, 'shop/writer would be down until volume replicas are rebuilt');
   assert.is(moved.pods.find(({ pod }) => pod === 'shop/writer')?.to, 'c');
 });
 
