@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
+import { readIfExists } from '../../node/disk/durable-file.ts';
 import { ensureRootOwns, installFile, installProgram } from '../../node/disk/installed-file.ts';
 import { besideProgram } from '../../node/disk/own-program.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -44,9 +45,9 @@ export function runningInit(exists = existsSync): Init | undefined {
 /** Starts the daemon, too. Throws CliError when something of it cannot be done, and says what to do. */
 export async function install(join: Joined | undefined): Promise<Installed> {
   demandMachine();
-  const environment = environmentText(join);
-  const program = ownFile ? await placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
   const init = runningInit();
+  const environment = environmentText(join, join && init && readEnvironment(environmentFile[init]));
+  const program = ownFile ? await placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
   if (!init) {
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
     throw new CliError(
@@ -123,6 +124,14 @@ function canWrite(folder: string): boolean {
 }
 
 const runitFolder = () => runitFolders.find((folder) => existsSync(folder));
+
+function readEnvironment(path: string): string | undefined {
+  try {
+    return readIfExists(path);
+  } catch (error) {
+    throw new CliError('CommandFailed', `failed to read ${path}: ${errorMessage(error)}`);
+  }
+}
 
 async function write(path: string, text: string, mode: number): Promise<void> {
   try {

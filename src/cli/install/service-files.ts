@@ -23,7 +23,7 @@ export function serviceFiles(init: Init, program: string): ServiceFile[] {
   ];
 }
 
-const description = "Kontiki, this machine's part of a Kubernetes-compatible cluster";
+const description = 'Kontiki, a Kubernetes-compatible cluster node';
 
 export const systemdUnit = (program: string, documentation?: string) => `[Unit]
 Description=${description}
@@ -141,11 +141,19 @@ export interface Joined {
 /** The options of `kontiki up`. */
 export const optionsOf = ({ address, witness }: Joined) => `${witness ? '--witness ' : ''}--join ${address}`;
 
-/** What the file of the environment says. The token stands in no list of processes there. Throws CliError for text that a shell would interpret. */
-export function environmentText(join: Joined | undefined): string {
+/** An assignment of one of the two variables that `install --join` sets. A quoted value may span lines. */
+const joinAssignment =
+  /^[ \t]*(?:export[ \t]+)?KONTIKI_(?:OPTIONS|TOKEN)=(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[^\n"'\\#])*[^\n]*\n/gms;
+
+/**
+ * The environment file for a join. Other lines of `existing`, such as proxy variables, are kept.
+ * The token goes here so that no process list shows it. Throws CliError for text that a shell would interpret.
+ */
+export function environmentText(join: Joined | undefined, existing = ''): string {
   if (!join) return '';
   const special = /[\s"'`$\\;&|<>()]/;
   if (special.test(join.address)) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');
   if (special.test(join.token ?? '')) throw new CliError('Usage', 'invalid join token; create one with: kontiki token create');
-  return `KONTIKI_OPTIONS="${optionsOf(join)}"\n${join.token ? `KONTIKI_TOKEN=${join.token}\n` : ''}`;
+  const kept = (existing === '' || existing.endsWith('\n') ? existing : `${existing}\n`).replace(joinAssignment, '');
+  return `${kept}KONTIKI_OPTIONS="${optionsOf(join)}"\n${join.token ? `KONTIKI_TOKEN=${join.token}\n` : ''}`;
 }

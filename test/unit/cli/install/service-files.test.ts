@@ -23,6 +23,17 @@ test('the environment of a machine that joins is what both a shell and systemd r
   assert.is(environmentText(undefined), '');
 });
 
+test('joining keeps the lines of the user, and replaces only the options and the token', () => {
+  const own = '# proxy\nHTTPS_PROXY=http://proxy.example:3128\n\nKONTIKI_TOKEN_NOTE=mine\nNO_PROXY=10.0.0.0/8';
+  const join = { address: '10.0.0.1:7420', token: 'kontiki.a.b' };
+  const joined = `${own}\nKONTIKI_OPTIONS="--join 10.0.0.1:7420"\nKONTIKI_TOKEN=kontiki.a.b\n`;
+  assert.is(environmentText(join, own), joined);
+  assert.is(environmentText(join, joined), joined);
+  const earlier = `KONTIKI_OPTIONS="--witness \\\n  --join 10.0.0.9:7420"\n export KONTIKI_TOKEN='kontiki.old'\n${own}\n`;
+  assert.is(environmentText(join, earlier), joined);
+  assert.is(environmentText({ address: join.address }, joined), `${own}\nKONTIKI_OPTIONS="--join 10.0.0.1:7420"\n`);
+});
+
 test('an address or a token that the shell would interpret is refused', () => {
   assert.throws(() => environmentText({ address: '$(id):7420' }), /--join/);
   assert.throws(() => environmentText({ address: '[fd00::1]:7420', token: 'Welcome back' }), /token/);
