@@ -130,7 +130,7 @@ function unholding(kind: string, objects: readonly KubeObject[]): string {
   return held
     .slice(0, 3)
     .map(({ metadata: { name, namespace } }) => `kubectl patch ${kind} ${name}${namespace ? ` -n ${namespace}` : ''} ${dropped}`)
-    .concat(held.length > 3 ? ['and so on'] : [])
+    .concat(held.length > 3 ? ['and the same for the others'] : [])
     .join('; ');
 }
 

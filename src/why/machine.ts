@@ -62,7 +62,7 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
     cures.push(cure);
   }
   const most = node.status?.allocatable?.pods ?? '?';
-  why.push(`${counted(running.length, 'pod')} of at most ${most}`);
+  why.push(`${counted(running.length, 'pod')} (limit ${most})`);
   return { state, why, cures };
 }
 

@@ -23,7 +23,7 @@ export async function deviceUsers(refusals: readonly Refusal[], sources: Sources
       const users = (status?.reservedFor ?? []).map((user) => `${metadata.namespace}/${user.name}`);
       return (status?.allocation?.devices?.results ?? [])
         .filter(({ request }) => requests.includes(request.split('/')[0] as string))
-        .map(({ pool, device }) => `${device} of ${pool} is used by ${listed(users)}`);
+        .map(({ pool, device }) => `${device} in pool ${pool} is used by ${listed(users)}`);
     });
     const left = told.length - toldMax;
     if (told.length === 0) return [];

@@ -30,5 +30,5 @@ export function memoryWords({ metadata }: Pod, killedMs: number, { items }: Usag
   if (!first || most.bytes === first.bytes) return undefined;
   const [from, to] = [first, most].map(({ bytes }) => amountText('memory', bytes));
   const shown = `kontiki top pod ${metadata.name} -n ${metadata.namespace}`;
-  return `before it was killed, the pod used ${from}, and ${to} ${durationText(most.seconds - first.seconds)} later: ${shown} shows the graph`;
+  return `before it was killed, the pod's memory went from ${from} to ${to} in ${durationText(most.seconds - first.seconds)}: ${shown} shows the graph`;
 }

@@ -103,7 +103,7 @@ test('a pod that was killed for memory: how its memory grew until then', async (
   await add(r.pods, pod('web', { phase: 'Running', containerStatuses: [restarted], conditions: readiness('True') }));
   const { why } = await ask({ of: 'pod/web' });
   assert.is(
-    why.some((text) => text.includes('killed, the pod used')),
+    why.some((text) => text.includes('before it was killed')),
     false,
   );
   const at = [3_900, 2_000, 310, 60].map((seconds) => nowMs / 1_000 - seconds);
@@ -119,7 +119,7 @@ test('a pod that was killed for memory: how its memory grew until then', async (
   });
   assert.match(
     (await ask({ of: 'pod/web' })).text,
-    /the pod used 20 MiB, and 63 MiB 60 min later: kontiki top pod web -n default shows the graph/,
+    /the pod's memory went from 20 MiB to 63 MiB in 60 min: kontiki top pod web -n default shows the graph/,
   );
 });
 
@@ -134,13 +134,13 @@ test('a pod that fits nowhere: how many machines for which reason, with the numb
   ];
   decided.set('pods/default/big', { type: 'unplaced', machines: 3, refusals });
   const why =
-    '3 machines looked at: 2 lack memory (it needs 4 GiB, at most 1.25 GiB is free) and 1 has the taint gpu=yes:NoSchedule';
+    '3 nodes checked: 2 lack memory (it requests 4 GiB, at most 1.25 GiB is free) and 1 has the taint gpu=yes:NoSchedule';
   const answer = await ask({ of: 'pod/big' });
   assert.is(
     answer.text,
     `Pod default/big: Pending
   ${why}
-To fix it: free 4 GiB of memory on one machine, or tolerate the taint gpu=yes:NoSchedule.
+To fix it: free 4 GiB of memory on one node, or tolerate the taint gpu=yes:NoSchedule.
 Decisions:
   5 s ago: not scheduled: ${why}
 `,
@@ -160,10 +160,10 @@ test('a pod that gets no device is told for which request, and who has them', as
   const { text } = await ask({ of: 'pod/train' });
   assert.match(
     text,
-    '1 has too few free devices of class gpu for request gpu of its claim train-gpu (it needs 1, at most 0 of 1 are free) and 2 have no device of class gpu',
+    '1 has too few free devices of class gpu for request gpu of ResourceClaim train-gpu (it needs 1, at most 0 of 1 are free) and 2 have no device of class gpu',
   );
-  assert.match(text, 'gpu: gpu-0 of a is used by default/other-user');
-  assert.match(text, 'To fix it: end a pod that has such a device, or let the driver of such devices offer one');
+  assert.match(text, 'gpu: gpu-0 in pool a is used by default/other-user');
+  assert.match(text, 'To fix it: delete a pod that uses such a device, or check that a DRA driver publishes such devices');
 });
 
 test('a pod whose host port others have is told who, as far as the caller may know them', async () => {
@@ -178,7 +178,7 @@ test('a pod whose host port others have is told who, as far as the caller may kn
   decided.set('pods/default/edge', { type: 'unplaced', machines: 2, refusals });
   const hidden = await ask({ of: 'pod/edge' });
   assert.equal(hidden.why, [
-    '2 machines looked at: all have port 80 for Ingresses and Gateways and port 22 in use by another service',
+    '2 nodes checked: all have port 80 in use for Ingresses and Gateways and port 22 in use by another service',
   ]);
   await client.create(r.services, { metadata: { name: 'ssh', namespace: 'git' } } as never);
   assert.match((await ask({ of: 'pod/edge' })).why[0]!, 'port 22 in use by service git/ssh');
@@ -218,7 +218,7 @@ test('a pod that waits for a device is told who has it, and where it is missing'
   const refusals = [{ filter: 'NodeResourcesFit', reason: `Insufficient ${zigbee}`, count: 2, machines: ['a', 'b'], short }];
   decided.set('pods/default/home', { type: 'unplaced', machines: 2, refusals });
   assert.equal((await ask({ of: 'pod/home' })).why, [
-    `2 machines looked at: all lack ${zigbee} (it needs 1, none is free)`,
+    `2 nodes checked: all lack ${zigbee} (it requests 1, none is free)`,
     `${zigbee}: /dev/serial/x on a is missing or unhealthy, /dev/ttyUSB0 on b is used by default/other`,
   ]);
   assert.ok((await ask({ of: 'node/a' })).why.includes('shop/ai uses its device GPU-1 (example.com/gpu)'));
@@ -246,10 +246,10 @@ test('a service and an Ingress tell on which machines others have their port', a
     endpoints: [{ addresses: ['10.42.1.2'] }],
   } as never);
   const { state, why } = await ask({ of: 'svc/ssh' });
-  assert.equal([state, why[0]], ['working, but not on every node', 'Another program has the port 22 on a']);
+  assert.equal([state, why[0]], ['working, but not on every node', 'Another process is using port 22 on a']);
   await add(r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } } as never);
   await add(r.ingresses, { metadata: { name: 'web', namespace: 'default' }, spec: { ingressClassName: 'own' } } as never);
-  assert.equal((await ask({ of: 'ing/web' })).why, ['Another program has the port 80 on a. Ingresses are not served there']);
+  assert.equal((await ask({ of: 'ing/web' })).why, ['Another process is using port 80 on a. Ingresses are not served there']);
 });
 
 test('a pod whose volume is on a lost machine is told which one', async () => {
@@ -260,7 +260,7 @@ test('a pod whose volume is on a lost machine is told which one', async () => {
   decided.set('pods/default/db', { type: 'unplaced', machines: 3, refusals });
   const { text } = await ask({ of: 'pod/db' });
   assert.match(text, 'all cannot reach its volume pvc-1, on the disk of two, which is not ready');
-  assert.match(text, 'To fix it: bring two back.');
+  assert.match(text, 'To fix it: bring two back online.');
 });
 
 test('a pod that has a machine and waits for its volume there says so', async () => {
@@ -274,29 +274,25 @@ test('a pod that has a machine and waits for its volume there says so', async ()
 });
 
 const refusalTable: [cause: RefusalCause | undefined, why: string, cure?: string][] = [
-  [{ type: 'claim', name: 'data', is: 'missing' }, 'all wait for its claim data, which does not exist', 'create the claim data'],
+  [{ type: 'claim', name: 'data', is: 'missing' }, 'all wait for its PVC data, which does not exist', 'create the PVC data'],
   [
     { type: 'claim', name: 'p-tmp', is: 'not made' },
-    'all wait for its claim p-tmp, which is not created yet',
-    'wait until the claim p-tmp is there',
+    'all wait for its PVC p-tmp, which has not been created yet',
+    'wait until the PVC p-tmp is created',
   ],
   [
     { type: 'volume-moving', volume: 'pvc-1', to: 'two' },
     'all wait for its volume pvc-1, which is moving to two',
-    'wait until it has arrived there',
+    'wait for the move to finish',
   ],
-  [{ type: 'machine-not-named' }, 'all are not the machine of this DaemonSet pod'],
+  [{ type: 'machine-not-named' }, 'all are not the target node of this DaemonSet pod'],
   [
     { type: 'volumes-at-limit' },
-    'all have as many volumes as their storage driver can attach',
-    'move a pod with such a volume off a machine',
+    'all have reached the volume attach limit of the CSI driver',
+    'move a pod with such a volume off a node',
   ],
-  [
-    { type: 'driver-missing', driver: 'nfs.example' },
-    'all lack the storage driver nfs.example',
-    'install nfs.example on a machine',
-  ],
-  [undefined, 'all refuse it: as an earlier release said it'],
+  [{ type: 'driver-missing', driver: 'nfs.example' }, 'all lack the CSI driver nfs.example', 'install nfs.example on a node'],
+  [undefined, 'all reject it: as an earlier release said it'],
 ];
 test('what keeps a pod off machines is told in plain words; of earlier releases, in theirs', () => {
   const reason = 'as an earlier release said it';
@@ -306,7 +302,7 @@ test('what keeps a pod off machines is told in plain words; of earlier releases,
   });
   assert.equal(
     told,
-    refusalTable.map(([, why, cure]) => ({ why: `2 machines looked at: ${why}`, cures: cure ? [cure] : [] })),
+    refusalTable.map(([, why, cure]) => ({ why: `2 nodes checked: ${why}`, cures: cure ? [cure] : [] })),
   );
 });
 
@@ -467,9 +463,12 @@ test('a service whose ports have other names than those of its endpoints, or tha
   await add(r.services, nas as never, web as never);
   await add(r.endpointSlices, sliceOf('nas', { name: 'http', port: 80 }) as never);
   await add(r.pods, pod('web-1', { phase: 'Running', conditions: readiness('True'), podIP: '10.42.0.2' }));
-  const other = 'port 8080 has no name, but the port of its endpoints is called http; the two names must be equal';
+  const other = 'port 8080 has no name, but its endpoint port is named http; the names must match';
   const service = await ask({ of: 'svc/nas' });
-  assert.equal([service.state, service.why, service.cures], ['has no usable port', [other], ['call port 8080 http']]);
+  assert.equal(
+    [service.state, service.why, service.cures],
+    ['has no usable port', [other], ['set the name of port 8080 to http']],
+  );
   const connection = await ask({ from: 'web-1', to: 'nas:8080' });
   assert.equal([connection.state, connection.why], ['refused', [`Service nas has no usable endpoint: ${other}`]]);
   assert.equal((await ask({ of: 'svc/web' })).why, [
@@ -573,7 +572,7 @@ test('an Ingress that lets nobody in is not called served, also to somebody who 
     [seen.state, seen.why, seen.cures],
     [
       'not fully served',
-      ['Nobody can log in with the Secret staff: it does not exist'],
+      ['No client can authenticate with Secret staff: it does not exist'],
       ['add valid credentials to the Secret staff'],
     ],
   );
@@ -588,7 +587,7 @@ test('an Ingress that lets nobody in is not called served, also to somebody who 
 
 test('whoever may not read Secrets is told of everything else, whatever it is called', async () => {
   const { ask, hideSecrets } = await withIngress('secret-santa', {}, { tls: [{ secretName: 'cert' }] });
-  const missing = 'The service secret-santa does not exist. Its clients get HTTP 503';
+  const missing = 'Service secret-santa does not exist. Requests get HTTP 503';
   assert.is((await ask()).why.length, 2);
   hideSecrets();
   const { state, why, cures } = await ask();
@@ -602,7 +601,7 @@ test('an Ingress with a plugin of Kong that is not there, or that may not be rea
   const annotations = { 'konghq.com/plugins': 'sign-in' };
   const spec = { ingressClassName: 'kontiki', rules: [] };
   await add(r.ingresses, { metadata: { ...named('shop'), annotations }, spec } as never);
-  assert.match((await ask({ of: 'ing/shop' })).why.join(), /All requests are refused: the KongPlugin sign-in does not exist/);
+  assert.match((await ask({ of: 'ing/shop' })).why.join(), /All requests are refused: KongPlugin sign-in does not exist/);
 });
 
 test('a CronJob tells what the pod of its latest run waits for', async () => {
@@ -678,7 +677,7 @@ for (const [resource, spec, status, message, expected = `pods cannot be created:
     await add(r.events, eventOf(resource.kind, 'x', refused));
     const { why, cures } = await ask({ of });
     assert.ok(why.includes(expected), why.join());
-    assert.equal(cures, ['solve this (it is retried automatically)']);
+    assert.equal(cures, ['resolve this error (the operation is retried automatically)']);
     await add(r.events, eventOf(resource.kind, 'x', { reason: 'SuccessfulCreate', message: 'Created', lastTimestamp: ago(10) }));
     assert.equal((await ask({ of })).cures, []);
   });
@@ -835,7 +834,7 @@ test('a claim whose volume is lost for good, and its pod, say where it was and w
     pod('db', { phase: 'Pending' }, { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] }),
   );
   const ofPod = await ask({ of: 'pod/db' });
-  assert.equal(ofPod.why, [`claim data: ${why[0]}`]);
+  assert.equal(ofPod.why, [`PVC data: ${why[0]}`]);
   assert.equal(ofPod.cures, cures);
 });
 
@@ -891,7 +890,7 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
     spec: shared,
     status: { phase: 'Pending' },
   } as never);
-  const never = "a volume on a machine's own disk can be ReadWriteOnce or ReadWriteOncePod, not ReadWriteMany";
+  const never = 'node-local volumes support only ReadWriteOnce and ReadWriteOncePod, not ReadWriteMany';
   assert.equal((await ask({ of: 'pvc/files' })).why, [`StorageClass disks cannot provision a volume for it: ${never}`]);
   const failed = {
     type: 'Failed',
@@ -984,15 +983,15 @@ const lackTable: [finding: Finding | undefined, cure: string][] = [
   [{ type: 'runtime-away', endpoint: 'unix:///run/x.sock' }, 'start the container runtime at unix:///run/x.sock'],
   [{ type: 'network-wrong', place: '/etc/cni/net.d/10-flannel.conflist' }, 'correct /etc/cni/net.d/10-flannel.conflist'],
   [{ type: 'network-missing', folder: '/etc/cni/net.d' }, "apply the CNI plugin's manifest"],
-  [{ type: 'network-plugin-missing', plugin: 'flannel' }, 'install the CNI plugin flannel on the machine'],
+  [{ type: 'network-plugin-missing', plugin: 'flannel' }, 'install the CNI plugin flannel on the node'],
   [
     { type: 'missing', kind: 'NetworkAttachmentDefinition', name: 'home', namespace: 'net' },
     'create the NetworkAttachmentDefinition home in net',
   ],
   [{ type: 'missing', kind: 'RuntimeClass', name: 'gvisor' }, 'create the RuntimeClass gvisor'],
-  [{ type: 'runtime-handler-missing', handler: 'runsc' }, 'a handler runsc'],
+  [{ type: 'runtime-handler-missing', handler: 'runsc' }, 'the handler runsc'],
   [{ type: 'sandbox-image-missing', image: 'pause:3.6' }, 'ctr -n k8s.io images import'],
-  [undefined, 'solve this (it is retried automatically)'],
+  [undefined, 'resolve this error (the operation is retried automatically)'],
 ];
 
 test('what a machine lacks for its pods comes with its cure, whatever the words', async () => {

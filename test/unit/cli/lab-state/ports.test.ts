@@ -58,7 +58,7 @@ test('output with addresses of a local cluster is followed by where these answer
   assert.match(note('requests come in at 10.77.0.1\n', 'ing/shop'), /shell 1 --dir \/srv\/lab\n.*127\.0\.0\.1:8081 /);
   assert.match(
     note('10.77.128.9 leads to 1 pod, of an Ingress or not\n', 'svc/web'),
-    /machine: 127\.0\.0\.1:30001 \(service default\/web\)\n$/,
+    /this host: 127\.0\.0\.1:30001 \(service default\/web\)\n$/,
   );
   assert.match(note('peer-1 /ip4/10.77.0.1/tcp/7420\n'), 'kontiki dev ports --dir /srv/lab');
   assert.is(note('requests come in at 10.78.0.1\n'), '');

@@ -67,7 +67,7 @@ test('an Ingress leads over its service to ready pods; a wrong port and a missin
   ]);
   assert.equal(good?.problems, []);
   assert.is(wrong?.ways[0]?.ready, 0);
-  assert.match(wrong?.problems.join() ?? '', /service web has no port/);
+  assert.match(wrong?.problems.join() ?? '', /Service web has no port/);
   assert.equal(wrong?.problemsOf, { web: wrong?.problems });
   assert.is(secret?.ways[0]?.address, 'https://secret.example/cart');
   assert.match(secret?.problems.join() ?? '', /Secret none has no usable certificate/);

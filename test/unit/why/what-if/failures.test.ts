@@ -114,7 +114,7 @@ test('pods that fit only together nowhere, those with volumes there, and those t
   assert.is(worst?.machine, 'a');
   assert.is(worst?.harm, 'some');
   const [crowded = '', ...rest] = worst?.effects ?? [];
-  assert.match(crowded, /^shop\/large could not be scheduled on another node: 2 machines looked at: all lack cpu/);
+  assert.match(crowded, /^shop\/large could not be scheduled on another node: 2 nodes checked: all lack cpu/);
   assert.match(rest[0] ?? '', /^shop\/db would be down until the node recovers/);
   assert.match(rest[1] ?? '', /^shop\/alone-.* would not be recreated/);
   assert.is(rest[2], '1 volume would be unavailable, stored only on this node: shop/data');

@@ -285,7 +285,7 @@ test('apply: objects that need each other, in one file', async () => {
     assert.match(text, /^If all\.yaml were applied now:\n {2}Namespace shop, CustomResourceDefinition boats\.example\.com, /);
     assert.match(text, /\n {2}ConfigMap shop\/Bad_Name would be rejected: .*\(all\.yaml:1\)\n/);
     assert.match(text, /\n {2}Ship shop\/two would be rejected: the cluster does not serve kind Ship in example\.com\/v2/);
-    assert.match(text, /\n {2}1 new pod could not be scheduled: 3 machines looked at: all lack cpu/);
+    assert.match(text, /\n {2}1 new pod could not be scheduled: 3 nodes checked: all lack cpu/);
     assert.is(told.find(({ object }) => object === 'Boat shop/one')?.change, 'created');
     assert.equal(pods.map(({ pod: name, fate }) => `${name} ${fate}`).sort(), [
       'shop/big waits',
@@ -322,7 +322,7 @@ test('apply: what a roll-out takes down, and one that cannot begin', async () =>
     const { text, pods } = await tryApply(world, all('web:2'));
     assert.match(
       text,
-      /rollout of default\/web would be stuck: a new pod could not be scheduled while the old ones are running: 3 machines/,
+      /rollout of default\/web would be stuck: a new pod could not be scheduled while the old ones are running: 3 nodes/,
     );
     assert.match(text, /\n {2}2 pods of default\/db would be replaced, with 1 unavailable at a time\n/);
     assert.equal(

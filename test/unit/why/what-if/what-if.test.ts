@@ -63,7 +63,7 @@ test('a machine fails: the majority, who waits and why, and where the others sta
   const [about, majority, crowded, gone, down, ...rest] = text.split('\n');
   assert.is(about, 'If a failed now:');
   assert.match(majority ?? '', /^ {2}quorum would be lost, .* 1 of 2 voters would remain, 2 are needed$/);
-  assert.match(crowded ?? '', /^ {2}shop\/big could not be scheduled on another node: 2 machines looked at: all lack cpu/);
+  assert.match(crowded ?? '', /^ {2}shop\/big could not be scheduled on another node: 2 nodes checked: all lack cpu/);
   assert.match(gone ?? '', /^ {2}shop\/alone would not be recreated: no controller$/);
   assert.match(down ?? '', /^ {2}shop\/db would be down until rescheduled/);
   assert.is(rest[0], 'Pods would start:');
