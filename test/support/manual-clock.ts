@@ -6,6 +6,16 @@ export async function settle(): Promise<void> {
   for (let round = 0; round < 12; round++) await new Promise<void>((resolve) => setImmediate(resolve));
 }
 
+const hasFileRequests = () => process.getActiveResourcesInfo().some((name) => /^(FSReq|CloseReq)/.test(name));
+
+/** Also waits for real file operations. Otherwise simulated time would run ahead of a busy disk, and timeouts would fire. */
+async function settleWithFiles(): Promise<void> {
+  for (let quietRounds = 0; quietRounds < 12; quietRounds++) {
+    await new Promise<void>((resolve) => setImmediate(resolve));
+    if (hasFileRequests()) quietRounds = 0;
+  }
+}
+
 export class ManualClock implements Clock {
   #nowMs = 0;
   #timers = new Set<{ atMs: number; order: number; callback: () => void }>();
@@ -14,7 +24,7 @@ export class ManualClock implements Clock {
   readonly #settle: () => Promise<void>;
 
   /** `settled` lets everything run that can, where that takes longer than a few rounds of the event loop. */
-  constructor(startMs = Date.UTC(2030, 0, 1), settled = settle) {
+  constructor(startMs = Date.UTC(2030, 0, 1), settled = settleWithFiles) {
     this.startMs = startMs;
     this.#settle = settled;
   }

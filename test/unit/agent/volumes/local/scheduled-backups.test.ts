@@ -1,5 +1,4 @@
 /** When a machine saves the volumes of its disk, as their claims ask. The disk and the place only remember. */
-import { rm } from 'node:fs/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { VolumeBackupTask } from '../../../../../src/agent/volumes/local/backup-process.ts';
@@ -13,7 +12,7 @@ import { persistentVolumes } from '../../../../../src/machinery/resources.ts';
 import { backedUp, backupChange, backupSeries, backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
 import { localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { moveTarget } from '../../../../../src/machinery/volumes/moving.ts';
-import { ManualClock, settle } from '../../../../support/manual-clock.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryClient } from '../../../machinery/client/memory-client.ts';
 
 const hour = 3_600_000;
@@ -22,14 +21,6 @@ const volumeOf = (name: string, node: string, annotations: Record<string, string
   spec: { csi: localSource(name, node), claimRef: { namespace: 'default', name: `claim-${name}`, uid: name } },
   status: { phase: 'Bound' },
 });
-
-/** The copy of a volume is removed on a real disk: whoever asks for the same later is answered later. */
-async function settledFiles(): Promise<void> {
-  for (let round = 0; round < 3; round++) {
-    await rm('/missing/file', { force: true });
-    await settle();
-  }
-}
 
 async function machine(
   settings: { everyMs: number } | undefined,
@@ -45,7 +36,7 @@ async function machine(
     recipients: (string | null)[];
   }) => Promise<void>,
 ): Promise<void> {
-  const [clock, random, stop] = [new ManualClock(undefined, settledFiles), seededRandom(1), new AbortController()];
+  const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = new MemoryClient({ clock, random });
   const volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger: silentLogger });
   const [saved, told, fail] = [[] as string[], [] as string[], {} as { with?: string; removing?: string }];

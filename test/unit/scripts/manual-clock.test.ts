@@ -1,0 +1,17 @@
+import { pbkdf2 } from 'node:crypto';
+import { stat } from 'node:fs/promises';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+test('simulated time stands still while a real file operation is pending', async () => {
+  const clock = new ManualClock();
+  // These occupy the thread pool, so the file operation waits as it does on a busy host.
+  for (let thread = 0; thread < 4; thread++) pbkdf2('password', 'salt', 50_000, 32, 'sha256', () => undefined);
+  let finishedMs: number | undefined;
+  void stat('/').then(() => (finishedMs = clock.monotonicMs()));
+  await clock.advance(1_000);
+  assert.is(finishedMs, 0);
+});
+
+test.run();
