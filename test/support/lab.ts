@@ -84,7 +84,7 @@ export class Lab {
     try {
       // Tests must not take each other's ports.
       const disk = diskMiB === undefined ? [] : ['--disk', String(diskMiB)];
-      await this.kontiki('dev', 'up', '--no-ports', '--peers', String(peers), '--config', file, ...disk);
+      await this.kontiki('dev', 'up', '--no-ports', '--nodes', String(peers), '--config', file, ...disk);
     } catch (error) {
       console.error(error);
       throw error;

@@ -134,7 +134,7 @@ test('evacuate moves the replica and the pod off a node', async () => {
 });
 
 test('member remove --abandon-replicas removes the node with the last replica', async () => {
-  const volume = await kontikiOn('peer-3', 'volume', 'mirror', 'data-db-0', '--copies', '1');
+  const volume = await kontikiOn('peer-3', 'volume', 'mirror', 'data-db-0', '--replicas', '1');
   assert.is(volume.code, 0, volume.stderr);
   const node = await lab.ok(['get', 'pod/db-0', '-o', 'jsonpath={.spec.nodeName}']);
   await inSync([node]);

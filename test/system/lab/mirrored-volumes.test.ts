@@ -231,8 +231,8 @@ test('a mirrored volume is copied, saved, restored and kept like any other', asy
 
   const config = join(peerOf(lab.state, '1').dataDir, '..', 'config.yaml');
   const backup = join(lab.dir, 'backup.zst');
-  await kontiki('volume', 'backup', data.name, backup);
-  await kontiki('volume', 'restore', 'restored', backup, '--class', 'mirrored', '--config', config);
+  await kontiki('volume', 'backup', 'create', data.name, backup);
+  await kontiki('volume', 'backup', 'restore', 'restored', backup, '--class', 'mirrored', '--config', config);
   await lab.eventually('two copies', async () => (copiesOf(await volumeOf('restored'))?.current.length === 2 ? true : undefined));
 
   const { metadata } = await volumeOf('restored');

@@ -108,7 +108,7 @@ test('commands say how to reach what they name, and the doctor asks nobody outsi
   const env = { KUBECONFIG: `${lab.dir}/kubeconfig` };
   const why = await execute('./kontiki', ['why', 'ingress/web'], { env });
   assert.match(why.stderr, `127.0.0.1:${await localPort(isIngress)}`);
-  assert.match((await execute('./kontiki', ['doctor'], { env })).stdout, `all peers of ${lab.dir} run`);
+  assert.match((await execute('./kontiki', ['doctor'], { env })).stdout, `all nodes in ${lab.dir} are running`);
   // A busy machine may answer too late.
   await lab.eventually('good ways to both others', async () => {
     const { stdout } = await execute('./kontiki', ['doctor', '-o', 'json', '--config', lab.state.peers[0]!.configFile]);
@@ -118,8 +118,8 @@ test('commands say how to reach what they name, and the doctor asks nobody outsi
   });
   assert.match(await lab.kontiki('dev', 'shell', '1', '--', 'kubectl', 'get', 'nodes'), 'peer-3');
   const volumes = ['./kontiki', 'volume', 'list', '--config', lab.state.peers[0]!.configFile];
-  assert.match(await lab.kontiki('dev', 'shell', '1', '--', ...volumes), 'CLAIM');
-  assert.match(await lab.kontiki('dev', 'shell', '2', '--', './kontiki', 'members'), 'peer-3');
+  assert.match(await lab.kontiki('dev', 'shell', '1', '--', ...volumes), /^PVC +NODE /m);
+  assert.match(await lab.kontiki('dev', 'shell', '2', '--', './kontiki', 'member', 'list'), 'peer-3');
 });
 
 test('a deleted service closes its ports, a new one opens them', async () => {
@@ -151,7 +151,10 @@ test('`dev up` does not take a configuration for a cluster that has another one'
   writeFileSync(file, 'agent: {podsMax: 20}');
   const { code, stderr } = await execute('./kontiki', ['dev', 'up', '--dir', lab.dir, '--config', file]);
   assert.is(code, 1);
-  assert.match(stderr, /other\.yaml is for a new cluster, and peer-1 has another configuration; change .*peer-1\/config\.yaml/);
+  assert.match(
+    stderr,
+    /other\.yaml applies only to a new cluster, and peer-1 has a different configuration; edit .*peer-1\/config\.yaml/,
+  );
 });
 
 test('after a restart of the computer `dev up` brings the cluster back with its data', async () => {
@@ -173,7 +176,7 @@ test('after a restart of the computer `dev up` brings the cluster back with its 
 
 test('whatever was interrupted, `dev up` gives a whole cluster', async () => {
   const other = new Lab();
-  const up = ['dev', 'up', '--no-ports', '--peers', '1', '--dir', other.dir];
+  const up = ['dev', 'up', '--no-ports', '--nodes', '1', '--dir', other.dir];
   const interrupted = async (words: string[], when: (state: LabState) => boolean) => {
     const child = spawn('./kontiki', words, { stdio: 'ignore' });
     const ended = once(child, 'exit');

@@ -19,7 +19,7 @@ const witness = 3;
 const memoryMbMax = 70;
 let near = async () => {};
 
-test.before(async () => void (await lab.kontiki('dev', 'up', '--no-ports', '--peers', '3', '--witness')));
+test.before(async () => void (await lab.kontiki('dev', 'up', '--no-ports', '--nodes', '3', '--witness')));
 
 test.after(async () => {
   await near();
@@ -55,7 +55,7 @@ test('it votes, and is no node; every machine shows it', async () => {
     'peer-1',
     'peer-2',
   ]);
-  const shown = await execute('./kontiki', ['members', '--config', configOf(witness)]);
+  const shown = await execute('./kontiki', ['member', 'list', '--config', configOf(witness)]);
   assert.match(shown.stdout, /peer-3 +witness +alive/);
   await lab.eventually('its version', async () => {
     const versions = new Set((await lab.members(1)).map(({ version }) => version));

@@ -154,14 +154,14 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     const lastRevision = Math.max(...there.map(({ metadata }) => Number(metadata.resourceVersion)));
     const had = new Set(there.map(({ metadata }) => metadata.name));
     assert.ok(had.size > 50, `${had.size} of ${load.acknowledged.length}; ${lastRefusal}`);
-    const early = await execute('./kontiki', ['recover', '--yes', '--config', survivor.configFile]);
-    assert.match(early.stderr, /already runs/);
+    const early = await execute('./kontiki', ['quorum', 'recover', '--yes', '--config', survivor.configFile]);
+    assert.match(early.stderr, /is already running/);
     await lab.dev('stop', '1');
-    const asked = await execute('./kontiki', ['recover', '--config', survivor.configFile]);
+    const asked = await execute('./kontiki', ['quorum', 'recover', '--config', survivor.configFile]);
     assert.match(asked.stderr, /nothing was changed/);
-    const told = await kontiki('recover', '--config', survivor.configFile, '--yes');
+    const told = await kontiki('quorum', 'recover', '--config', survivor.configFile, '--yes');
     assert.match(told, /Logs of 1 of the 3 voters are available/);
-    assert.match(told, /shut out .*peer-2 .*peer-3|shut out .*peer-3 .*peer-2/);
+    assert.match(told, /fenced .*peer-2 .*peer-3|fenced .*peer-3 .*peer-2/);
     await lab.startPeer('1');
     await readyNodes(['peer-1']);
     assert.equal(missing([...had], await configMapNames(1)), []);
@@ -180,10 +180,10 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     assert.not.ok((await configMapNames(1)).has('old-cluster'));
     for (const peer of [second, third]) {
       // It may have ended by itself meanwhile: members tell it that it was removed.
-      await lab.dev('kill', peer.name).catch((error: Error) => assert.match(error.message, 'does not run'));
+      await lab.dev('kill', peer.name).catch((error: Error) => assert.match(error.message, 'is not running'));
       assert.not.ok(isAlive(peer));
       const said = await kontiki('reset', '--yes', '--config', peer.configFile);
-      assert.is(/stay on its disk.*\n.*\npeer-2 +default\/data-db-0 +16Mi/.test(said), peer === second, said);
+      assert.is(/These volumes are kept.*\n.*\npeer-2 +default\/data-db-0 +16Mi/.test(said), peer === second, said);
     }
 
     await Promise.all([second, third].map((peer) => startJoining(peer, survivor)));
@@ -210,9 +210,9 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await lab.eventually('some writes', async () => (load.acknowledged.length > 50 ? true : undefined));
     const before = [...load.acknowledged];
     const file = join(backups, 'snapshot');
-    const saved = JSON.parse(await kontiki('snapshot', 'save', file, '--config', peer.configFile, '-o', 'json'));
+    const saved = JSON.parse(await kontiki('backup', 'create', file, '--config', peer.configFile, '-o', 'json'));
     await load.end();
-    const verified = JSON.parse(await kontiki('snapshot', 'verify', file, '-o', 'json'));
+    const verified = JSON.parse(await kontiki('backup', 'verify', file, '-o', 'json'));
     assert.equal(verified, saved);
     assert.ok(verified.objects.configmaps >= before.length);
     assert.equal([verified.objects['deployments.apps'], verified.objects.nodes], [1, 3]);
@@ -221,17 +221,20 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     const lastRevision = await revisionNow();
     const cut = join(backups, 'cut');
     writeFileSync(cut, readFileSync(file).subarray(0, -100));
-    const refused = await execute('./kontiki', ['snapshot', 'verify', cut]);
+    const refused = await execute('./kontiki', ['backup', 'verify', cut]);
     assert.is(refused.code, 1);
-    assert.match(refused.stderr, /cut off/);
+    assert.match(refused.stderr, /is truncated/);
 
     const [recoveryKey, encrypted] = [join(backups, 'recovery.key'), join(backups, 'encrypted')];
     await kontiki('backup', 'key', 'create', recoveryKey, '--config', peer.configFile);
-    assert.match(await kontiki('snapshot', 'save', encrypted, '--config', peer.configFile), /only the recovery key opens it/);
+    assert.match(
+      await kontiki('backup', 'create', encrypted, '--config', peer.configFile),
+      /reading it requires the recovery key/,
+    );
     const backup = { to: mkdtempSync(join(backups, 'place-')), onRootDisk: true };
     await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup } })]);
     const latest = await lab.eventually('a backup where the cluster says', () =>
-      kontiki('snapshot', 'save', '--config', another.configFile, '-o', 'json'),
+      kontiki('backup', 'create', '--config', another.configFile, '-o', 'json'),
     );
     await Promise.all([lab.dev('kill', peer.name), lab.dev('kill', another.name)]);
     for (const [machine, nodeName] of [
@@ -242,10 +245,10 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
       const config = readFileSync(machine.configFile, 'utf8');
       writeFileSync(machine.configFile, config.replace(`nodeName: ${machine.name}`, `nodeName: ${nodeName}`));
     }
-    assert.match(await kontiki('snapshot', 'list', '--config', another.configFile), JSON.parse(latest).name);
+    assert.match(await kontiki('backup', 'list', '--config', another.configFile), JSON.parse(latest).name);
     // The other machine was down all the time: to it, its own configuration says where the backups are.
     writeFileSync(other.configFile, stringify({ ...parse(readFileSync(other.configFile, 'utf8')), backup }));
-    const restore = (from: string) => ['snapshot', 'restore', from, '--config', other.configFile, '--yes'];
+    const restore = (from: string) => ['backup', 'restore', from, '--config', other.configFile, '--yes'];
     for (const [from, option] of [
       [file, /--cluster-key/],
       [encrypted, /--recovery-key/],

@@ -135,8 +135,8 @@ test('a snapshot is saved to a device or a pipe, checked on its way, and read fr
     );
     assert.equal(readdirSync(dataDir), []);
     const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;
-    const said = execFileSync(process.execPath, [main, 'snapshot', 'verify', '-'], { input: whole, encoding: 'utf8' });
-    assert.match(said, /^-: whole, every byte checked/);
+    const said = execFileSync(process.execPath, [main, 'backup', 'verify', '-'], { input: whole, encoding: 'utf8' });
+    assert.match(said, /^-: valid, checksum verified/);
   });
 });
 
@@ -148,18 +148,18 @@ test('commands take the recovery key from a file or the environment, and say fir
     writeFileSync(keyFile, `# created: some day\n${secret}\n`);
     const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;
     const verify = (words: string[], env = {}) =>
-      spawnSync(process.execPath, [main, 'snapshot', 'verify', file, ...words], {
+      spawnSync(process.execPath, [main, 'backup', 'verify', file, ...words], {
         encoding: 'utf8',
         input: '',
         env: { PATH: process.env.PATH, ...env },
       });
     assert.match(verify([]).stderr, /^kontiki: the backup is encrypted: .* --recovery-key, or set KONTIKI_RECOVERY_KEY\n$/);
     for (const found of [verify(['--recovery-key', keyFile]), verify([], { KONTIKI_RECOVERY_KEY: secret })])
-      assert.match(found.stdout, /snapshot: whole, every byte checked\n/);
+      assert.match(found.stdout, /snapshot: valid, checksum verified\n/);
     const other = await newRecoveryKey();
     assert.match(
       verify([], { KONTIKI_RECOVERY_KEY: other.secret }).stderr,
-      /^kontiki: this recovery key does not open the backup/,
+      /^kontiki: this recovery key cannot decrypt the backup/,
     );
   });
 });

@@ -87,7 +87,7 @@ async function killedAt(folder: string, target: string, step: Step, at: number, 
 
 /** A volume grows in use only where the kernel lets the agent do it. */
 function busy(error: unknown): false {
-  if (isAgentError(error, 'Volume') && /will grow when no pod uses it/.test(error.message)) return false;
+  if (isAgentError(error, 'Volume') && /will be expanded when no pod uses it/.test(error.message)) return false;
   throw error;
 }
 

@@ -136,7 +136,7 @@ test('what is written while a volume is copied arrives, and nobody mounts it hal
     .mount('db', root)
     .then(
       () => assert.unreachable('it must not be mounted where it was'),
-      (error) => assert.match(error.message, 'has no volume db'),
+      (error) => assert.match(error.message, "volume db not found on this node's disk"),
     );
   // As the leader does it.
   const now = volumeNamed('db') as PersistentVolume;
@@ -347,7 +347,7 @@ test('a copy of a volume in use is one of a single moment, and as large as it is
   for (const each of [folder, copy]) await removeTree(each, executor);
   await volume('orphan', { [copyOf]: 'nothing' });
   const { message } = (await until('refused', () => volumeNamed('orphan')?.status)) as { message?: string };
-  assert.is(message, 'the volume nothing, which it should copy, no longer exists');
+  assert.is(message, 'its clone source, volume nothing, no longer exists');
 });
 
 test.run();

@@ -112,7 +112,7 @@ test('it grows under a running pod and at rest', async () => {
   if (!(await readBoundingSet()).has('CAP_SYS_RESOURCE')) {
     // Only at rest, then: the next pod finds it larger.
     const told = () => lab.events.find(({ reason }) => reason === 'VolumeResizeFailed');
-    assert.match((await until('told of', told)).message, /^the volume will grow when no pod uses it: /);
+    assert.match((await until('told of', told)).message, /^the volume will be expanded when no pod uses it: /);
     await end('user');
     await run('user', 'growing');
   }
@@ -148,7 +148,7 @@ test('a disk that cannot hold it says so', async () => {
     const volume = await volumeNamed('vast');
     return volume.status?.phase === 'Failed' ? volume : undefined;
   });
-  assert.match(status?.message ?? '', /^the disk is too small for 8Ei: it has \S+ for volumes$/);
+  assert.match(status?.message ?? '', /^the disk is too small for 8Ei: its capacity for volumes is \S+$/);
   assert.equal(
     readdirSync(join(lab.dataDir, 'volumes')).filter((name) => name.startsWith('vast')),
     [],
@@ -173,7 +173,7 @@ test('an agent takes up what the one before has left half done, and never replac
     containers: [{ name: 'main', image }],
   });
   const event = await until('told of', () => lab.events.find(({ pod, reason }) => pod === 'widow' && reason === 'FailedMount'));
-  assert.match(event.message, "this machine's disk has no volume half");
+  assert.match(event.message, "volume half not found on this node's disk");
   assert.is(existsSync(fileOf('half')), false);
   await end('widow');
 });

@@ -143,7 +143,7 @@ test('what a volume must hold and does not is waited for; what is optional comes
     ],
     [
       { name: 'v', projected: { sources: [{ clusterTrustBundle: { signerName: 'a.b/c', path: 'ca.pem' } }] } },
-      'clustertrustbundle of signer "a.b/c" that its labelSelector selects not found',
+      'clustertrustbundle with signer "a.b/c" matching the labelSelector not found',
     ],
   ];
   const failures = sources.map(async ([volume, message], at) => assert.is(await failedMount(`lacks-${at}`, volume), message));
