@@ -58,7 +58,7 @@ test('a registry that dies during a roll-out stops no pod', async () => {
     await registry.stop();
     isRunning = false;
     await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === machines ? true : undefined));
-    await tellsOrigin('rolled-', /It came from peer-\d.*\. Whether there is a newer one is not known: .*ECONNREFUSED/);
+    await tellsOrigin('rolled-', /Pulled from peer-\d.*\. Could not check for a newer image: .*ECONNREFUSED/);
     await lab.ask((client) => client.delete(daemonSets, 'rolled', { namespace: 'default' }));
   } finally {
     if (isRunning) await registry.stop();
@@ -107,7 +107,7 @@ test('in a large cluster a worker takes from another one what no registry gives'
   }
   await create(lab, pod('far', second, `${sharedHost}/team/far:1`));
   await podsReady(lab, 'far');
-  await tellsOrigin('far', new RegExp(`It came from ${first}\\.`));
+  await tellsOrigin('far', new RegExp(`Pulled from ${first}\\.`));
   await endPods(lab, 'near', 'far');
 });
 

@@ -90,8 +90,8 @@ test('four machines have three voters and a worker, and every peer tells the sam
     });
     assert.equal(votersOf(same), votersOf(found));
   }
-  assert.match(await ok(2, 'members'), /^NAME +ROLE +VERDICT/);
-  const told = JSON.parse(await ok(2, 'members', '-o', 'json')) as MemberView[];
+  assert.match(await ok(2, 'member', 'list'), /^NAME +ROLE +HEALTH/);
+  const told = JSON.parse(await ok(2, 'member', 'list', '-o', 'json')) as MemberView[];
   assert.equal(votersOf(told), votersOf(found));
   const rows = JSON.parse(await lab.kontiki('dev', 'status', '-o', 'json')) as PeerRow[];
   assert.equal(
@@ -126,7 +126,7 @@ test('demote and promote move the vote, also that of the leader', async () => {
   const leader = leaderName(before) ?? '';
   const asked = numberOf(before.find(({ role }) => role === 'voter')?.name ?? '');
   await allAlive(asked);
-  assert.match(await ok(asked, 'member', 'demote', leader), /no longer votes/);
+  assert.match(await ok(asked, 'member', 'demote', leader), /is now a worker node/);
   const demoted = await membersWhen(`${leader} a worker`, (by) => by[leader]?.role === 'client', asked);
   assert.is(demoted.find(({ name }) => name === leader)?.wanted, 'client');
   assert.is(votersOf(demoted).length, 3, 'the worker took its place first');
@@ -134,7 +134,10 @@ test('demote and promote move the vote, also that of the leader', async () => {
   await lab.eventually('that it has dropped its log and its state', async () =>
     existsSync(`${data}/raft`) || existsSync(`${data}/store`) ? undefined : true,
   );
-  assert.match(await ok(asked, 'member', 'promote', leader), /votes; 4 voters survive no more failures than 3/);
+  assert.match(
+    await ok(asked, 'member', 'promote', leader),
+    /is now a control-plane node; 4 voters tolerate no more failures than 3/,
+  );
   const four = await members(asked);
   assert.is(votersOf(four).length, 4);
   assert.is(four.find(({ name }) => name === leader)?.wanted, 'voter');
@@ -168,7 +171,7 @@ test('a machine is removed: its Node goes, it ends and says why, and does not st
   assert.match(status.message, /kontiki reset --yes.*kontiki member add/);
   assert.match(await refusal(gone, 'up'), /was removed from its cluster.*kontiki reset --yes/);
 
-  assert.match(await ok(served, 'member', 'auto', promoted), /the leader decides again/);
+  assert.match(await ok(served, 'member', 'auto', promoted), /is assigned automatically again/);
   assert.is((await members(served)).find(({ name }) => name === promoted)?.wanted, 'auto');
 
   // After what it was told to do, it is a machine like any other.
@@ -184,9 +187,9 @@ test('tokens are listed and revoked, and a revoked one is worth nothing', async 
   const token = (await ok(2, 'token', 'create')).trim();
   const id = token.split('.')[2] ?? '';
   await lab.eventually('the token on another peer', async () => ((await ok(3, 'token', 'list')).includes(id) ? true : undefined));
-  assert.match(await ok(3, 'token', 'revoke', id), /is revoked/);
+  assert.match(await ok(3, 'token', 'revoke', id), `revoked ${id}`);
   assert.not.match(await ok(3, 'token', 'list'), new RegExp(id));
-  assert.match(await refusal(2, 'token', 'revoke', id), /there is no join token/);
+  assert.match(await refusal(2, 'token', 'revoke', id), `join token ${id} not found`);
 });
 
 test('machines whose data folders were wiped come back by themselves, a voter as well as a worker', async () => {
@@ -227,7 +230,7 @@ test('a machine that lost its data is refused under its name, until the old one 
     () => '',
     (error: Error) => error.message,
   );
-  assert.match(alone, /no cluster was created: .* until kontiki reset, and peer-\d answers/);
+  assert.match(alone, /refusing to bootstrap a cluster: until kontiki reset, .*, and peer-\d is still reachable/);
 
   const offer = JSON.parse(await ok(1, 'member', 'add', '-o', 'json'));
   const start = () => lab.startPeer(String(lost), offer);
@@ -235,7 +238,7 @@ test('a machine that lost its data is refused under its name, until the old one 
     () => '',
     (error: Error) => error.message,
   );
-  assert.match(refused, new RegExp(`machine named ${name} is already a member.*kontiki member remove ${name}, then join again`));
+  assert.match(refused, new RegExp(`node named ${name} is already a member.*kontiki member remove ${name}, then join again`));
   await ok(1, 'member', 'remove', name);
   await start();
   const joined = await membersWhen(`${name} with another identity`, (by) => (by[name]?.incarnation ?? 0) > 0);
@@ -292,12 +295,12 @@ test('what would stop every write is refused with its arithmetic, and what is le
   await ok(1, 'member', 'remove', `peer-${spare}`);
   const three = await membersWhen('the worker in its place', (by) => Object.values(by).filter(votes).length === 3);
   const [second, third] = [2, 3, 4].filter((peer) => peer !== spare) as [number, number];
-  const fragile = /leaves 2 voters of which 2 can be reached; a majority of 2 is needed.*add --force/;
+  const fragile = /leaves 2 voters, 2 of them reachable; quorum requires 2.*use --force/;
   await refusesFor(fragile, 1, 'member', 'remove', `peer-${third}`);
   assert.is(votersOf(three).length, 3);
   await lab.dev('kill', String(third));
   await membersWhen('its death', (by) => by[`peer-${third}`]?.verdict === 'dead');
-  const fatal = `removing peer-${second} leaves 2 voters of which 1 can be reached; a majority of 2 is needed: every write would stop`;
+  const fatal = `removing peer-${second} leaves 2 voters, 1 of them reachable; quorum requires 2, so all writes would stop`;
   await refusesFor(new RegExp(fatal), 1, 'member', 'remove', `peer-${second}`);
   assert.match(await ok(1, 'member', 'remove', `peer-${third}`), /no longer a member/);
   assert.equal(votersOf(await members(1)), ['peer-1', `peer-${second}`].sort());

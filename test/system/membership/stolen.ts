@@ -163,9 +163,9 @@ export function addStolenTests(test: Test, lab: Lab): void {
 
     try {
       const said = await ok(at, 'member', 'remove', name, '--stolen');
-      assert.match(said, /no longer a member.*\n.*the cluster has new keys/);
+      assert.match(said, /no longer a member.*\n.*the cluster's keys are rotated/);
       assert.match(said, /cluster\.key/);
-      assert.match(said, /what the thief could sign is refused now/);
+      assert.match(said, /tokens signed with the stolen keys are now rejected/);
       assert.is(await codeFor({ token: taken.token }, '/api', at), 401, 'the token of a service account');
       for (const certificate of [taken.forged, taken.own]) {
         const { cert, key } = certificate;
@@ -185,7 +185,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
         () => '',
         (error: Error) => error.message,
       );
-      assert.match(refused, /the join token is wrong/);
+      assert.match(refused, /the join token is invalid/);
     } finally {
       stop.abort();
       await Promise.all(people);
@@ -193,7 +193,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     assert.equal(failures, []);
     assert.ok(asked > 2);
     await lab.prints('begun\n', ['logs', 'caller'], { peer: at });
-    assert.match(await ok(at, 'status', '-o', 'text'), /pods? knows? only the former authority: .*default\/caller/);
+    assert.match(await ok(at, 'status', '-o', 'text'), /pods? trusts? only the old CA: .*default\/caller/);
 
     // Its owner has it back.
     await lab.startPeer(String(number), JSON.parse(await ok(at, 'member', 'add', '-o', 'json')));

@@ -173,7 +173,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       ['POST', '/why', { kind: 'Secret', name: 'any' }],
       ['POST', '/access/add', { name: 'thief', role: 'cluster-admin' }],
     ] as const) {
-      await refused(relay.call(method, path, body, signal), /does not answer/);
+      await refused(relay.call(method, path, body, signal), /does not serve/);
     }
     const other = (await members(worker)).find(({ name, role }) => name !== `peer-${worker}` && votes({ role } as MemberView))!;
     const record = {
@@ -183,14 +183,17 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       apiAddress: '127.0.0.1',
       apiPort: 1,
     };
-    await refused(relay.call('POST', '/snapshot', undefined, signal), /may only speak for itself/);
+    await refused(relay.call('POST', '/snapshot', undefined, signal), /may only make requests about itself/);
     await refused(relay.call('POST', '/snapshot', { encrypted: true }, signal), /no recovery key/);
-    await refused(relay.putRecord(record, signal), /may only speak for itself/);
-    await refused(relay.setLogPlace(id, 'none', 'held', signal), /may only speak for itself/);
-    await refused(relay.answer(id, other.id, Buffer.from('{"type":"cluster-key"}'), signal), /may only speak for itself/);
+    await refused(relay.putRecord(record, signal), /may only make requests about itself/);
+    await refused(relay.setLogPlace(id, 'none', 'held', signal), /may only make requests about itself/);
+    await refused(
+      relay.answer(id, other.id, Buffer.from('{"type":"cluster-key"}'), signal),
+      /may only make requests about itself/,
+    );
     await refused(
       relay.call('POST', '/cluster/certificate', await asked([other.addresses[0]!.split('/')[2]!]), signal),
-      /not its own address/,
+      /the address does not belong to that node/,
     );
 
     const user = Buffer.from('{"name":"admin","groups":["system:masters"]}').toString('base64url');
@@ -207,7 +210,10 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       await new Promise((resolve) => stream.once('close', resolve));
       assert.is(got, '', `the ${service} of another machine`);
     }
-    await refused(callDaemon(controlSocket, 'POST', '/tokens', { ttlMs: 60_000 }), /is a worker, which may not do this/);
+    await refused(
+      callDaemon(controlSocket, 'POST', '/tokens', { ttlMs: 60_000 }),
+      /is a worker node and may not make this request/,
+    );
   });
 
   /** Clients that make one object after the other through the worker, with names that the server makes, until they are told to end. */

@@ -57,10 +57,10 @@ test('what is new or grows is refused, deleting and reporting work, and all work
   assert.is(refused.code, 1);
   assert.match(
     refused.stderr,
-    'too little room on the disk of peer-1: nothing new is stored until there is room; deleting works',
+    'not enough free space on the disk of peer-1: new data is rejected until disk space is freed; deletes still work',
   );
   const large = JSON.stringify({ data: { large: 'x'.repeat(20_000) } });
-  assert.match((await lab.kubectl(['patch', 'configmap', 'small', '-p', large])).stderr, 'too little room');
+  assert.match((await lab.kubectl(['patch', 'configmap', 'small', '-p', large])).stderr, 'not enough free space');
   await lab.ok(['patch', 'configmap', 'small', '-p', '{"data":{"a":"c"}}']);
   await lab.ok(['delete', 'configmap', 'doomed']);
   assert.match(await lab.ok(['get', '--raw', '/metrics']), /^kontiki_disk_low 1$/m);

@@ -70,7 +70,7 @@ export async function rollOver(release: string): Promise<Rolled> {
         return now.length === 1 && !existsSync(join(now[0]!.dataDir, 'cluster.key')) ? true : undefined;
       });
       const status = await run('./kontiki', 'upgrade', 'status', '--config', lab.state.peers[0]?.configFile ?? '');
-      assert.match(status, /all machines run the same version/);
+      assert.match(status, /all nodes run the same version/);
       postponed = writers.postponed;
       for (const peer of [...voters, ...workers]) await replace(peer, './kontiki', old);
     } finally {
