@@ -1,10 +1,10 @@
-# What nearly everybody sets; everything else is in reference.yaml. Save as /etc/kontiki/config.yaml, which kontiki up and all other commands read.
+# The most common settings; see reference.yaml for all others. Save as /etc/kontiki/config.yaml, which kontiki up and all other commands read.
 
-# Name of this machine in the cluster. Default: the host name.
-#nodeName: machine-1
+# Name of this node. Default: the hostname.
+#nodeName: node-1
 
-# Address by which the other machines reach this one. Default: the first address that is not loopback.
+# IP address at which other nodes reach this node. Default: the first non-loopback address.
 #nodeIp: 10.0.0.1
 
-# Everything this machine keeps. Choose the largest disk: images and volumes are in it.
+# Data directory. Choose the largest disk: it holds images and volumes.
 #dataDir: /var/lib/kontiki

@@ -58,7 +58,7 @@ export class ClientPassage {
       for (const client of this.#clients) if (isOver(client)) client.destroy();
       await delay(systemClock, lookMs);
     }
-    this.#closing.abort(new Error('the daemon stops'));
+    this.#closing.abort(new Error('the daemon is stopping'));
     await closed;
   }
 
@@ -70,9 +70,9 @@ export class ClientPassage {
     client.once('close', () => {
       this.#clients.delete(client);
       this.#silent.delete(client);
-      gone.abort(new Error('the client has gone'));
+      gone.abort(new Error('the client disconnected'));
     });
-    client.on('error', (error) => this.#logger.debug({ error: errorMessage(error) }, 'the connection of a client broke'));
+    client.on('error', (error) => this.#logger.debug({ error: errorMessage(error) }, 'client connection failed'));
     try {
       if (this.#clients.size > clientsMax) throw new Error(`more than ${clientsMax} clients are connected`);
       const address = client.remoteAddress ?? '';
@@ -81,9 +81,9 @@ export class ClientPassage {
       this.#silent.set(client, systemClock.monotonicMs());
       client.on('data', () => this.#silent.set(client, Number.POSITIVE_INFINITY));
       other.on('data', () => this.#silent.set(client, systemClock.monotonicMs()));
-      join(client, other, (error) => this.#logger.debug({ error: errorMessage(error) }, 'the connection of a client was cut'));
+      join(client, other, (error) => this.#logger.debug({ error: errorMessage(error) }, 'client connection closed unexpectedly'));
     } catch (error) {
-      if (!gone.signal.aborted) this.#logger.warn({ error: errorMessage(error) }, 'a client of the API could not be passed on');
+      if (!gone.signal.aborted) this.#logger.warn({ error: errorMessage(error) }, 'failed to proxy an API client connection');
       client.destroy();
     }
   }

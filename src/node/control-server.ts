@@ -14,7 +14,7 @@ const bodyBytesMax = 64 * 1024;
 /** The calls with more: parts of files. */
 const largeBodies: Record<string, number> = { 'POST /upgrade/part': 2 * 1024 * 1024 };
 /** Workers answer less than machines that hold the state. */
-const elsewhere = 'run the command on a machine that votes (kontiki members), or upgrade this one';
+const elsewhere = 'run the command on a control-plane node (see kontiki member list), or upgrade this node';
 
 /**
  * Handlers by `METHOD /path`. `body` is parsed JSON or undefined; `signal` aborts when the caller has gone. The answer is sent as
@@ -64,17 +64,17 @@ export class ControlServer {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const name = `${request.method} ${request.url}`;
     const gone = new AbortController();
-    response.once('close', () => gone.abort(new Error('the caller has gone')));
+    response.once('close', () => gone.abort(new Error('the caller disconnected')));
     try {
       const routes = this.#routesOf.get(request.socket) ?? this.#routes;
       const route = Object.hasOwn(routes, name) ? routes[name] : undefined;
-      if (!route) return send(response, 404, { error: `the daemon here does not answer ${name}: ${elsewhere}` });
+      if (!route) return send(response, 404, { error: `the daemon on this node does not serve ${name}: ${elsewhere}` });
       const answer = await route(await readBody(request, largeBodies[name] ?? bodyBytesMax), gone.signal);
       if (isByteStream(answer)) await sendBytes(response, answer);
       else send(response, 200, answer ?? {});
     } catch (error) {
-      if (gone.signal.aborted) this.#logger.debug({ error, name }, 'the client of a control call has disconnected');
-      else this.#logger.warn({ error, name }, 'a control call failed');
+      if (gone.signal.aborted) this.#logger.debug({ error, name }, 'control API client disconnected');
+      else this.#logger.warn({ error, name }, 'control API request failed');
       if (response.headersSent) response.destroy();
       else
         send(response, 500, {
@@ -90,7 +90,7 @@ async function readBody(request: IncomingMessage, bytesMax: number): Promise<unk
   let bytes = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the body is above ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw new Error(`the request body exceeds ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   const text = Buffer.concat(chunks).toString();

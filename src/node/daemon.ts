@@ -168,12 +168,12 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
       onRemoved: async () => {
         // The daemon stops already. Its next start finds out again.
         if (signal.aborted) return;
-        stopping.abort(new NodeError('Removed', 'the cluster has removed this machine'));
+        stopping.abort(new NodeError('Removed', 'this node was removed from the cluster'));
         departure = depart({ ...context, stop: () => started.disposeAsync() }).then(onRemoved);
         await departure;
       },
       onDismissed: (index) => {
-        stopping.abort(new NodeError('BecomesWorker', 'this machine should no longer hold the log'));
+        stopping.abort(new NodeError('BecomesWorker', 'this node is being demoted to a worker node'));
         onDismissed(index);
       },
     });
@@ -187,7 +187,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
     const diskWatch = watchDiskSpace(disk, { peer, clock: aligned, logger });
     started.defer(() => diskWatch.stop());
     diskWatch.start();
-    const onError = (error: unknown) => logger.warn({ error }, 'the growth of the heap could not be limited');
+    const onError = (error: unknown) => logger.warn({ error }, 'failed to limit heap growth');
     const heapGrowth = new RepeatingTask({ clock: aligned, intervalMs: heapLookMs, run: heapGrowthKeeper(), onError });
     started.defer(() => heapGrowth.stop());
     heapGrowth.start();
@@ -434,11 +434,11 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
 
     // Otherwise the leader does it, half a minute after the last stop.
     returnToService(api.client(), config.nodeIp, config.api.port, signal).catch((error: unknown) => {
-      logger.debug({ error }, 'the service of the API could not be told that it answers here');
+      logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');
     });
     refreshMember(cluster, self, clock, signal).catch((error: unknown) => {
       if (!signal.aborted)
-        logger.warn({ error }, 'this machine could not refresh its own record; the others use the addresses that they know');
+        logger.warn({ error }, "failed to update this node's member record; other nodes keep using its known addresses");
     });
     logger.info({ peer: identity.id, api: config.api.port }, 'the daemon is ready');
     return {
@@ -455,7 +455,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
             const left = await leaveService(api.client(), config.nodeIp, farewell);
             if (left !== undefined) await clientsLeft(paths, left);
           } catch (error) {
-            logger.warn({ error }, 'the others could not be told that this daemon stops');
+            logger.warn({ error }, 'failed to notify other nodes of the shutdown');
           }
         }
         await state.handOver();
@@ -465,7 +465,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
   } catch (error) {
     // When the cluster has removed this machine, onRemoved ends the process.
     await departure;
-    await started.disposeAsync().catch((cause: unknown) => logger.warn({ error: cause }, 'a part did not stop cleanly'));
+    await started.disposeAsync().catch((cause: unknown) => logger.warn({ error: cause }, 'a component did not stop cleanly'));
     throw error;
   }
 }

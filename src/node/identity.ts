@@ -42,8 +42,8 @@ export interface Identity {
 }
 
 export const removedMessage = (nodeName: string) =>
-  `${nodeName} was removed from its cluster and takes no further part; to let this machine join again, run: kontiki reset --yes, ` +
-  'then on a member: kontiki member add, and here the command that it prints';
+  `${nodeName} was removed from its cluster; to rejoin, run: kontiki reset --yes, ` +
+  'then run kontiki member add on a cluster member, and run the printed command on this host';
 
 /**
  * Reads or creates the identity, and counts this start. Throws NodeError 'InvalidConfig' when the node name was changed, and
@@ -66,7 +66,7 @@ export async function openIdentity(dataDir: string, paths: NodePaths, nodeName: 
     if (identity.nodeName !== nodeName) {
       throw new NodeError(
         'InvalidConfig',
-        `${dataDir} belongs to node ${identity.nodeName}, but nodeName is ${nodeName}: set nodeName: ${identity.nodeName}, or another dataDir`,
+        `${dataDir} belongs to node ${identity.nodeName}, but nodeName is ${nodeName}: set nodeName: ${identity.nodeName}, or use another dataDir`,
       );
     }
   }

@@ -42,7 +42,10 @@ export function demandUnlocked(paths: NodePaths): void {
   const pid = Number(readIfExists(paths.lock) ?? 0);
   const command = pid > 0 && pid !== process.pid ? commandOf(pid, paths.run) : undefined;
   if (command) {
-    throw new NodeError('AlreadyRunning', `kontiki ${command} already runs here (process ${pid}); stop it first: kill ${pid}`);
+    throw new NodeError(
+      'AlreadyRunning',
+      `kontiki ${command} is already running on this host (PID ${pid}); stop it first: kill ${pid}`,
+    );
   }
 }
 
@@ -58,8 +61,9 @@ export function releaseLock(paths: NodePaths): void {
 export function lockOpen(folder: number): void {
   const { status, stderr, error } = spawnSync('flock', ['--nonblock', '3'], { stdio: ['ignore', 'ignore', 'pipe', folder] });
   if (error) throw error;
-  if (status === 1) throw new NodeError('AlreadyRunning', 'another kontiki is starting here: try again in a moment');
-  if (status !== 0) throw new NodeError('InvalidConfig', `the data folder cannot be locked: ${stderr}`);
+  if (status === 1)
+    throw new NodeError('AlreadyRunning', 'another kontiki process is starting on this host: try again in a moment');
+  if (status !== 0) throw new NodeError('InvalidConfig', `failed to lock the data directory: ${stderr}`);
 }
 
 /**

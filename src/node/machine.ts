@@ -45,7 +45,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   } catch (error) {
     if (errorCode(error) !== 'ENOSPC') throw error;
     const { dataDir } = options.config;
-    const cure = 'delete or move something that is not in this folder, then start the daemon again';
+    const cure = 'free up space outside this directory, then start the daemon again';
     throw new NodeError('DiskFull', `the disk of ${dataDir} is full: ${cure}`, { dataDir }, error);
   }
   return machine;
@@ -80,11 +80,11 @@ class Machine implements Daemon {
     try {
       const foreign = makePrivate(dataDir);
       if (foreign.length > 0) {
-        const advice = 'give Kontiki a folder of its own, so that other users of the machine cannot enter it';
-        this.#logger.warn({ dataDir, foreign: foreign.slice(0, 5) }, `dataDir holds files of others: ${advice}`);
+        const advice = 'use a dedicated directory, so that Kontiki can deny other users of the host access to it';
+        this.#logger.warn({ dataDir, foreign: foreign.slice(0, 5) }, `dataDir contains unrelated files: ${advice}`);
       }
     } catch (error) {
-      throw new NodeError('InvalidConfig', `dataDir ${dataDir} cannot be used: ${errorMessage(error)}`, { dataDir }, error);
+      throw new NodeError('InvalidConfig', `cannot use dataDir ${dataDir}: ${errorMessage(error)}`, { dataDir }, error);
     }
     // This comes first: on a full disk nothing can be written before the reserve is released.
     this.#disk = new DiskSpace(dataDir, this.#logger.child({ part: 'disk' }));
@@ -115,7 +115,7 @@ class Machine implements Daemon {
   #watchAddress(): void {
     const { config } = this.#options;
     const onMoved = (address: string) =>
-      this.#change(`has the address ${address} now, instead of ${config.nodeIp}`, async () => {
+      this.#change(`IP address change from ${config.nodeIp} to ${address}`, async () => {
         await this.#daemon?.stop(false);
         this.#daemon = undefined;
         setNodeIp(config, address);
@@ -127,7 +127,7 @@ class Machine implements Daemon {
   }
 
   #returnBy(note: MembershipNote | undefined): void {
-    this.#logger.warn({}, 'the data of this machine are lost: it rejoins its cluster with an empty log');
+    this.#logger.warn({}, "this node's data is lost: rejoining the cluster with an empty Raft log");
     returnBy(note, this.#options.config.dataDir);
   }
 
@@ -164,7 +164,7 @@ class Machine implements Daemon {
 
   async #begin(): Promise<void> {
     if (readIdentity(this.#paths)?.client) return this.#beginWorker();
-    assert(this.#disk, 'the disk space is checked first');
+    assert(this.#disk, 'disk space must be checked first');
     let dismissedAt: number | undefined;
     try {
       this.#daemon = await startControlPlane({
@@ -173,7 +173,7 @@ class Machine implements Daemon {
         ending: this.#ending.signal,
         onDismissed: (index) => {
           dismissedAt = index;
-          if (this.#daemon) this.#change('becomes a worker', () => this.#dismiss(index));
+          if (this.#daemon) this.#change('role change to worker', () => this.#dismiss(index));
         },
       });
     } catch (error) {
@@ -191,7 +191,7 @@ class Machine implements Daemon {
     this.#daemon = await startWorker({
       ...this.#options,
       identity,
-      onCalled: () => this.#change('becomes a control-plane member', () => this.#answerCall(identity)),
+      onCalled: () => this.#change('role change to control plane', () => this.#answerCall(identity)),
     });
   }
 
@@ -199,15 +199,15 @@ class Machine implements Daemon {
     this.#work = this.#work
       .then(async () => {
         if (this.#stopped) return;
-        this.#logger.info({}, `this machine ${what}`);
+        this.#logger.info({}, `restarting for ${what}`);
         await change();
       })
       .catch((error: unknown) => {
         if (this.#ending.signal.aborted) {
-          this.#logger.info({ error }, `this machine stops before it ${what}`);
+          this.#logger.info({ error }, `stopping before the ${what} completed`);
           return;
         }
-        this.#logger.error({ error }, `this machine could not restart: it ${what}`);
+        this.#logger.error({ error }, `${what} failed`);
         this.#options.onFatal(errorMessage(error));
       });
   }
@@ -228,7 +228,7 @@ class Machine implements Daemon {
     try {
       await announceDemotion(this.#paths, systemClock, announce);
     } catch (error) {
-      this.#logger.warn({ error }, 'the others could not be told of the restart');
+      this.#logger.warn({ error }, 'failed to notify other nodes of the restart');
     }
     await this.#daemon?.stop(false);
     this.#daemon = undefined;
@@ -248,7 +248,7 @@ class Machine implements Daemon {
 
   #identity(): Identity {
     const identity = readIdentity(this.#paths);
-    assert(identity, 'a member has an identity');
+    assert(identity, 'a member must have an identity');
     return identity;
   }
 

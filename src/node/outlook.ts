@@ -60,7 +60,7 @@ function manifestsAsked(asked: unknown): { namespace: string; manifests: readonl
     typeof one.object?.kind === 'string' &&
     !!one.object.metadata;
   if (typeof namespace !== 'string' || !Array.isArray(manifests) || !manifests.every(isManifest)) {
-    throw badRequest('the body must have manifests, each with object, file and line');
+    throw badRequest('the request body must contain manifests, each with object, file and line');
   }
   return { namespace, manifests };
 }

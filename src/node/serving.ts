@@ -131,7 +131,7 @@ export async function openApi(context: {
   try {
     await keepKubeconfig(config, authority, paths, clock, issuer, AbortSignal.timeout(kubeconfigMsMax));
   } catch (error) {
-    logger.warn({ error }, "the administrator's kubeconfig on this machine is made later: other machines do not answer yet");
+    logger.warn({ error }, 'postponed writing the admin kubeconfig: other nodes are not reachable yet');
   }
 }
 
@@ -183,9 +183,9 @@ export function certificateRenewal(context: {
       issuedMs = clock.wallMs();
       signer = mark;
       named = address;
-      logger.info({}, 'the certificates of the API were renewed');
+      logger.info({}, 'renewed the API server certificates');
     },
-    onError: (error) => logger.warn({ error }, 'the certificates of the API could not be renewed yet'),
+    onError: (error) => logger.warn({ error }, 'failed to renew the API server certificates; retrying'),
   });
 }
 

@@ -26,11 +26,11 @@ export async function checkStart(config: NodeConfig, identity: Identity | undefi
   // One from the configuration was checked with it, and a member has its name for ever.
   if (!identity?.member && !new RegExp(schema.properties.nodeName.pattern).test(nodeName)) {
     problems.push(
-      `the host name ${nodeName} cannot name a machine of a cluster: set nodeName to lower-case letters, digits, - and .`,
+      `the hostname ${nodeName} is not a valid node name: set nodeName, using only lowercase letters, digits, - and .`,
     );
   }
   if (unreachable.check(nodeIp, typeOf(nodeIp)) && !isKnownAs(config, identity)) {
-    problems.push(`nodeIp ${nodeIp} is not an address at which others can reach this machine; ${present()}`);
+    problems.push(`nodeIp ${nodeIp} is not reachable from other nodes; ${present()}`);
   } else {
     problems.push(...(await listenProblems('nodeIp', nodeIp, 'peer.port', peer.port)));
   }
@@ -50,11 +50,11 @@ export function rangeProblems({ podCidr, serviceCidr }: Ranges, nodeIp: string, 
   for (const [key, ranges] of Object.entries({ podCidr: pods, serviceCidr: services })) {
     for (const range of ranges) {
       if (isWithin(range, nodeIp)) {
-        problems.push(`cluster.${key} ${range} holds this machine's nodeIp ${nodeIp}`);
+        problems.push(`cluster.${key} ${range} contains this node's nodeIp ${nodeIp}`);
         continue;
       }
       const network = networks.find((each) => overlap(range, each.range));
-      if (network) problems.push(`cluster.${key} ${range} overlaps this machine's network ${network.range} (${network.device})`);
+      if (network) problems.push(`cluster.${key} ${range} overlaps this host's subnet ${network.range} (${network.device})`);
     }
   }
   return problems;
@@ -70,7 +70,9 @@ function isKnownAs({ dataDir, nodeIp }: NodeConfig, identity: Identity | undefin
 
 const present = () => {
   const addresses = ownAddresses();
-  return addresses.length > 0 ? `it has ${addresses.join(', ')}` : 'it has only loopback: set up its network first';
+  return addresses.length > 0
+    ? `this host has ${addresses.join(', ')}`
+    : 'this host has only a loopback address: configure its network first';
 };
 
 /** Tries to listen, because only the kernel knows whether that is possible. */
@@ -79,9 +81,9 @@ function listenProblems(hostKey: string, host: string, portKey: string, port: nu
     const server = createServer();
     server.once('error', (error) => {
       const code = errorCode(error);
-      if (code === 'EADDRNOTAVAIL') resolve([`${hostKey} ${host} is not an address of this machine; ${present()}`]);
-      else if (code === 'EADDRINUSE') resolve([`${portKey} ${port} is in use by another program; to find it: ss -ltnp`]);
-      else resolve([`${portKey} ${port} cannot be listened on at ${host}: ${errorMessage(error)}`]);
+      if (code === 'EADDRNOTAVAIL') resolve([`${hostKey} ${host} is not a local IP address; ${present()}`]);
+      else if (code === 'EADDRINUSE') resolve([`${portKey} ${port} is in use by another process; find it with: ss -ltnp`]);
+      else resolve([`cannot listen on ${portKey} ${port} at ${host}: ${errorMessage(error)}`]);
     });
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve([])));
   });

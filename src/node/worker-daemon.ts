@@ -82,7 +82,7 @@ export async function startWorker({
   const known = new KnownMembers(paths.members);
   noteMembership(config, identity, known.list, logger);
 
-  const unused = () => Promise.reject(new NodeError('NoVoter', 'a worker takes no part in consensus'));
+  const unused = () => Promise.reject(new NodeError('NoVoter', 'a worker node does not participate in Raft'));
   const peer = new PeerThread(
     {
       ...commonPeerOptions(config, identity, paths, Number(readIfExists(paths.awayFile) ?? 0)),
@@ -94,7 +94,7 @@ export async function startWorker({
       onEntries: unused,
       beforeRestore: unused,
       onRestored: () => undefined,
-      distrusted: () => 'it holds none',
+      distrusted: () => 'a worker node stores no state',
       onChanged: () => undefined,
       onStateJudged: () => undefined,
       onHealth: () => undefined,
@@ -145,7 +145,7 @@ export async function startWorker({
     async onRemoved() {
       // The daemon stops already. Its next start finds out again.
       if (signal.aborted) return;
-      stopping.abort(new NodeError('Removed', 'the cluster has removed this machine'));
+      stopping.abort(new NodeError('Removed', 'this node was removed from the cluster'));
       onRemoved(await depart({ config, paths, identity, stop: () => started.disposeAsync(), clock, logger }));
     },
   });
@@ -158,7 +158,7 @@ export async function startWorker({
     const taken = log === 'held' || (log === 'called' && (await cluster.setLogPlace(id, 'called', 'held', signal)));
     if (!taken || called) return;
     called = true;
-    logger.info({ code: 'Promoted' }, 'this machine becomes a control-plane member');
+    logger.info({ code: 'Promoted' }, 'this node is being promoted to a control-plane node');
     onCalled();
   };
   const second = secondNodeIp(config.nodeIp);
@@ -235,22 +235,22 @@ export async function startWorker({
   const passage = new ClientPassage(cluster, logger.child({ part: 'clients' }));
   started.defer(() => passage.close());
   const serving = serve().catch((error: unknown) => {
-    if (!signal.aborted) onFatal(`the API cannot be served: ${errorMessage(error)}`);
+    if (!signal.aborted) onFatal(`failed to serve the API: ${errorMessage(error)}`);
   });
   started.defer(() => serving);
   started.defer(() => upgrade.stop());
   upgrade.start();
-  logger.info({ peer: id, api: config.api.port }, 'the daemon is ready, as a worker');
+  logger.info({ peer: id, api: config.api.port }, 'the daemon is ready, as a worker node');
 
   async function serve(): Promise<void> {
     // First of all: it says that this machine needs no key of the cluster.
-    await repeated('updating the record of this machine', () => cluster.putRecord(self, signal));
-    settings = (await repeated('reading the settings of the cluster', () => cluster.facts(signal))).settings;
+    await repeated("updating this node's member record", () => cluster.putRecord(self, signal));
+    settings = (await repeated('reading the cluster settings', () => cluster.facts(signal))).settings;
     certificate.start();
     await passage.listen({ host: config.api.address, port: config.api.port, names: servedNames(config, settings) });
     // Machines of earlier releases do not know this call.
     await cluster.serves(config.nodeName, signal).catch((error: unknown) => {
-      logger.debug({ error }, 'the service of the API could not be told that it answers here');
+      logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');
     });
   }
 
@@ -261,7 +261,7 @@ export async function startWorker({
         return await attempt();
       } catch (error) {
         signal.throwIfAborted();
-        logger.warn({ what, error: errorMessage(error) }, 'no control-plane machine can be reached yet');
+        logger.warn({ what, error: errorMessage(error) }, 'no control-plane node is reachable yet');
       }
       await delay(clock, retryMs, signal);
     }
@@ -278,7 +278,7 @@ export async function startWorker({
           const left = await leaveOpenly(paths.awayFile, clock, announce);
           if (left !== undefined) await clientsLeft(paths, left);
         } catch (error) {
-          logger.warn({ error }, 'the others could not be told that this daemon stops');
+          logger.warn({ error }, 'failed to notify other nodes of the shutdown');
         }
       }
       await started.disposeAsync();

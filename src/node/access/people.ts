@@ -61,7 +61,8 @@ export class People {
     const { name, role, namespace, groups = [], forMs = lifeMsMax, server } = request;
     checkName('name', name);
     for (const group of groups) checkName('group', group);
-    if (role === undefined && groups.length === 0) throw refusal('a role or a group is missing, so they could do nothing');
+    if (role === undefined && groups.length === 0)
+      throw refusal('a role or a group is required: without one the user has no permissions');
     checkLife(forMs);
     const url = urlOf(server);
     if (role !== undefined) await this.#roles.give(name, role, namespace, signal);
@@ -79,7 +80,7 @@ export class People {
     await this.#certificates.catchUp(signal);
     const former = this.#certificates.list().filter((one) => one.name === name && one.revokedMs === undefined);
     const last = former.sort((a, b) => b.untilMs - a.untilMs)[0];
-    if (!last) throw refusal(`${name} has no certificate; to give them one: kontiki access add ${name}`);
+    if (!last) throw refusal(`${name} has no certificate; issue one with: kontiki access add ${name}`);
     const { groups, namespace } = last;
     return this.#issuer.issue({ name, groups, days: forMs / day, server: url, namespace }, 'access', signal);
   }
@@ -94,13 +95,13 @@ export class People {
     await certificates.catchUp(signal);
     const [one, ...others] = meantBy(who, certificates.list());
     if (one && one.name !== who) {
-      if (others.length > 0) throw refusal(`several certificates begin with ${who}: name more of it`);
+      if (others.length > 0) throw refusal(`several certificate IDs start with ${who}: give a longer prefix`);
       const count = await certificates.revoke([one.id], signal);
       const hasOthers = certificates.live().some(({ name }) => name === one.name);
       return { certificates: count, bindings: hasOthers ? 0 : await this.#roles.takeBack(one.name, signal) };
     }
     if (who === '' || who.startsWith('system:node:')) {
-      throw refusal(`${who || 'nobody'} is no person; to remove a machine: kontiki member remove`);
+      throw refusal(`${who || '""'} is not a user; to remove a node: kontiki member remove`);
     }
     const count = await certificates.revokeName(who, signal);
     return { certificates: count, bindings: await this.#roles.takeBack(who, signal) };
@@ -113,22 +114,24 @@ function stateOf({ revokedMs, untilMs }: KnownCertificate, nowMs: number): Acces
 }
 
 function checkName(what: 'name' | 'group', name: string): void {
-  if (name.startsWith('system:')) throw refusal(`${name} belongs to the system: choose another ${what}`);
-  if (name === administrator.name) throw refusal(`${name} is the user of: kontiki kubeconfig; choose another name`);
+  if (name.startsWith('system:')) throw refusal(`${name} is reserved for the system: choose another ${what}`);
+  if (name === administrator.name) throw refusal(`${name} is reserved for kontiki kubeconfig: choose another name`);
   if (!nameForm.test(name)) {
-    throw refusal(`${JSON.stringify(name)} is no ${what}: up to 64 letters, digits and . _ @ + -, the first a letter or digit`);
+    throw refusal(
+      `${JSON.stringify(name)} is not a valid ${what}: use up to 64 letters, digits and . _ @ + -, starting with a letter or digit`,
+    );
   }
 }
 
 function checkLife(ms: number): void {
-  if (!(ms >= lifeMsMin && ms <= lifeMsMax)) throw refusal('a certificate is good for a minute to 365 days');
+  if (!(ms >= lifeMsMin && ms <= lifeMsMax)) throw refusal('a certificate must be valid for between 1 minute and 365 days');
 }
 
 /** The server's URL without a slash at the end. */
 function urlOf(server: string): string {
   const url = URL.parse(server);
   if (url?.protocol !== 'https:' || url.username || url.search || url.hash) {
-    throw refusal(`${JSON.stringify(server)} is no URL of the API, such as https://10.0.0.1:6443`);
+    throw refusal(`${JSON.stringify(server)} is not a valid API server URL, such as https://10.0.0.1:6443`);
   }
   return url.href.replace(/\/$/, '');
 }

@@ -75,7 +75,7 @@ export class GivenRoles {
     const names = [...own, ...items].map(({ metadata }) => metadata.name).filter((each) => !each.startsWith('system:'));
     const shown = names.slice(0, rolesShownMax).join(', ');
     const more = names.length > rolesShownMax ? ' and others: kubectl get clusterroles' : '';
-    throw refusal(`there is no role ${role}${namespace === undefined ? '' : ` in ${namespace}`}; there are ${shown}${more}`);
+    throw refusal(`role ${role}${namespace === undefined ? '' : ` in ${namespace}`} not found; available roles: ${shown}${more}`);
   }
 }
 

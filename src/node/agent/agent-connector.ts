@@ -38,7 +38,7 @@ function open(path: string, nodeName: string, signal: AbortSignal): Promise<Dupl
     signal.throwIfAborted();
     const socket = connect({ path, allowHalfOpen: true, signal });
     const onError = (error: unknown) =>
-      reject(serviceUnavailable(`the agent of node ${nodeName} cannot be reached: ${errorMessage(error)}`));
+      reject(serviceUnavailable(`the agent on node ${nodeName} is unreachable: ${errorMessage(error)}`));
     socket.once('error', onError);
     socket.once('connect', () => {
       socket.off('error', onError);

@@ -180,7 +180,7 @@ export class AgentProcess {
         const fields = { pid: child.pid, state: describeProcess(child.pid) };
         logger.error(
           fields,
-          `the agent has not answered for ${watch.silentMs / 1000} s and is killed; the next lines may show where it hung`,
+          `killing the agent: unresponsive for ${watch.silentMs / 1000} s; the next lines may show where it hung`,
         );
         child.kill('SIGINT');
         const timer = clock.setTimer(lastWordsMs, () => child.kill('SIGKILL'));

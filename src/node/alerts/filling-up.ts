@@ -29,4 +29,4 @@ export async function fillingUp(client: Client, clock: Clock): Promise<Filling[]
 }
 
 export const fillingText = ({ what, name, inMs }: Filling) =>
-  what === 'disk' ? `the disk of ${name} ${fullText(inMs)}` : `claim ${name}: the volume ${fullText(inMs)}`;
+  what === 'disk' ? `the disk of ${name} ${fullText(inMs)}` : `PVC ${name}: the volume ${fullText(inMs)}`;

@@ -45,7 +45,7 @@ export class AlertKeeper {
       clock,
       intervalMs: everyMs,
       run: (signal) => this.#round(signal),
-      onError: (error) => logger.debug({ error }, 'alerts cannot be looked after now'),
+      onError: (error) => logger.debug({ error }, 'failed to evaluate alerts'),
     });
   }
 
@@ -95,7 +95,7 @@ export class AlertKeeper {
     } catch (error) {
       if (signal.aborted) return;
       const problem = errorMessage(error);
-      if (this.#problems.get(name) !== problem) logger.warn({ problem }, 'alerts cannot be sent; it will be tried again');
+      if (this.#problems.get(name) !== problem) logger.warn({ problem }, 'failed to send alert notifications; retrying');
       this.#problems.set(name, problem);
     }
     await this.#write(withTold(alerts, name, sent), waiting, signal);

@@ -11,15 +11,15 @@ export const failingManifests = (all: readonly ManifestStatus[]): Trouble[] =>
 
 function notApplied({ name, kind, problems, trouble, pause, unread }: ManifestStatus): Trouble[] {
   const isHidden = pause !== undefined && pause !== 'skip';
-  const why = problems[0] ?? trouble ?? unread?.[0] ?? (isHidden ? 'its file cannot be read, or is missing' : undefined);
+  const why = problems[0] ?? trouble ?? unread?.[0] ?? (isHidden ? 'its file is unreadable or missing' : undefined);
   if (why === undefined) return [];
   return [
     {
       id: `manifests/${kind}/${name}`,
       name: 'ManifestsNotApplied',
       about: `manifests of ${name}`,
-      cause: `the manifests of ${name} are not applied: ${why}`,
-      cure: 'kontiki status names all that is wrong; correct it there',
+      cause: `failed to apply the manifests of ${name}: ${why}`,
+      cure: 'fix the errors that kontiki status lists',
       afterMs: manifestsMs,
     },
   ];
@@ -37,9 +37,9 @@ function notPruned({ name, kind, pending = [], pruneErrors = [] }: ManifestStatu
       id: `manifests-pruning/${kind}/${name}`,
       name: 'ManifestsNotPruned',
       about: `manifests of ${name}`,
-      cause: `${name} has dropped objects that are not pruned (${listed(open.map(({ object }) => object))}): ${error ?? first.why}`,
+      cause: `objects removed from ${name} have not been pruned (${listed(open.map(({ object }) => object))}): ${error ?? first.why}`,
       cure: isWaiting
-        ? 'put the manifests back, or review and confirm with: kontiki manifests prune'
+        ? 'restore the manifests, or review and confirm with: kontiki manifests prune'
         : 'fix the errors that kontiki status lists',
       afterMs: manifestsMs,
     },

@@ -68,7 +68,7 @@ export function messageOf({ type, url, token, chat }: Receiver, news: readonly A
 /** `signOf` writes a character so that the receiver shows it. */
 function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string {
   const lines = news.map(({ about, cause, cure, endedMs }) =>
-    endedMs === undefined ? `${cause}\n→ ${cure}` : `Over: ${about} (${cause})`,
+    endedMs === undefined ? `${cause}\n→ ${cure}` : `Resolved: ${about} (${cause})`,
   );
   let text = '';
   let bytes = 0;
@@ -76,7 +76,7 @@ function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string
   for (const sign of lines.join('\n\n').toWellFormed()) {
     const shown = signOf(sign);
     bytes += Buffer.byteLength(shown);
-    if (bytes > textBytesMax) return `${text}…\n${news.length} alerts; see: kontiki alerts`;
+    if (bytes > textBytesMax) return `${text}…\n${news.length} alerts; see: kontiki alert list`;
     text += shown;
   }
   return text;

@@ -30,10 +30,10 @@ export async function postMessage({ url, headers, body }: Message, signal: Abort
       const text = await textOf(answer);
       if (answer.statusCode < 300) return;
       const next = placeOf(answer, at);
-      if (!next) throw refused(`the server answered ${answer.statusCode}${reasonIn(text)}`);
+      if (!next) throw refused(`the server returned ${answer.statusCode}${reasonIn(text)}`);
       if (!sameRequest.includes(answer.statusCode))
-        throw refused(`the server answered ${answer.statusCode}: this address has moved to ${next.origin}; change the URL`);
-      if (redirects === redirectsMax) throw refused('the server leads from one address to the next');
+        throw refused(`the server returned ${answer.statusCode}: the endpoint has moved to ${next.origin}; update the URL`);
+      if (redirects === redirectsMax) throw refused('too many redirects');
       // Another server must not learn the secrets of this one.
       if (next.origin !== at.origin) sent = withCredentials(withoutCredentials(headers), next);
       at = next;
@@ -83,7 +83,7 @@ function reasonIn(text: string): string {
     const { description, message, error, parameters } = JSON.parse(text);
     const chat = parameters?.migrate_to_chat_id;
     said = [description, message, error].find((each) => typeof each === 'string') ?? text;
-    if (chat !== undefined) said = `${said}; write chat: "${chat}"`;
+    if (chat !== undefined) said = `${said}; set chat: "${chat}"`;
   } catch {
     // It is plain text, or a page for people, which has no useful line.
   }

@@ -42,7 +42,7 @@ export function receiversOf(configured: readonly ReceiverConfig[], post: typeof 
 
 export async function withSecrets({ type, url, urlFile, token, tokenFile, chat }: ReceiverConfig): Promise<Receiver> {
   const place = urlFile ? await secretIn(urlFile) : (url ?? telegram);
-  if (!URL.canParse(place)) throw new NodeError('AlertNotSent', `${urlFile} must hold nothing but a URL`);
+  if (!URL.canParse(place)) throw new NodeError('AlertNotSent', `${urlFile} must contain only a URL`);
   return { type, url: place, token: tokenFile ? await secretIn(tokenFile) : token, chat };
 }
 
@@ -50,12 +50,12 @@ export async function withSecrets({ type, url, urlFile, token, tokenFile, chat }
 async function secretIn(file: string): Promise<string> {
   try {
     if ((await stat(file)).mode & readableByAll) {
-      throw new NodeError('AlertNotSent', `everybody on this machine can read the secret in ${file}: chmod 600 ${file}`);
+      throw new NodeError('AlertNotSent', `the secret in ${file} is world-readable: chmod 600 ${file}`);
     }
     return (await readFile(file, 'utf8')).replace(/^\uFEFF/, '').trim();
   } catch (error) {
     if (error instanceof NodeError) throw error;
-    throw new NodeError('AlertNotSent', `a secret cannot be read: ${errorMessage(error)}`);
+    throw new NodeError('AlertNotSent', `failed to read a secret: ${errorMessage(error)}`);
   }
 }
 

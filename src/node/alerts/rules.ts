@@ -24,9 +24,9 @@ export function lostMachines(members: readonly MemberView[]): Trouble[] {
     name: 'MachineLost',
     about: `machine ${name}`,
     cause: witness
-      ? `the witness ${name} does not answer, so the others can lose one machine less`
-      : `${name} does not answer; its pods run on other machines, if they can`,
-    cure: `switch it on, or mend its network; if it is gone for good: kontiki member remove ${name}`,
+      ? `witness ${name} is unreachable, so the cluster tolerates one node failure fewer`
+      : `node ${name} is unreachable; its pods are rescheduled to other nodes where possible`,
+    cure: `power it on or fix its network; if it is permanently lost: kontiki member remove ${name}`,
     afterMs: lostMs,
   }));
 }
@@ -43,8 +43,8 @@ export function quorumAtRisk(members: readonly MemberView[]): Trouble[] {
       id: 'quorum/voters',
       name: 'QuorumAtRisk',
       about: 'the cluster',
-      cause: `${silent.join(' and ')} cannot vote: if one more of ${voters.length} voters fails, the cluster stops`,
-      cure: `bring ${silent.length === 1 ? 'it' : 'them'} back, or let another machine join: kontiki member add`,
+      cause: `quorum is at risk with ${silent.join(' and ')} unreachable: if one more of the ${voters.length} voters fails, the control plane stops`,
+      cure: `bring ${silent.length === 1 ? 'it' : 'them'} back online, or add a node: kontiki member add`,
       afterMs: lostMs,
     },
   ];
@@ -67,7 +67,7 @@ export function failingWorkloads(workloads: readonly Workload[], crashing: Reado
         id: `workloads/${key}`,
         name: crashes ? 'WorkloadCrashes' : 'WorkloadNotReady',
         about,
-        cause: `${about}${crashes ? ' crashes again and again;' : ':'} ${ready} of ${wanted} pods are ready`,
+        cause: `${about}${crashes ? ' is crash-looping;' : ':'} ${ready} of ${wanted} pods are ready`,
         cure: `kontiki why ${kind.toLowerCase()}/${name} -n ${namespace}`,
         afterMs: workloadMs,
       },
@@ -81,16 +81,16 @@ export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: Ba
     name: 'BackupOverdue',
     about,
     cause,
-    cure: 'kontiki status says why; to try it now: kontiki snapshot save',
+    cure: 'see kontiki status for the cause; to back up now: kontiki backup create',
     afterMs: 0,
   });
   const problem = makers.find((maker) => (maker.problem?.atMs ?? 0) > (last?.savedMs ?? 0))?.problem?.message;
-  const state = `the backup of the cluster's state is overdue${problem ? `: ${problem}` : ''}`;
+  const state = `the cluster backup is overdue${problem ? `: ${problem}` : ''}`;
   return [
     ...(isOverdue ? [trouble('state', 'the cluster', state)] : []),
     ...overdueVolumes.map(({ claim, nodeName, isUnconfigured }) => ({
-      ...trouble(`volume/${claim}`, `volume ${claim}`, `the backup of the volume ${claim} on ${nodeName} is overdue`),
-      cure: isUnconfigured ? 'set backup.to: kubectl edit clustersettings' : `kubectl describe pvc says why`,
+      ...trouble(`volume/${claim}`, `volume ${claim}`, `the backup of volume ${claim} on ${nodeName} is overdue`),
+      cure: isUnconfigured ? 'set backup.to: kubectl edit clustersettings' : 'see kubectl describe pvc for the cause',
     })),
   ];
 }
@@ -105,8 +105,8 @@ export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Troub
       id: 'backups/encryption',
       name: 'BackupsNotEncrypted',
       about: 'the cluster',
-      cause: 'backups are not encrypted: whoever has one can read volumes and all objects but the Secrets',
-      cure: 'kontiki backup key create; or kontiki backup key off, if that is as it should be',
+      cause: 'backups are not encrypted: anyone with access to them can read volumes and all objects except Secrets',
+      cure: 'kontiki backup key create; or, to keep backups unencrypted: kontiki backup key off',
       afterMs: keyMs,
     },
   ];
@@ -120,8 +120,8 @@ export function fullDisks(filling: readonly Filling[], low: readonly string[]): 
     const about = what === 'disk' ? `disk of ${name}` : `volume ${name}`;
     const cure =
       what === 'volume'
-        ? 'delete what is not needed, or ask for more in resources.requests.storage of the claim'
-        : 'delete what is not needed (kontiki image prune, kontiki volume list), or use a larger disk';
+        ? 'delete unneeded data, or increase resources.requests.storage of the PVC'
+        : 'free up space (kontiki image prune, kontiki volume list), or use a larger disk';
     return { id: `disks/${about}`, name: 'DiskFillsUp', about, cause, cure, afterMs: 0 };
   };
   const full = low.map((name) => trouble({ what: 'disk', name }, `the disk of ${name} is nearly full`));
@@ -151,8 +151,8 @@ export function oldCertificates(certificates: readonly ShownCertificate[], nowMs
         id: `certificates/${secret}`,
         name: 'CertificateOverdue',
         about: `certificate ${secret}`,
-        cause: `the certificate in the Secret ${secret}, which an Ingress uses, ${state} and was not renewed`,
-        cure: `see why: kubectl describe secret,ingress -n ${namespace}; or replace the certificate in ${name}`,
+        cause: `the Ingress TLS certificate in Secret ${secret} ${state} and has not been renewed`,
+        cure: `find the cause: kubectl describe secret,ingress -n ${namespace}; or replace the certificate in ${name}`,
         afterMs: 0,
       },
     ];
@@ -171,8 +171,8 @@ export function endingAccess(live: readonly KnownCertificate[], nowMs: number): 
       id: `access/${id.slice(0, 10)}`,
       name: 'AccessEnds',
       about: `access of ${name}`,
-      cause: `the certificate of ${name}, which is in use, ends on ${new Date(untilMs).toISOString().slice(0, 10)}`,
-      cure: `give them a new kubeconfig: kontiki access renew ${name}`,
+      cause: `the client certificate of ${name} is in use and expires on ${new Date(untilMs).toISOString().slice(0, 10)}`,
+      cure: `issue a new kubeconfig: kontiki access renew ${name}`,
       afterMs: 0,
     }));
 }

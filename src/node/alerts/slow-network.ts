@@ -36,8 +36,8 @@ export function slowNetwork(
     const [name, others] = worst;
     // A machine with most of its connections bad is bad itself. What is left are single connections.
     const isMost = others.size > 1 && others.size * 2 > machines.length - 1;
-    if (isMost && next?.[1].size === others.size) return [...found, trouble(everywhere, 'the machines', [...others.values()])];
-    if (isMost) found.push(trouble(name, `${name} and the other machines`, [...others.values()]));
+    if (isMost && next?.[1].size === others.size) return [...found, trouble(everywhere, 'the nodes', [...others.values()])];
+    if (isMost) found.push(trouble(name, `${name} and the other nodes`, [...others.values()]));
     else for (const [other, link] of others) found.push(trouble(`${name}/${other}`, `${name} and ${other}`, [link]));
     bad.delete(name);
     for (const left of bad.values()) left.delete(name);
@@ -67,17 +67,20 @@ function worst(links: readonly (Bad | undefined)[]): Bad {
 function trouble(id: string, between: string, links: readonly Bad[]): Trouble {
   const { trouble: kind, amount } = worst(links);
   const causes: Record<Kind, string> = {
-    away: `the network between ${between} breaks again and again, or works in one direction only`,
-    loss: `the network between ${between} loses ${Math.round(amount * 100)} % of the packets`,
-    delay: `a packet between ${between} takes ${amount} ms there and back, and every write waits for that`,
+    away: `the network between ${between} is flapping, or works in one direction only`,
+    loss: `the network between ${between} has ${Math.round(amount * 100)} % packet loss`,
+    delay: `the round-trip time between ${between} is ${amount} ms, which delays every write`,
   };
-  const mend = 'look at cables, switches, Wi-Fi and VPNs there';
+  const mend = 'check cables, switches, Wi-Fi and VPNs on that path';
   return {
     id: `${networkId}/${id}`,
     name: 'NetworkSlow',
     about: 'the network',
     cause: causes[kind],
-    cure: kind === 'delay' ? `${mend}; let only machines vote that are near each other: kontiki member demote NAME` : mend,
+    cure:
+      kind === 'delay'
+        ? `${mend}; keep control-plane nodes close to each other, and demote distant ones: kontiki member demote NAME`
+        : mend,
     afterMs: kind === 'delay' ? delayLastsMs : lastsMs,
   };
 }
@@ -89,8 +92,8 @@ export function slowDisks(machines: readonly Pick<NodeHealthView, 'nodeName' | '
       id: `${disksId}/${nodeName}`,
       name: 'DiskSlow',
       about: `disk of ${nodeName}`,
-      cause: `the disk of ${nodeName} takes ${syncMs} ms for a write`,
-      cure: `see there what uses it: kontiki top, and whether the machine swaps: free -m; the disk may be failing: smartctl -a`,
+      cause: `the disk of ${nodeName} has a write latency of ${syncMs} ms`,
+      cure: 'on that node, check the load (kontiki top), swapping (free -m) and disk health (smartctl -a)',
       afterMs: lastsMs,
     }));
 }

@@ -21,13 +21,13 @@ export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine
     const living = copies.current.filter(isReady);
     if (copies.wanted < 2 || living.length > 1) return [];
     const [namespace, name] = claim.split('/');
-    const rest = living.length === 0 ? 'no copy that can be used' : `only the copy on ${living[0]}`;
+    const rest = living.length === 0 ? 'no usable replica' : `only one usable replica, on ${living[0]}`;
     return [
       {
         id: `copies/${claim}`,
         name: 'CopyMissing',
         about: `volume ${claim}`,
-        cause: `the mirrored volume ${claim} has ${rest}`,
+        cause: `replicated volume ${claim} has ${rest}`,
         cure: `kontiki why pvc/${name} -n ${namespace}`,
         afterMs: copyMs,
       },
@@ -50,12 +50,12 @@ export function replicasInDoubt(volumes: readonly MirroredVolume[]): Trouble[] {
       cure: `kontiki why pvc/${name} -n ${namespace}`,
       afterMs,
     });
-    const replicas = (nodes: readonly string[]) => `the replicas of the volume ${claim} on ${listed(nodes)}`;
-    if (conflict) return alert('ReplicasDiverged', `${replicas(Object.keys(conflict))} have diverged; its pods wait`);
+    const replicas = (nodes: readonly string[]) => `the replicas of volume ${claim} on ${listed(nodes)}`;
+    if (conflict) return alert('ReplicasDiverged', `${replicas(Object.keys(conflict))} have diverged; its pods cannot start`);
     if (unverified) {
       return alert(
         'ReplicasUnverified',
-        `${replicas(unverified)} were not compared since the restore; its pods wait`,
+        `${replicas(unverified)} have not been verified since the restore; its pods cannot start`,
         unverifiedMs,
       );
     }

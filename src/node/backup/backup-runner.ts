@@ -18,7 +18,7 @@ export class BackupRunner {
   /** Rejects with why it failed, or with the signal's reason. */
   async run<T>(task: BackupTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<T> {
     const { to } = task.place;
-    if (this.#running) throw new NodeError('BackupFailed', `${to} does not answer: an earlier attempt still waits for it`);
+    if (this.#running) throw new NodeError('BackupFailed', `${to} is not responding: an earlier attempt is still blocked on it`);
     const flags = ['--max-semi-space-size=2', '--disable-warning=ExperimentalWarning'];
     const { task: shown, env } = withoutKeys(task);
     const child = spawn(process.execPath, [...flags, entryFile('backup'), JSON.stringify(shown)], {

@@ -63,7 +63,7 @@ export class BackupKeeper {
     this.#settings = settings;
     this.#maker = undefined;
     this.#pausedUntilMs = 0;
-    this.#changed.abort(new Error('other settings'));
+    this.#changed.abort(new Error('the settings changed'));
     this.#changed = new AbortController();
   }
 
@@ -81,7 +81,10 @@ export class BackupKeeper {
     const { book, clock } = this.#options;
     const settings = this.#settings;
     if (!settings)
-      throw new NodeError('BackupFailed', 'backup.to is not set: name a file, or set it: kubectl edit clustersettings');
+      throw new NodeError(
+        'BackupFailed',
+        'backup.to is not set: specify a file, or set a backup target with: kubectl edit clustersettings',
+      );
     const { signal } = this.#stopping;
     const isFree = await Promise.race([
       this.#underWay.then(() => true),
@@ -90,14 +93,14 @@ export class BackupKeeper {
         () => false,
       ),
     ]);
-    if (!isFree) throw new NodeError('BackupFailed', 'this machine is already making a backup: try again when it is done');
+    if (!isFree) throw new NodeError('BackupFailed', 'a backup is already running on this node: try again when it has finished');
     return this.#alone(async () => {
       const { turn } = await book.read(signal);
       const made = this.#turn.isFree(turn)
         ? await this.#turn.hold(turn, (lost, confirm) => this.#make(settings, lost, confirm), signal)
         : undefined;
       if (made) return made.result;
-      throw new NodeError('BackupFailed', `${turn?.nodeName ?? 'another machine'} is already making a backup`);
+      throw new NodeError('BackupFailed', `a backup is already running on ${turn?.nodeName ?? 'another node'}`);
     });
   }
 
@@ -119,7 +122,7 @@ export class BackupKeeper {
       try {
         waitMs = await this.#look(signal);
       } catch (error) {
-        if (!signal.aborted) logger.debug({ error }, "the cluster's record of backups cannot be read now");
+        if (!signal.aborted) logger.debug({ error }, "failed to read the cluster's backup status");
       }
       await delay(clock, Math.min(lookMs.most, Math.max(lookMs.least, waitMs)), until).catch(() => undefined);
     }
@@ -191,8 +194,8 @@ export class BackupKeeper {
       await this.#tell(undefined, signal);
       return saved!;
     } catch (error) {
-      const problem = saved ? `old backups cannot be removed: ${errorMessage(error)}` : errorMessage(error);
-      logger.warn({ to: place.to, problem }, 'the backup of the state failed; it will be tried again');
+      const problem = saved ? `failed to delete old backups: ${errorMessage(error)}` : errorMessage(error);
+      logger.warn({ to: place.to, problem }, 'cluster backup failed; retrying');
       await this.#tell(problem, signal).catch(() => undefined);
       throw error;
     }
@@ -203,7 +206,7 @@ export class BackupKeeper {
     const { bytes, encrypted } = await run<SavedBackup>(task, await snapshot(signal), signal);
     const saved = { name: task.name, to: task.place.to, nodeName, savedMs, bytes, encrypted };
     await book.setLast(saved, signal);
-    logger.info({ name: task.name, to: saved.to, bytes }, 'saved a backup of the state');
+    logger.info({ name: task.name, to: saved.to, bytes }, 'cluster backup saved');
     return saved;
   }
 

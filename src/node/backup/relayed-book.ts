@@ -30,7 +30,7 @@ export function bookRoutes(book: BackupBook): ControlRoutes {
       const { name = '', argument } = body as { name?: string; argument?: unknown };
       const call = Object.hasOwn(calls, name) ? calls[name] : undefined;
       if (!call)
-        throw new NodeError('MemberRefused', `this machine runs an older version, which does not know the backup call ${name}`);
+        throw new NodeError('MemberRefused', `this node runs an older version that does not support the backup call ${name}`);
       return { answer: await call(argument as never, signal) };
     },
   };

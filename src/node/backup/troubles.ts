@@ -17,7 +17,7 @@ export function backupTroubles(options: Omit<EventRecorderOptions, 'component'> 
           `Backup to ${to}: ${problem?.message}`,
         ),
       (error: unknown) =>
-        logger.debug({ nodeName, error }, 'the failed backup could not be reported as an event: the Node cannot be read'),
+        logger.debug({ nodeName, error }, 'failed to record an Event for the failed backup: cannot read the Node'),
     );
   };
 }

@@ -52,7 +52,7 @@ export class BackupTurn {
       const askedMs = this.#clock.monotonicMs();
       const next = { ...turn, beat: turn.beat + 1 };
       if (!(await this.#book.moveTurn({ from: turn, to: next }, signal))) {
-        lost.abort(new NodeError('BackupFailed', 'another machine has taken over the backup'));
+        lost.abort(new NodeError('BackupFailed', 'another node has taken over the backup'));
         signal.throwIfAborted();
       }
       [turn, renewedMs] = [next, askedMs];
@@ -70,10 +70,7 @@ export class BackupTurn {
       run: () => {
         if (this.#clock.monotonicMs() - renewedMs < holdMs) return;
         lost.abort(
-          new NodeError(
-            'BackupFailed',
-            'the backup was stopped: the cluster cannot be reached, so another machine may take over',
-          ),
+          new NodeError('BackupFailed', 'backup aborted: the control plane is unreachable, so another node may take over'),
         );
       },
       onError: () => undefined,

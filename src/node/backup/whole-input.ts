@@ -17,5 +17,5 @@ export async function* unmarked(content: AsyncIterable<Uint8Array>): AsyncGenera
     yield held.subarray(0, -mark.length);
     held = held.subarray(-mark.length);
   }
-  if (!held.equals(mark)) throw new NodeError('BackupFailed', 'the snapshot broke off');
+  if (!held.equals(mark)) throw new NodeError('BackupFailed', 'the backup stream ended unexpectedly');
 }

@@ -38,7 +38,7 @@ export class AddressWatch {
     const { address, clock, logger } = options;
     this.#options = options;
     this.#address = address;
-    const onError = (error: unknown) => logger.warn({ error }, "the machine's addresses could not be read; trying again");
+    const onError = (error: unknown) => logger.warn({ error }, "failed to read the host's IP addresses; retrying");
     this.#task = new RepeatingTask({
       clock,
       intervalMs: () => (this.#found ? lookMs : calmMs),

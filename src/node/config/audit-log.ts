@@ -87,7 +87,7 @@ export class AuditLog implements AuditSink {
         await this.#append(lines);
       } catch (error) {
         this.#size = undefined;
-        this.#options.logger.error({ error, events: lines.length }, 'audit events could not be written and are lost');
+        this.#options.logger.error({ error, events: lines.length }, 'failed to write audit events; they are lost');
         this.#lose(lines.length);
       }
     }

@@ -27,7 +27,7 @@ export function openAudit(config: NodeConfig, clock: Clock, logger: Logger): (Au
       logger: logger.child({ part: 'audit' }),
     });
   } catch (error) {
-    throw new NodeError('InvalidConfig', `audit.file ${path} cannot be written: ${errorMessage(error)}`, { file: path }, error);
+    throw new NodeError('InvalidConfig', `cannot write audit.file ${path}: ${errorMessage(error)}`, { file: path }, error);
   }
   return { policy, sink: log, confidential: () => config.encryption.resources, log };
 }
@@ -41,7 +41,6 @@ function readPolicy(file: string, logger: Logger): AuditPolicy {
   }
   const { policy, problems, warnings } = parsePolicy(yaml.value);
   if (problems.length > 0) throw new NodeError('InvalidConfig', `${file}: ${problems.join('; ')}`, { file, problems });
-  for (const warning of [...yaml.duplicates, ...warnings])
-    logger.warn({ file, warning }, 'a part of the audit policy is ignored');
+  for (const warning of [...yaml.duplicates, ...warnings]) logger.warn({ file, warning }, 'ignoring part of the audit policy');
   return policy;
 }

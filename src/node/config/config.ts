@@ -158,7 +158,7 @@ export function parseConfig(content: Uint8Array | string, source: string): NodeC
   const problems = [...yaml.duplicates, ...found.map(problemText)];
   const config = value as NodeConfig;
   if (problems.length === 0 && config.cluster.nodePorts.from > config.cluster.nodePorts.to) {
-    problems.push('cluster.nodePorts.from must not be above cluster.nodePorts.to');
+    problems.push('cluster.nodePorts.from must not be greater than cluster.nodePorts.to');
   }
   if (problems.length === 0) problems.push(...ruleProblems(config).map(problemText));
   if (problems.length === 0) problems.push(...imageCollectionProblems(config.agent));
@@ -172,7 +172,7 @@ export function parseConfig(content: Uint8Array | string, source: string): NodeC
   }
   // A Unix socket's path (sun_path) holds 108 bytes; the longest one below dataDir is run/streams.sock.
   if (problems.length === 0 && Buffer.byteLength(config.dataDir) > 80) {
-    problems.push('dataDir must be at most 80 bytes long: Unix sockets live below it');
+    problems.push('dataDir must be at most 80 bytes long, because it contains Unix sockets');
   }
   if (problems.length === 0) {
     config.noteFile = `${resolve(config.dataDir)}.member.json`;
@@ -183,7 +183,7 @@ export function parseConfig(content: Uint8Array | string, source: string): NodeC
   if (problems.length > 0) {
     throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${unseen(content)}`, { source, problems });
   }
-  config.warnings = yaml.more ? [`${source}: only the first document counts; everything after "---" is ignored`] : [];
+  config.warnings = yaml.more ? [`${source}: only the first YAML document is used; everything after "---" is ignored`] : [];
   config.nodeName ??= hostname().toLowerCase();
   leaveOutLabels(config);
   config.isNodeIpGiven = config.nodeIp !== undefined;
@@ -198,7 +198,7 @@ function leaveOutLabels({ agent: { labels }, nodeName, warnings }: NodeConfig): 
     if (isLabelOfMachine(key)) continue;
     delete labels[key];
     const cure = `kubectl label node ${nodeName} ${key}=${value}`;
-    warnings.push(`agent.labels: ${key} is left out, since only administrators may give it to a machine: ${cure}`);
+    warnings.push(`agent.labels: ignoring ${key}, because only administrators may set this label on a node: ${cure}`);
   }
 }
 
@@ -212,17 +212,17 @@ function unseen(content: Uint8Array | string): string {
   const lines = Buffer.from(content).toString().split('\n');
   const at = lines.findIndex((line) => /^ *\t|\u00a0/.test(line));
   if (at < 0) return '';
-  const what = lines[at]?.includes('\u00a0') ? 'a no-break space, as web pages have it' : 'a tab';
-  return `; line ${at + 1} has ${what}, where YAML wants plain spaces`;
+  const what = lines[at]?.includes('\u00a0') ? 'a non-breaking space, perhaps pasted from a web page' : 'a tab';
+  return `; line ${at + 1} has ${what}, but YAML requires plain spaces`;
 }
 
 function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
   const problems: string[] = [];
   if (agent.imageGCLowThresholdPercent >= agent.imageGCHighThresholdPercent) {
-    problems.push('agent.imageGCLowThresholdPercent must be below agent.imageGCHighThresholdPercent');
+    problems.push('agent.imageGCLowThresholdPercent must be less than agent.imageGCHighThresholdPercent');
   }
   if (agent.imageMaximumGCAgeSeconds !== 0 && agent.imageMaximumGCAgeSeconds <= agent.imageMinimumGCAgeSeconds) {
-    problems.push('agent.imageMaximumGCAgeSeconds must be 0 or above agent.imageMinimumGCAgeSeconds');
+    problems.push('agent.imageMaximumGCAgeSeconds must be 0 or greater than agent.imageMinimumGCAgeSeconds');
   }
   return problems;
 }
@@ -230,10 +230,10 @@ function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
 function resolverProblems({ resolvConf }: NodeConfig['agent']): string[] {
   // The default file may be missing: a machine can do without DNS.
   if (resolvConf === '/etc/resolv.conf' || existsSync(resolvConf)) return [];
-  return [`agent.resolvConf: there is no file ${resolvConf}`];
+  return [`agent.resolvConf: file ${resolvConf} does not exist`];
 }
 
 function lxcfsProblems({ mode, path }: NodeConfig['agent']['lxcfs']): string[] {
   if (mode !== 'required' || existsSync(`${path}/proc/meminfo`)) return [];
-  return [`agent.lxcfs.mode is "required", but lxcfs is not mounted at ${path}: there is no ${path}/proc/meminfo`];
+  return [`agent.lxcfs.mode is "required", but lxcfs is not mounted at ${path}: ${path}/proc/meminfo does not exist`];
 }

@@ -16,16 +16,18 @@ export function deviceProblems(devices: readonly Partial<ConfiguredDevice>[]): s
   for (const [index, { name = '', paths = [] }] of devices.entries()) {
     const place = `agent.devices[${index}]`;
     if (!isExtendedResource(name))
-      problems.push(`${place}.name must be a resource with a domain of your own, such as home.example/zigbee; it is "${name}"`);
-    if (paths.length === 0) problems.push(`${place}.paths is needed`);
+      problems.push(
+        `${place}.name must be an extended resource name in your own domain, such as home.example/zigbee; got "${name}"`,
+      );
+    if (paths.length === 0) problems.push(`${place}.paths is required`);
     if (paths.length > pathsMax) problems.push(`${place}.paths must have at most ${pathsMax} paths`);
     for (const [at, text] of paths.entries()) {
       const path = `${place}.paths[${at}]`;
       const { hostPath } = devicePath(text);
       const other = seen.get(hostPath);
       if (!/^\/dev\/[^/]/.test(hostPath) && !isQualifiedDevice(text))
-        problems.push(`${path} must be below /dev, or name a CDI device such as nvidia.com/gpu=0; it is "${hostPath}"`);
-      if (other) problems.push(`${path} is the same device as ${other}; use count to let several containers use it`);
+        problems.push(`${path} must be a path under /dev or a CDI device such as nvidia.com/gpu=0; got "${hostPath}"`);
+      if (other) problems.push(`${path} is the same device as ${other}; use count to share it between containers`);
       seen.set(hostPath, path);
     }
   }

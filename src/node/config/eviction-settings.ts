@@ -26,11 +26,11 @@ export function evictionProblems({ hard, soft, softGracePeriodSeconds, minimumRe
       minimumReclaim: minimumReclaim[signal],
     })) {
       if (text?.endsWith('%') && Number.parseFloat(text) > 100) {
-        problems.push(`agent.eviction.${group}.${signal} must not be above 100%; it is "${text}"`);
+        problems.push(`agent.eviction.${group}.${signal} must not exceed 100%; got "${text}"`);
       }
     }
     if (soft[signal] !== undefined && softGracePeriodSeconds[signal] === undefined) {
-      problems.push(`agent.eviction.softGracePeriodSeconds.${signal} is needed for the soft threshold`);
+      problems.push(`agent.eviction.softGracePeriodSeconds.${signal} is required for the soft threshold`);
     }
   }
   return problems;

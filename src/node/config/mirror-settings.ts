@@ -18,7 +18,7 @@ const hubNames = new Set(['docker.io', 'index.docker.io', 'registry-1.docker.io'
 export function mirrorProblems({ registryMirrors }: MirrorConfig): string[] {
   const problems: string[] = [];
   const registries = Object.entries(registryMirrors);
-  if (registries.length > registriesMax) problems.push(`agent.registryMirrors must name at most ${registriesMax} registries`);
+  if (registries.length > registriesMax) problems.push(`agent.registryMirrors must have at most ${registriesMax} registries`);
   for (const [registry, mirrors] of registries) {
     const path = `agent.registryMirrors.${registry}`;
     if (registry !== '*' && !hostPattern.test(registry)) {
@@ -27,7 +27,7 @@ export function mirrorProblems({ registryMirrors }: MirrorConfig): string[] {
     if (mirrors.length > mirrorsMax) problems.push(`${path} must have at most ${mirrorsMax} mirrors`);
     for (const [index, mirror] of mirrors.entries()) {
       if (urlOf(mirror, [])) continue;
-      problems.push(`${path}[${index}] must be a host, host:port, or URL without user and query; it is "${mirror}"`);
+      problems.push(`${path}[${index}] must be a host, host:port, or URL without credentials and query; got "${mirror}"`);
     }
   }
   return problems;

@@ -33,7 +33,7 @@ export function openIdSettings(
   const ca = () => {
     // Before the first line, a byte order mark would hide the first certificate.
     const text = readFileSync(file, 'utf8').trimStart();
-    if (!/^-----BEGIN .*CERTIFICATE-----/m.test(text)) throw new Error('there is no certificate in PEM form in it');
+    if (!/^-----BEGIN .*CERTIFICATE-----/m.test(text)) throw new Error('no PEM certificate found');
     return text;
   };
   try {

@@ -19,9 +19,9 @@ const lineMax = 128;
 /** A file in which every key stands behind a # at its default, or with an example where it has none. */
 export function exampleFile(schema: JsonSchema): string {
   const head = [
-    "# Every key of a machine's configuration, each behind a # at its default. Take the # away to set one; an unknown key is refused.",
-    '# Check your file with: kontiki config check /etc/kontiki/config.yaml',
-    '# Made from schema.json by: npm run generate:reference',
+    '# All node configuration keys, commented out at their defaults. Uncomment a key to set it. Unknown keys are rejected.',
+    '# Validate your file with: kontiki config check /etc/kontiki/config.yaml',
+    '# Generated from schema.json by: npm run generate',
   ];
   return `${[...head, ...linesOf(schema, '')].join('\n')}\n`;
 }
@@ -30,7 +30,7 @@ function linesOf(schema: JsonSchema, indent: string): string[] {
   return Object.entries(schema.properties ?? {}).flatMap(([name, part]) => {
     const told = [...(indent === '' ? [''] : []), ...comment(part.description ?? '', indent)];
     if (part.properties) return [...told, `${indent}${name}:`, ...linesOf(part, `${indent}  `)];
-    const line = isEmpty(part.default) ? `${asYaml(name, part.examples?.[0])}  # an example` : asYaml(name, part.default);
+    const line = isEmpty(part.default) ? `${asYaml(name, part.examples?.[0])}  # example` : asYaml(name, part.default);
     return [...told, `${indent}#${line}`];
   });
 }
@@ -92,16 +92,16 @@ function rowsOf(schema: JsonSchema, path: string[] = []): string[] {
 export function configurationPage(schema: JsonSchema): string {
   return `# Configuration
 
-Each machine has one YAML file, \`/etc/kontiki/config.yaml\`. The Debian package brings it; elsewhere make it yourself, or name another file with \`--config\`. Every key may be left out. \`cluster-config/reference.yaml\` has them all to copy from. A change takes effect when the daemon restarts, unless its key says otherwise; pods keep running.
+Each node reads one YAML file, \`/etc/kontiki/config.yaml\`. The Debian package installs it; elsewhere, create it yourself or pass another file with \`--config\`. Every key is optional. \`cluster-config/reference.yaml\` lists them all, ready to copy. Unless noted otherwise, a change takes effect when the daemon restarts; pods keep running.
 
-Where a key belongs to a setting of the cluster, [ClusterSettings](../user/settings.md) counts on all machines, and the file only until the cluster has the setting.
+For keys marked as a cluster setting, [ClusterSettings](../user/settings.md) applies to all nodes. The file is used only until the setting exists there.
 
 \`\`\`
-kontiki config check /etc/kontiki/config.yaml     # says what is wrong in it, and exits with 1
-kontiki config show                               # every value, and where it comes from
+kontiki config check /etc/kontiki/config.yaml     # validate the file; exits with 1 on errors
+kontiki config show                               # print each effective value and its source
 \`\`\`
 
-| key | default | |
+| key | default | description |
 |---|---|---|
 ${rowsOf(schema).join('\n')}
 `;

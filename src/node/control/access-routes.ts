@@ -37,6 +37,6 @@ const fieldsOf = (body: unknown) => (typeof body === 'object' && body !== null ?
 
 function textIn(fields: Record<string, unknown>, name: string): string | undefined {
   const value = fields[name];
-  if (value !== undefined && typeof value !== 'string') throw refusal(`${name} must be text`);
+  if (value !== undefined && typeof value !== 'string') throw refusal(`${name} must be a string`);
   return value || undefined;
 }

@@ -39,9 +39,9 @@ export class MemberDoor {
     this.#options = options;
     this.#server = createServer({ allowHalfOpen: true }, (socket) => {
       // The other side may go at any moment.
-      socket.on('error', (error) => options.logger.debug({ error: errorMessage(error) }, 'a stream of another machine broke'));
+      socket.on('error', (error) => options.logger.debug({ error: errorMessage(error) }, 'stream from another node failed'));
       this.#open(socket).catch((error: unknown) => {
-        options.logger.debug({ error: errorMessage(error) }, 'a stream of another machine was refused');
+        options.logger.debug({ error: errorMessage(error) }, 'rejected a stream from another node');
         socket.destroy();
       });
     });
@@ -65,9 +65,9 @@ export class MemberDoor {
     const [service, peer = ''] = (await readLine(socket)).split(' ') as [RelayedService, string?];
     const found = store.get(memberKey(peer));
     const member = found && decodeJson<MemberRecord>(found.value);
-    if (!member) throw new Error(`${peer} is no member`);
+    if (!member) throw new Error(`${peer} is not a cluster member`);
     if (isWitness(member)) {
-      if (service !== 'door-control') throw new Error(`${member.nodeName} is a witness, which has no use for the API`);
+      if (service !== 'door-control') throw new Error(`${member.nodeName} is a witness and may not use the API`);
       return control.take(socket, witnessCalls(member, routes));
     }
     // Others have the keys with which they could do all of it anyway, or cannot work without.
@@ -90,7 +90,7 @@ function passedClient(line: string): PassedClient {
   const { names, address } = JSON.parse(line) as Partial<PassedClient>;
   const isName = (name: unknown) => typeof name === 'string' && /^[\w.:*-]{1,253}$/.test(name);
   if (!Array.isArray(names) || names.length === 0 || names.length > 100 || !names.every(isName) || typeof address !== 'string') {
-    throw new Error('the machine does not say for whom it passes a client on');
+    throw new Error('the proxying node did not identify its client');
   }
   return { names, address: address.slice(0, 100) };
 }
@@ -99,14 +99,14 @@ function passedClient(line: string): PassedClient {
 function readLine(socket: Socket): Promise<string> {
   return new Promise((resolve, reject) => {
     let seen = Buffer.alloc(0);
-    const timer = setTimeout(() => settle(() => reject(new Error('nothing came'))), lineMs);
+    const timer = setTimeout(() => settle(() => reject(new Error('timed out waiting for the stream header'))), lineMs);
     const settle = (how: () => void) => {
       clearTimeout(timer);
       socket.off('readable', read);
       socket.off('close', onClose);
       how();
     };
-    const onClose = () => settle(() => reject(new Error('the other machine has gone')));
+    const onClose = () => settle(() => reject(new Error('the remote node disconnected')));
     const read = () => {
       for (let chunk = socket.read() as Buffer | null; chunk !== null; chunk = socket.read() as Buffer | null) {
         seen = Buffer.concat([seen, chunk]);
@@ -114,7 +114,7 @@ function readLine(socket: Socket): Promise<string> {
       const end = seen.indexOf(10);
       if (end < 0 && seen.length <= lineBytesMax) return;
       settle(() => {
-        if (end < 0) return reject(new Error('the first line is too long'));
+        if (end < 0) return reject(new Error('the stream header is too long'));
         if (end + 1 < seen.length) socket.unshift(seen.subarray(end + 1));
         resolve(seen.subarray(0, end).toString());
       });

@@ -62,7 +62,7 @@ export function memberRoutes({ administration, orders, joinService, config, stor
 
 function textOf(body: unknown, field: string): string {
   const value = (body as Record<string, unknown> | undefined)?.[field];
-  if (typeof value !== 'string') throw new Error(`${field} is missing`);
+  if (typeof value !== 'string') throw new Error(`${field} is required`);
   return value;
 }
 

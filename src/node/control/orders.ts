@@ -75,7 +75,7 @@ async function administered(
 ): Promise<object | AsyncIterable<Uint8Array>> {
   const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
   const route = [...administratorCalls, ...readingCalls].includes(String(call)) ? routes[String(call)] : undefined;
-  if (!route) throw badRequest(`there is no call ${String(call)}`);
+  if (!route) throw badRequest(`unknown call ${String(call)}`);
   try {
     return ((await route(body, signal)) ?? {}) as object;
   } catch (error) {

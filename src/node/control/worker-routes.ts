@@ -60,7 +60,7 @@ export function workerRoutes({
   const nameOf = (id: string | undefined) => members().find((member) => member.id === id)?.nodeName ?? null;
   const refuse = async () => {
     const able = members().filter(holdsState);
-    throw new NodeError('NeedsControlPlane', `${config.nodeName} is a worker, which may not do this`, {
+    throw new NodeError('NeedsControlPlane', `${config.nodeName} is a worker node and may not make this request`, {
       machines: able.map(({ nodeName }) => nodeName),
     });
   };

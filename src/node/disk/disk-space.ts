@@ -80,7 +80,7 @@ export class DiskSpace {
     removeDataSync(join(this.#dataDir, 'past'), { reason: { type: 'disk-pressure' }, logger: this.#logger });
     const freedBytes = giveUpOldLogs(join(this.#dataDir, 'agent'));
     if (freedBytes === 0) return;
-    this.#logger.warn({ freedBytes }, 'the disk is full: old logs of containers were deleted, so that the daemon can start');
+    this.#logger.warn({ freedBytes }, 'the disk is full: deleted old container logs so that the daemon can start');
     this.look();
   }
 
@@ -101,8 +101,8 @@ export class DiskSpace {
     }
     this.#state = { ...figures, lowBytes: lowBytesOf(figures.totalBytes), low: plan.low, reserveBytes };
     if (plan.low === before.low) return;
-    if (plan.low) this.#logger.error({ ...this.#state }, 'the disk has too little room');
-    else this.#logger.info({ ...this.#state }, 'the disk has enough room again');
+    if (plan.low) this.#logger.error({ ...this.#state }, 'free disk space is low');
+    else this.#logger.info({ ...this.#state }, 'free disk space has recovered');
   }
 
   /** The agent does this much earlier, if it runs. Returns whether anything was erased. */
@@ -115,7 +115,7 @@ export class DiskSpace {
       if (statSync(volumes, { throwIfNoEntry: false })?.dev !== statSync(this.#dataDir).dev) return false;
       return yieldTrashSync(volumes, missing, this.#logger);
     } catch (error) {
-      this.#logger.warn({ error }, 'the volume trash could not free disk space');
+      this.#logger.warn({ error }, 'failed to free disk space from the volume trash');
       return false;
     }
   }
@@ -145,7 +145,7 @@ export class DiskSpace {
       return bytes;
     } catch (error) {
       rmSync(this.#reserve, { force: true });
-      this.#logger.warn({ error: errorMessage(error), bytes }, 'no space could be reserved on the disk');
+      this.#logger.warn({ error: errorMessage(error), bytes }, 'failed to reserve disk space');
       return 0;
     }
   }

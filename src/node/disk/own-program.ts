@@ -57,7 +57,7 @@ export class OwnProgram {
   async try(trial: Trial): Promise<void> {
     const place = this.#place();
     // The script would take itself for the old program.
-    if (this.isOnTrial) throw new Error('another version is still on trial');
+    if (this.isOnTrial) throw new Error('another version is still awaiting confirmation');
     this.#refused = undefined;
     await this.#remove('.starts', '.works', '.old');
     await ensureRootOwns(place);
@@ -126,7 +126,7 @@ export class OwnProgram {
   }
 
   #place(): string {
-    if (this.file === undefined) throw new Error('this program has another owner');
+    if (this.file === undefined) throw new Error('this binary is not managed by kontiki upgrade');
     return this.file;
   }
 
@@ -145,7 +145,7 @@ export class OwnProgram {
  * the old program comes back also when the new one never starts, hangs, or finds no other machine, and after a restart of the machine.
  */
 const trialScript = (place: string, { startsMax, worksSeconds, confirmedSeconds }: typeof usual) => `#!/bin/sh
-# Kontiki tries another version, ${place}.next. The one before it comes back if that does not work, or the cluster does not confirm it.
+# Kontiki is upgrading to ${place}.next. It rolls back if that version fails to start, or the cluster does not confirm it.
 place=${place}
 [ "\${1:-}" = up ] || exec "$place.old" "$@"
 roll_back() { mv -f "$place.old" "$place" && { sync "\${place%/*}" || true; }; }
@@ -155,11 +155,11 @@ if ! echo "$start" >>"$place.starts" || [ "$(wc -l <"$place.starts")" -gt ${star
 fi
 rm -f "$place.works"
 export KONTIKI_TRIAL="$$"
-# Nobody's child: the daemon would not ask how it ended.
+# Double fork: the daemon would not reap this process.
 ( (
   sleep ${worksSeconds}
   [ ! -e "$place.works" ] || sleep ${confirmedSeconds}
-  # Neither confirmed nor started again.
+  # Neither confirmed nor restarted.
   if [ "$(tail -n 1 "$place.starts" 2>/dev/null)" = "$start" ] && roll_back; then
     ! grep -q "KONTIKI_TRIAL=$$" "/proc/$$/environ" || kill -9 "$$"
   fi

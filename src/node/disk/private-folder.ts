@@ -41,8 +41,8 @@ export function refuseTakenNames(dataDir: string): void {
   const { raft, store, past, repositories, upgrade } = pathsOf(dataDir);
   const taken = [raft, store, past, repositories, upgrade].filter(holdsData);
   if (taken.length === 0) return;
-  const cause = `dataDir ${dataDir} belongs to no node, but has files in ${taken.join(', ')}, which Kontiki would delete`;
-  throw new NodeError('InvalidConfig', `${cause}: set dataDir to a directory of its own, or move them away`, { dataDir, taken });
+  const cause = `dataDir ${dataDir} is not a node's data directory, but has files in ${taken.join(', ')} that Kontiki would delete`;
+  throw new NodeError('InvalidConfig', `${cause}: set dataDir to a dedicated directory, or move the files`, { dataDir, taken });
 }
 
 const holdsData = (path: string): boolean =>

@@ -17,10 +17,10 @@ export async function examineBackupPlace(config: NodeConfig): Promise<Finding[]>
   try {
     const place = await openPlace(settings.place, systemClock);
     await place.checkWritable();
-    return [good(about, `${to} can be used`)];
+    return [good(about, `backup target ${to} is writable`)];
   } catch (error) {
     if (!(error instanceof PlaceError)) throw error;
-    const cure = 'fix this, then try it: kontiki snapshot save';
+    const cure = 'fix this, then test it: kontiki backup create';
     // The cluster's place need not be there on all machines.
     return [backup === config.backup ? problem(about, error.message, cure) : warning(about, error.message, cure)];
   }
@@ -29,15 +29,17 @@ export async function examineBackupPlace(config: NodeConfig): Promise<Finding[]>
 /** `status`: what the daemon knows of the whole cluster. */
 export function examineBackups(status: BackupStatus): Finding[] {
   const { isOverdue, last, overdueVolumes = [] } = status;
-  const cure = 'kontiki status says since when and why; to make one now: kontiki snapshot save';
-  const latest = last ? `the last one was made by ${last.nodeName}` : 'there is none yet';
+  const cure = 'see kontiki status for details; to back up now: kontiki backup create';
+  const latest = last ? `the last one was taken by ${last.nodeName}` : 'none has been taken yet';
   const claims = overdueVolumes.slice(0, 3).map(({ claim }) => claim);
   const more = overdueVolumes.length > claims.length ? ' and others' : '';
   return [
-    ...(isOverdue ? [warning(about, `the backup of the cluster's state is overdue; ${latest}`, cure)] : []),
-    ...(isKeyMissing(status) ? [warning(about, 'backups are not encrypted', 'kontiki backup key create changes that')] : []),
+    ...(isOverdue ? [warning(about, `the cluster backup is overdue; ${latest}`, cure)] : []),
+    ...(isKeyMissing(status)
+      ? [warning(about, 'backups are not encrypted', 'enable encryption: kontiki backup key create')]
+      : []),
     ...(claims.length > 0
-      ? [warning(about, `backups of the volumes of ${claims.join(', ')}${more} are overdue`, 'kontiki status says why')]
+      ? [warning(about, `volume backups of ${claims.join(', ')}${more} are overdue`, 'see kontiki status for the cause')]
       : []),
   ];
 }

@@ -29,16 +29,16 @@ export async function examineContainerRuntime(endpoint: string | undefined, answ
       ];
     const settings = infoOf(info, 'config') as Settings;
     const handlers = Object.keys(settings.containerd?.runtimes ?? {});
-    const classes = handlers.length > 0 ? `; RuntimeClasses can name ${handlers.join(', ')}` : '';
+    const classes = handlers.length > 0 ? `; RuntimeClass handlers: ${handlers.join(', ')}` : '';
     return [
-      good(about, `${runtimeName} ${runtimeVersion} answers${classes}`),
+      good(about, `${runtimeName} ${runtimeVersion} is ready${classes}`),
       ...(settings.cni && !settings.cni.useInternalLoopback ? await examinePlugin(foldersIn(info).binDir) : []),
       ...examineCgroupDriver(settings),
       ...(await examineSandboxImage(client, settings, options)),
     ];
   } catch (error) {
     const cure =
-      'start the runtime (containerd: systemctl start containerd), or correct agent.runtimeEndpoint; running containers go on';
+      'start the runtime (containerd: systemctl start containerd), or correct agent.runtimeEndpoint; running containers are not affected';
     return [problem(about, errorMessage(error), cure)];
   }
 }
@@ -50,8 +50,8 @@ async function examinePlugin(binDir: string): Promise<Finding[]> {
     () => false,
   );
   if (isThere) return [];
-  const cure = `apt install containernetworking-plugins; if ${binDir} is another folder than theirs, link it: ln -s /usr/lib/cni/loopback ${binDir}/`;
-  return [problem(about, `it needs the CNI plugin loopback in ${binDir}, so no pod can start`, cure)];
+  const cure = `apt install containernetworking-plugins; if they are not installed in ${binDir}, link the plugin: ln -s /usr/lib/cni/loopback ${binDir}/`;
+  return [problem(about, `the loopback CNI plugin is missing from ${binDir}, so no pod can start`, cure)];
 }
 
 function examineCgroupDriver({ containerd }: Settings): Finding[] {
@@ -59,8 +59,8 @@ function examineCgroupDriver({ containerd }: Settings): Finding[] {
   return wrong.map(([name]) =>
     problem(
       about,
-      `its runtime ${name} has systemd make cgroups, but pods have cgroups of Kontiki`,
-      `set SystemdCgroup = false in containerd's configuration of ${name}, and restart it`,
+      `runtime ${name} uses the systemd cgroup driver, but Kontiki requires cgroupfs`,
+      `set SystemdCgroup = false for ${name} in containerd's configuration, and restart containerd`,
     ),
   );
 }
@@ -74,6 +74,6 @@ async function examineSandboxImage(
   if (!sandboxImage) return [];
   const { image } = await client.call('ImageStatus', { image: { image: sandboxImage } }, options);
   if (image?.id) return [];
-  const cure = `if this machine does not reach that registry: ctr -n k8s.io images import FILE, or set sandbox_image`;
-  return [{ ...good(about, `it pulls ${sandboxImage} for the first pod`), cure }];
+  const cure = 'if this node cannot reach that registry: ctr -n k8s.io images import FILE, or set sandbox_image';
+  return [{ ...good(about, `the sandbox image ${sandboxImage} will be pulled for the first pod`), cure }];
 }

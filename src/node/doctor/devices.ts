@@ -44,18 +44,21 @@ export function examineDevices(configured: readonly ConfiguredDevice[], root = '
   const found = kinds.flatMap(({ what, name, places, shared }) => {
     const files = places.map(([folder, file]) => filesIn(join(root, folder), file)).find(({ length }) => length > 0) ?? [];
     return files.map((path) => {
-      if (isUsed(path)) return good('device', `${what} ${path}, which pods can use`);
+      if (isUsed(path)) return good('device', `${what} ${path}, available to pods`);
       const line = `- {name: home.example/${name}, paths: [${path}]${shared ? `, count: ${sharedCount}` : ''}}`;
-      return { ...good('device', `${what} ${path}`), cure: `for pods, add to agent.devices in the configuration: ${line}` };
+      return {
+        ...good('device', `${what} ${path}`),
+        cure: `to expose it to pods, add to agent.devices in the configuration: ${line}`,
+      };
     });
   });
   const nvidia = filesIn(root, /^nvidia\d+$/).map((path) => ({
     ...good('device', `GPU ${path}`),
-    cure: 'for pods, see "An NVIDIA GPU" in docs/user/devices.md',
+    cure: 'to expose it to pods, see docs/user/devices.md',
   }));
   return [
     ...missing.map(({ name, path }) =>
-      warning('device', `${name}: ${path} is not there`, 'plug it in, or change agent.devices in the configuration'),
+      warning('device', `${name}: ${path} does not exist`, 'plug it in, or change agent.devices in the configuration'),
     ),
     ...[...found, ...nvidia].slice(0, toldMax),
   ];

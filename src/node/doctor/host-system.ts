@@ -29,8 +29,8 @@ const thisSystem = (): HostSystem => ({
   managedDevices: existsSync('/run/NetworkManager') ? say('nmcli', '-t', '-f', 'DEVICE,STATE', 'device') : '',
 });
 
-/** The first with all system calls that we need. */
-const oldestKernel = [5, 4] as const;
+/** The nftables rules of Services need this version; on an older one the node stays NotReady. */
+const oldestKernel = [5, 10] as const;
 
 type Examined = Pick<NodeConfig, 'dataDir' | 'cluster' | 'api' | 'peer'>;
 
@@ -44,7 +44,11 @@ export function examineHostSystem(config: Examined, system: HostSystem = thisSys
 function examineVersion({ kernel }: HostSystem): Finding | undefined {
   const [major = 0, minor = 0] = kernel.split('.').map(Number.parseFloat);
   if (major > oldestKernel[0] || (major === oldestKernel[0] && minor >= oldestKernel[1])) return undefined;
-  return problem('kernel', `version ${kernel} is too old for pods`, `use a kernel from ${oldestKernel.join('.')} on`);
+  return problem(
+    'kernel',
+    `version ${kernel} is too old for the nftables rules of Services`,
+    `upgrade to kernel ${oldestKernel.join('.')} or newer`,
+  );
 }
 
 /** Programs of containers lie below the data folder, and so does a small one that starts them. */
@@ -56,8 +60,8 @@ function examineMount({ dataDir }: Examined, { mountinfo }: HostSystem): Finding
     const mount = mounts.findLast((fields) => fields[4] === folder);
     if (mount) {
       if (!mount[5]?.split(',').includes('noexec')) return undefined;
-      const cure = `mount -o remount,exec ${folder}, and take noexec out of /etc/fstab; or set dataDir to a folder on another disk`;
-      return problem('data folder', `no program may run from the disk of ${dataDir}, so no container starts`, cure);
+      const cure = `mount -o remount,exec ${folder}, and remove noexec from /etc/fstab; or set dataDir to a directory on another disk`;
+      return problem('data folder', `the file system of ${dataDir} is mounted noexec, so containers cannot start`, cure);
     }
     if (folder === '/') return undefined;
     folder = dirname(folder);
@@ -73,14 +77,14 @@ function examineFirewall({ cluster, api, peer }: Examined, { rules }: HostSystem
     const sources = ranges.map((range) => `--add-source=${range}`).join(' ');
     const open = [...ports.map((port) => `--add-port=${port}/tcp`), '--add-port=8472/udp'].join(' ');
     const cure = `firewall-cmd --permanent --zone=trusted ${sources} && firewall-cmd --permanent ${open} && firewall-cmd --reload`;
-    return warning('firewall', 'firewalld may refuse what pods and machines say to each other', cure);
+    return warning('firewall', 'firewalld may block traffic between pods and between nodes', cure);
   }
   if (/\bchain ufw-/.test(rules)) {
     const routes = ranges.map(
       (range) => `ufw allow from ${range} && ufw route allow from ${range} && ufw route allow to ${range}`,
     );
     const cure = [`ufw allow ${ports.join(',')}/tcp`, 'ufw allow 8472/udp', ...routes].join(' && ');
-    return warning('firewall', 'ufw may refuse what pods and machines say to each other', cure);
+    return warning('firewall', 'ufw may block traffic between pods and between nodes', cure);
   }
   return undefined;
 }
@@ -98,7 +102,7 @@ function examineDevices({ managedDevices }: HostSystem): Finding | undefined {
   const text = '[keyfile]\\nunmanaged-devices=interface-name:kontiki*;interface-name:ktk*\\n';
   return warning(
     'network devices',
-    `NetworkManager manages ${bridgeName}, and may take away its addresses`,
+    `NetworkManager manages ${bridgeName} and may remove its IP addresses`,
     `printf '${text}' > ${file} && systemctl reload NetworkManager`,
   );
 }

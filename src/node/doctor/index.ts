@@ -42,18 +42,18 @@ export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
 async function examineStart(config: NodeConfig): Promise<Finding[]> {
   const paths = pathsOf(config.dataDir);
   const pid = runningDaemon(paths);
-  if (pid !== undefined) return [good('daemon', `it runs (process ${pid})`)];
+  if (pid !== undefined) return [good('daemon', `running (PID ${pid})`)];
   try {
     const [identity, note] = [readIdentity(paths), readNote(config)];
     demandDisk(config, note, identity);
     await checkStart(config, identity, false);
     if (!identity?.member) await foundOrReturn(config, note);
-    return [good('daemon', 'it does not run, and can be started: kontiki up')];
+    return [good('daemon', 'not running; start it with: kontiki up')];
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;
     const { problems = [error.message] } = error.fields as { problems?: string[] };
     return problems.map((message) =>
-      problem('daemon', message, 'fix this, or change the configuration (to see it: kontiki config show)'),
+      problem('daemon', message, 'fix this, or change the configuration (see kontiki config show)'),
     );
   }
 }

@@ -13,9 +13,9 @@ export async function examineKubeletPort(config: Pick<NodeConfig, 'agent' | 'api
   const owner = await ownerOf(port, ['0.0.0.0', '::'].includes(config.api.address) ? config.nodeIp : config.api.address);
   // A daemon that does not run is another finding.
   if (owner === undefined) return [];
-  if (owner === config.nodeName) return [good(about, `monitoring can read the metrics of this machine at port ${port}`)];
-  const cure = 'stop that program (to find it: ss -ltnp), or set agent.kubeletPort to another port';
-  return [warning(about, `another program uses port ${port}, so monitoring cannot read the metrics of this machine`, cure)];
+  if (owner === config.nodeName) return [good(about, `node metrics can be scraped on port ${port}`)];
+  const cure = 'stop that process (find it with: ss -ltnp), or set agent.kubeletPort to another port';
+  return [warning(about, `port ${port} is in use by another process, so node metrics cannot be scraped`, cure)];
 }
 
 /** Whom the certificate at the port names, '' when it has none. Undefined when nobody listens. */

@@ -22,10 +22,10 @@ const programs: Record<string, Program> = {
   perl: { package: 'perl-base' },
   tar: { package: 'tar' },
   unshare: { package: 'util-linux' },
-  zstd: { package: 'zstd', without: 'images compressed with zstd cannot be pulled' },
-  conntrack: { package: 'conntrack', without: 'UDP clients that never pause do not reach a replaced pod' },
-  haproxy: { package: 'haproxy', without: 'this machine does not serve Ingresses' },
-  'mkfs.ext4': { package: 'e2fsprogs', without: 'there are no volumes of the class "local"' },
+  zstd: { package: 'zstd', without: 'zstd-compressed images cannot be pulled' },
+  conntrack: { package: 'conntrack', without: 'continuous UDP flows do not switch to a replacement pod' },
+  haproxy: { package: 'haproxy', without: 'this node cannot serve Ingresses' },
+  'mkfs.ext4': { package: 'e2fsprogs', without: 'volumes of StorageClass "local" cannot be provisioned' },
 };
 
 /** Needed only where AppArmor is on. */
@@ -44,7 +44,7 @@ export function examinePrograms(
     [runtime]: { package: runtime },
   };
   const missing = Object.entries(needed).filter(([name]) => !folders.some((folder) => existsSync(join(folder, name))));
-  if (missing.length === 0) return good('programs', 'all are installed');
+  if (missing.length === 0) return good('programs', 'all required binaries are installed');
   const cure = `apt install ${missing.map(([, { package: name }]) => name).join(' ')}`;
   const fatal = missing.filter(([, { without }]) => without === undefined);
   if (fatal.length > 0) {
@@ -55,9 +55,9 @@ export function examinePrograms(
 
 /** What the kernel must be able to do, tried in a network namespace that ends with the command. */
 const abilities: Record<string, string> = {
-  'virtual network devices': 'ip link add type veth',
-  'tunnels between machines (vxlan)': 'ip link add test type vxlan id 1 dstport 4789',
-  'rules for services (nftables)': `nft 'add table ip t; add chain ip t c { type filter hook prerouting priority 0; }; add rule ip t c fib daddr type local socket transparent 1 ct state new numgen random mod 2 vmap { 0 : accept, 1 : accept }'`,
+  'virtual network devices (veth)': 'ip link add type veth',
+  'tunnels between nodes (vxlan)': 'ip link add test type vxlan id 1 dstport 4789',
+  'Service rules (nftables)': `nft 'add table ip t; add chain ip t c { type filter hook prerouting priority 0; }; add rule ip t c fib daddr type local socket transparent 1 ct state new numgen random mod 2 vmap { 0 : accept, 1 : accept }'`,
 };
 
 export function examineKernel(): Finding {
@@ -66,13 +66,13 @@ export function examineKernel(): Finding {
     return status === 0 ? [] : [`${name}: ${(error ? errorMessage(error) : stderr).trim().split('\n')[0]}`];
   });
   if (!readFileSync('/proc/filesystems', 'utf8').includes('\toverlay\n') && spawnSync('modprobe', ['overlay']).status !== 0) {
-    failed.push('file systems of containers (overlay)');
+    failed.push('container file systems (overlay)');
   }
-  if (failed.length === 0) return good('kernel', 'it has all features that pods need');
+  if (failed.length === 0) return good('kernel', 'all required features are available');
   return problem(
     'kernel',
-    `it lacks what pods need: ${failed.join('; ')}`,
-    'use a kernel of Debian 12 or newer, with its modules',
+    `required features are missing: ${failed.join('; ')}`,
+    'use the kernel of Debian 12 or newer, with its modules',
   );
 }
 
@@ -82,9 +82,9 @@ export function examineMirroring(device = '/dev/fuse'): Finding[] {
     closeSync(openSync(device, 'r+'));
     return [];
   } catch (error) {
-    const lost = 'pods with volumes of the class mirrored cannot run on this machine; it can still keep copies for others';
-    const cure = 'modprobe fuse; if that fails, use a kernel of Debian; in a container, give it this device';
-    return [warning('mirrored', `${device} cannot be opened (${errorCode(error)}): ${lost}`, cure)];
+    const lost = 'pods with replicated volumes (StorageClass mirrored) cannot run on this node; it can still store replicas';
+    const cure = 'modprobe fuse; if that fails, use a Debian kernel; in a container, pass this device through';
+    return [warning('mirrored', `cannot open ${device} (${errorCode(error)}): ${lost}`, cure)];
   }
 }
 
@@ -98,9 +98,9 @@ export function examineCgroups(mountinfo = readFileSync('/proc/self/mountinfo', 
         ? readFileSync(`${used[0]?.mountpoint}/cgroup.controllers`, 'utf8').trim().split(' ')
         : used.flatMap((hierarchy) => hierarchy.controllers);
     const missing = controllers.filter((name) => !there.includes(name));
-    if (missing.length === 0) return good('cgroups', `version ${version}, with all controllers`);
-    const cure = `start the kernel without cgroup_disable=, and with cgroup_enable=${missing.join(' cgroup_enable=')}`;
-    return problem('cgroups', `controllers are missing: ${missing.join(', ')}`, cure);
+    if (missing.length === 0) return good('cgroups', `version ${version}, with all required controllers`);
+    const cure = `boot the kernel without cgroup_disable=, and with cgroup_enable=${missing.join(' cgroup_enable=')}`;
+    return problem('cgroups', `missing controllers: ${missing.join(', ')}`, cure);
   } catch (error) {
     return problem('cgroups', errorMessage(error), 'mount -t cgroup2 none /sys/fs/cgroup');
   }
@@ -117,16 +117,16 @@ export function examineDisk({ dataDir }: Pick<NodeConfig, 'dataDir'>): Finding {
   const { blocks, bavail, bsize } = statfsSync(folder);
   const freeGiB = ((bavail * bsize) / 2 ** 30).toFixed(1);
   if (bavail < blocks * (1 - fullShare)) {
-    const cure = `make room on the disk of ${folder}, or set dataDir to a folder on a larger one`;
-    return warning('disk', `only ${freeGiB} GiB are free for images, volumes and logs`, cure);
+    const cure = `free up space on the disk of ${folder}, or set dataDir to a directory on a larger disk`;
+    return warning('disk', `only ${freeGiB} GiB free for images, volumes and logs`, cure);
   }
   const ms = syncMs(folder);
-  const told = `${freeGiB} GiB are free, and a synced write takes ${ms.toFixed(1)} ms`;
+  const told = `${freeGiB} GiB free, fsync latency ${ms.toFixed(1)} ms`;
   if (ms < slowMs) return good('disk', told);
   return warning(
     'disk',
-    `${told}, which delays every write of the cluster`,
-    'use an SSD for dataDir, or let another machine vote',
+    `${told}, which delays every write to the cluster`,
+    'use an SSD for dataDir, or move the control-plane role to another node',
   );
 }
 

@@ -22,8 +22,13 @@ export async function examineNames(read: () => Promise<DnsState>): Promise<Findi
   try {
     const { servers, problem: cause } = await read();
     if (cause)
-      return problem(about, `pods of this machine cannot resolve names: ${cause}`, 'fix the cause; it is retried every second');
-    if (servers.length === 0) return problem(about, 'the cluster has no DNS', 'create the service kube-dns in kube-system again');
+      return problem(
+        about,
+        `pods on this node cannot resolve DNS names: ${cause}`,
+        'fix the cause; the agent retries every second',
+      );
+    if (servers.length === 0)
+      return problem(about, 'the cluster has no DNS Service', 'recreate the kube-dns Service in kube-system');
     const resolver = new Resolver({ timeout: answerMs, tries: 1 });
     resolver.setServers(servers);
     try {
@@ -31,13 +36,13 @@ export async function examineNames(read: () => Promise<DnsState>): Promise<Findi
     } catch (error) {
       // In a cluster with IPv6 alone it has no such address.
       if (errorCode(error) !== 'ENODATA') {
-        const cure = `allow UDP and TCP port 53 from this machine and its pods to ${servers.join(', ')}; a firewall or a DNS server of your own may block it`;
+        const cure = `allow UDP and TCP port 53 from this node and its pods to ${servers.join(', ')}; a firewall or another DNS server may be blocking it`;
         return problem(about, `${servers.join(', ')} cannot resolve ${name}: ${errorMessage(error)}`, cure);
       }
     }
-    return good(about, `${servers.join(', ')} answers`);
+    return good(about, `${servers.join(', ')} is responding`);
   } catch (error) {
-    return problem(about, `the agent does not report the state of its DNS: ${errorMessage(error)}`, 'kontiki logs');
+    return problem(about, `failed to get the DNS status from the agent: ${errorMessage(error)}`, 'kontiki logs');
   }
 }
 
@@ -54,9 +59,9 @@ export async function examineSearches(servers: readonly string[], resolvConf: st
     // No such name, or nobody answers for that domain: both are as they should be.
     const [address] = await resolver.resolve4(ask).catch(() => resolver.resolve6(ask).catch(() => []));
     if (address === undefined) return [];
-    const example = `for example www.example.org, which they try as www.example.org.${domain}`;
-    const message = `every name in ${domain} leads to ${address}, so pods find that address instead of names outside the cluster, ${example}`;
-    const cure = `remove the record *.${domain} from your DNS server, or the search domain ${domain} from ${path}; then start the pods anew. For one pod: dnsConfig.options with ndots 1`;
+    const example = `such as www.example.org, which they first try as www.example.org.${domain}`;
+    const message = `every name in ${domain} resolves to ${address}, so pods get that IP address for external names ${example}`;
+    const cure = `remove the wildcard record *.${domain} from your DNS server, or the search domain ${domain} from ${path}; then recreate the pods. For a single pod, set ndots to 1 in dnsConfig.options`;
     return [warning('search domain', message, cure)];
   });
   return (await Promise.all(found)).flat();

@@ -28,27 +28,27 @@ export async function examinePeer(member: MemberView, authority?: Authority): Pr
   const places = addresses.map(placeOf).filter((place) => place !== undefined);
   const place = places[0];
   const about = `way to ${name}`;
-  if (!place) return [problem(about, 'its address is unknown', `start its daemon: kontiki up`)];
+  if (!place) return [problem(about, 'no known IP address', `start its daemon: kontiki up`)];
   const { host, port } = place;
   try {
     const startedMs = performance.now();
     const socket = connect({ host, port });
-    socket.setTimeout(answerMs, () => socket.destroy(new Error(`no answer within ${answerMs / 1000} s`)));
+    socket.setTimeout(answerMs, () => socket.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
     await once(socket, 'connect');
     socket.destroy();
-    const way = `${host}:${port} answers within ${(performance.now() - startedMs).toFixed(1)} ms`;
+    const way = `${host}:${port} is reachable in ${(performance.now() - startedMs).toFixed(1)} ms`;
     const mtu = pathMtu(socketsTo(host, port));
-    const told = good(about, mtu === undefined ? way : `${way}, packets of ${mtu} bytes get through`);
+    const told = good(about, mtu === undefined ? way : `${way}, path MTU ${mtu}`);
     const heard =
       verdict === 'alive'
         ? []
-        : [problem(about, `it answers, but its heartbeats do not arrive (${verdict})`, `on ${name}: kontiki logs`)];
+        : [problem(about, `reachable, but its heartbeats do not arrive (${verdict})`, `on ${name}: kontiki logs`)];
     if (!authority || witness) return [told, ...heard];
     const { ca, apiPort } = authority;
     return [told, ...heard, await examineClock(name, host, { ca, apiPort: member.apiPort ?? apiPort })];
   } catch (error) {
-    const cure = `check that ${name} runs (there: kontiki status), and that every firewall between allows TCP ${port}, UDP 8472 and, for mirrored volumes, TCP ${mirrorPort}`;
-    return [problem(about, `${host}:${port} does not answer: ${errorMessage(error)}`, cure)];
+    const cure = `check that ${name} is running (on that node: kontiki status), and that firewalls between the nodes allow TCP ${port}, UDP 8472 and, for replicated volumes, TCP ${mirrorPort}`;
+    return [problem(about, `${host}:${port} is unreachable: ${errorMessage(error)}`, cure)];
   }
 }
 
@@ -71,26 +71,26 @@ async function examineClock(name: string, host: string, { ca, apiPort }: Authori
   const about = `clock of ${name}`;
   try {
     const call = request({ host, port: apiPort, path: '/version', ca, timeout: answerMs, rejectUnauthorized: false });
-    call.on('timeout', () => call.destroy(new Error(`no answer within ${answerMs / 1000} s`)));
+    call.on('timeout', () => call.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
     call.end();
     const [response] = (await once(call, 'response')) as [IncomingMessage];
     const hereMs = Date.now();
     const { authorizationError: distrust } = response.socket as TLSSocket;
     response.destroy();
     if (isOfUnknownAuthority(distrust)) {
-      const cure = `check whether ${name} still has that address, and run there: kontiki members`;
-      return problem(`way to ${name}`, `at ${host}:${apiPort} there is a machine of another cluster`, cure);
+      const cure = `check that ${name} still has that IP address, and run on it: kontiki member list`;
+      return problem(`way to ${name}`, `the node at ${host}:${apiPort} belongs to another cluster`, cure);
     }
     // With clocks that far apart, the certificate of one seems too young or too old to the other.
     if (distrust && !['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(String(distrust))) throw new Error(String(distrust));
     const apartMs = Math.abs(Date.parse(response.headers.date ?? '') - hereMs);
-    if (apartMs <= clockMsMax) return good(about, 'it shows the same time as here');
-    const cure = 'apt install chrony, on both machines: certificates and tokens depend on correct time';
-    return warning(about, `it differs from this machine's by ${Math.round(apartMs / 1000)} s`, cure);
+    if (apartMs <= clockMsMax) return good(about, 'in sync with this node');
+    const cure = 'on both nodes: apt install chrony; certificates and tokens depend on correct time';
+    return warning(about, `differs from this node's clock by ${Math.round(apartMs / 1000)} s`, cure);
   } catch (error) {
     return problem(
       about,
-      `its API at ${host}:${apiPort} did not tell the time: ${errorMessage(error)}`,
+      `failed to get the time from its API server at ${host}:${apiPort}: ${errorMessage(error)}`,
       `on ${name}: kontiki status`,
     );
   }

@@ -11,22 +11,22 @@ const about = 'pod network';
 
 export async function examinePodNetwork({ network, cni }: Settings): Promise<Finding[]> {
   if (network !== 'cni') return [];
-  const cure = 'correct that file, or remove it if its network is not used any more';
+  const cure = 'fix that file, or remove it if its network is no longer used';
   try {
     const list = await new NetworkFolder(cni.confDir).first();
     if (!list) {
       const how =
-        'apply the manifest of your network (kubectl apply -f …), whose pods write it; or remove agent.network from the configuration';
-      return [problem(about, `there is no network configuration in ${cni.confDir}, so pods wait`, how)];
+        "apply your CNI plugin's manifest (kubectl apply -f …), whose pods write the configuration; or remove agent.network from the node configuration";
+      return [problem(about, `no CNI configuration in ${cni.confDir}, so pods cannot start`, how)];
     }
     const found = await Promise.allSettled(list.plugins.map(({ type }) => pluginProgram(type, cni.binDirs)));
     const missing = found.flatMap((result) => (result.status === 'rejected' ? [(result.reason as Error).message] : []));
     if (missing.length > 0)
       return missing.map((message) =>
-        problem(about, message, 'apt install containernetworking-plugins, or apply the manifest of your network again'),
+        problem(about, message, "apt install containernetworking-plugins, or reapply your CNI plugin's manifest"),
       );
     const types = list.plugins.map(({ type }) => type).join(', ');
-    return [good(about, `CNI plugins make it: ${list.name} by ${types}`)];
+    return [good(about, `CNI network ${list.name}, with plugins ${types}`)];
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
     return [problem(about, error.message, cure)];

@@ -24,11 +24,11 @@ export function examineAppArmor(
   isKnown = existsSync('/sys/module/apparmor'),
 ): Finding[] {
   if (apparmor || selinux) return [];
-  const state = isKnown ? 'AppArmor is off' : 'the kernel has no AppArmor';
+  const state = isKnown ? 'AppArmor is disabled' : 'the kernel has no AppArmor support';
   const cure = isKnown
-    ? 'start the kernel with apparmor=1 security=apparmor, and apt install apparmor'
+    ? 'boot the kernel with apparmor=1 security=apparmor, and apt install apparmor'
     : "use Debian's kernel, and apt install apparmor";
-  return [hint(about, `${state}, so nothing but their namespaces and capabilities confines containers`, cure)];
+  return [hint(about, `${state}, so containers are confined only by namespaces and capabilities`, cure)];
 }
 
 /** What people may do who are not administrators by a kubeconfig of `kontiki kubeconfig`. */
@@ -84,8 +84,8 @@ export async function readAccess(client: Client, signal: AbortSignal): Promise<A
 export function examineKubeconfigs(certificates: readonly AccessView[]): Finding[] {
   const copied = certificates.filter((one) => one.copiedMs !== undefined && administers(one));
   return copied.map(({ id, name, copiedMs = 0 }) => {
-    const message = `several machines used one kubeconfig of ${name}, an administrator, at the same time (${new Date(copiedMs).toISOString()})`;
-    const cure = `give everybody their own: kontiki access add NAME --role cluster-admin; then end this one: kontiki access revoke ${id.slice(0, 12)}`;
+    const message = `a kubeconfig of administrator ${name} was used from several hosts at the same time (${new Date(copiedMs).toISOString()})`;
+    const cure = `give each user their own: kontiki access add NAME --role cluster-admin; then revoke this one: kontiki access revoke ${id.slice(0, 12)}`;
     return hint(about, message, cure);
   });
 }
@@ -99,12 +99,12 @@ export function examineAccess(
   const found: Finding[] = [];
   const [first] = openNamespaces;
   if (first !== undefined) {
-    const message = `people may create pods in ${named(openNamespaces)} that take over their machine: no pod security level is chosen there`;
-    const cure = `kubectl label namespace ${first} ${domain}/enforce=baseline; with --dry-run=server it only names the pods that violate it`;
+    const message = `users can create privileged pods in ${named(openNamespaces)} and take over a node: no Pod Security level is enforced there`;
+    const cure = `kubectl label namespace ${first} ${domain}/enforce=baseline; add --dry-run=server to only list the pods that violate it`;
     found.push(hint(about, message, cure));
   }
   if (people.length > 0 && !audit.enabled && !isWorker) {
-    const message = `besides the administrators, ${named(people)} may use the cluster, and this machine does not log who did what`;
+    const message = `besides the administrators, ${named(people)} can access the cluster, and audit logging is disabled on this node`;
     found.push(hint(about, message, 'set audit.enabled: true in the configuration, and restart the daemon'));
   }
   return found;

@@ -25,7 +25,7 @@ export async function examineReplication(nodeName: string, apiSocket: string): P
     const peers = await readReplicaPeers(client, nodeName, AbortSignal.timeout(timeoutMs));
     return await Promise.all(peers.map((peer) => examineReplicationPort(peer)));
   } catch (error) {
-    return [warning('replication', `the mirrored volumes could not be listed: ${errorMessage(error)}`, 'kontiki status')];
+    return [warning('replication', `failed to list replicated volumes: ${errorMessage(error)}`, 'kontiki status')];
   } finally {
     client.close();
   }
@@ -47,7 +47,7 @@ export async function readReplicaPeers(client: Client, nodeName: string, signal:
 /** Resolves when a TCP connection was made. Rejects with the kernel's code, or ETIMEDOUT. */
 async function probePort(host: string, port: number): Promise<void> {
   const socket = connect({ host, port });
-  const timedOut = Object.assign(new Error(`no answer within ${timeoutMs / 1000} s`), { code: 'ETIMEDOUT' });
+  const timedOut = Object.assign(new Error(`timed out after ${timeoutMs / 1000} s`), { code: 'ETIMEDOUT' });
   socket.setTimeout(timeoutMs, () => socket.destroy(timedOut));
   try {
     await once(socket, 'connect');
@@ -70,11 +70,11 @@ export async function examineReplicationPort(
     return good(about, `${target} accepts connections`);
   } catch (error) {
     if (errorCode(error) !== 'ECONNREFUSED') {
-      const message = `${target} is blocked, or the node is down (${errorMessage(error)}): mirrored volumes cannot replicate to it`;
+      const message = `${target} is blocked, or the node is down (${errorMessage(error)}): volumes cannot replicate to it`;
       return problem(about, message, allow);
     }
     // The process listens only once its node has a replica, and takes another port if a program has this one.
-    const message = `${target} refuses connections: its replication process does not listen there, or a firewall rejects them`;
+    const message = `${target} refuses connections: the replication process is not listening, or a firewall rejects them`;
     const fix = `on ${name}: ss -ltnp 'sport = :${port}'; if a process listens, ${allow}; otherwise: kontiki logs`;
     return (isInSync ? warning : problem)(about, message, fix);
   }

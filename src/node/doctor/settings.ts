@@ -12,18 +12,24 @@ import { type Finding, warning } from './finding.ts';
 export function examineRepositories(repositories: readonly unknown[], path = process.env.PATH ?? ''): Finding[] {
   const hasGit = path.split(':').some((folder) => existsSync(join(folder, 'git')));
   if (repositories.length === 0 || hasGit) return [];
-  return [warning('manifests', 'without git this machine cannot follow the repositories while it leads', 'apt install git')];
+  return [
+    warning(
+      'manifests',
+      'git is not installed, so this node cannot sync Git repositories while it is the leader',
+      'apt install git',
+    ),
+  ];
 }
 
 /** The settings name files by their paths, and each machine that may lead needs its own copy. Workers are not told these sections. */
 export async function examineNamedFiles({ alerts, openId }: SettingsReport['now']): Promise<Finding[]> {
-  const cure = 'put the file on each machine that votes, or change the settings: kubectl edit clustersettings';
+  const cure = 'put the file on every control-plane node, or change the settings: kubectl edit clustersettings';
   const findings: Finding[] = [];
   const tell = (about: string, effect: string) => (error: unknown) =>
     findings.push(warning(about, `${effect}: ${errorMessage(error)}`, cure));
   for (const receiver of alerts?.receivers ?? [])
-    await withSecrets(receiver).catch(tell('alerts', 'a receiver gets no alerts while this machine leads'));
-  if (openId) openIdSettings({ openId }, tell('sign-in', 'nobody can sign in through this machine'));
+    await withSecrets(receiver).catch(tell('alerts', 'a receiver gets no notifications while this node is the leader'));
+  if (openId) openIdSettings({ openId }, tell('sign-in', 'OIDC login through this node fails'));
   return findings;
 }
 
@@ -32,8 +38,8 @@ export function examineSettings(unheeded: readonly string[]): Finding[] {
   return [
     warning(
       'settings',
-      `this machine's configuration has ${unheeded.join(', ')} without effect: the settings of the cluster say something else`,
-      'remove it there, or change the settings of the cluster: kubectl edit clustersettings',
+      `ClusterSettings overrides ${unheeded.join(', ')} in this node's configuration file`,
+      'remove it from the file, or change the cluster settings: kubectl edit clustersettings',
     ),
   ];
 }

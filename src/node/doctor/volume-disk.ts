@@ -21,7 +21,7 @@ const explanations: Record<Exclude<CowReason, 'file-system' | 'metadata'>, [caus
   ],
   'subvolume-snapshot': [
     'their btrfs subvolume was snapshotted or balanced',
-    `keep dataDir on a subvolume of its own, and take no btrfs snapshots of it; ${newFile}`,
+    `keep dataDir on a dedicated subvolume, and take no btrfs snapshots of it; ${newFile}`,
   ],
   'shared-extents': [
     'they share blocks with other files',
@@ -39,10 +39,10 @@ export async function examineVolumeDisk(agentDir: string): Promise<Finding[]> {
   const pausedFiles = pausedVolumes(join(agentDir, volumesFolder));
   const paused = volumes.filter(({ file }) => pausedFiles.includes(basename(file)));
   const findings = await examineFiles(fileSystem, volumes, blocks * bsize).catch((error) => [
-    warning(about, `the volumes on ${fileSystem} could not be inspected: ${errorMessage(error)}`, 'run kontiki doctor again'),
+    warning(about, `failed to inspect the volumes on ${fileSystem}: ${errorMessage(error)}`, 'run kontiki doctor again'),
   ]);
   if (paused.length === 0) return findings;
-  const fix = `free space on the disk of ${directory}; writes resume when ${formatBytes(resumeBytesOf(blocks * bsize))} are free`;
+  const fix = `free up space on the disk of ${directory}; writes resume when ${formatBytes(resumeBytesOf(blocks * bsize))} are free`;
   return [problem(about, `writes to ${named(paused)} are paused because the disk is nearly full`, fix), ...findings];
 }
 

@@ -51,7 +51,7 @@ export function certificateSigner(
       const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
       const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
       const request = parsed(x509, pem);
-      if (!request) throw new TypeError('only what was read is signed');
+      if (!request) throw new TypeError('cannot sign an unparsable certificate request');
       const names = alternativeNames(x509, request);
       const extended = [
         ...(usages.includes('client auth') ? [clientAuth] : []),

@@ -107,20 +107,20 @@ export async function runControlLoops(options: RunControlLoopsOptions, signal: A
   const onAbort = () => ended.resolve();
   signal.addEventListener('abort', onAbort, { once: true });
   worker.once('error', ended.reject);
-  worker.once('exit', (code) => ended.reject(new Error(`the thread of the control loops ended with code ${code}`)));
+  worker.once('exit', (code) => ended.reject(new Error(`the controller thread exited with code ${code}`)));
   let reports: readonly LoopReport[] = [];
   const watch = new Watchdog({
     clock,
     ask: async () => {
       reports = await rpc.call<LoopReport[]>('progress', null);
       const stuck = reports.find(({ ageMs }) => ageMs > stuckMsMax);
-      if (stuck) ended.reject(standStill(`one has waited for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
+      if (stuck) ended.reject(standStill(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
     },
     onSilent: async () => {
       const seen = await workerStack(worker.threadId, clock);
       // The thread may have answered meanwhile.
       if (seen?.debugged || watch.silentMs < silenceMsMax) return;
-      const why = `their thread has not answered for ${watch.silentMs / 1000} s`;
+      const why = `the controller thread has been unresponsive for ${watch.silentMs / 1000} s`;
       ended.reject(standStill(why, seen?.note as Work | undefined, seen?.stack ?? []));
     },
   });
@@ -140,12 +140,12 @@ export async function runControlLoops(options: RunControlLoopsOptions, signal: A
     signal.removeEventListener('abort', onAbort);
     watch.stop();
     for (const stop of unfollow) stop();
-    rpc.close(new Error('the control loops have ended'));
+    rpc.close(new Error('the controllers have stopped'));
     await endThread(worker, clock);
   }
 }
 
 function standStill(why: string, work: Work | undefined, stack: readonly string[]): NodeError {
-  const where = work ? `${work.loop}, working on ${work.key}` : 'no key is known';
-  return new NodeError('LoopsStandStill', `the control loops are stuck: ${why} (${where})`, { work, stack });
+  const where = work ? `${work.loop}, working on ${work.key}` : 'object unknown';
+  return new NodeError('LoopsStandStill', `the controllers are stuck: ${why} (${where})`, { work, stack });
 }

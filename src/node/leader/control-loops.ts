@@ -23,7 +23,7 @@ import { HealthTable } from '../members/health-table.ts';
 import type { ControlLoopsOptions, LeaderCalls } from './control-loops-protocol.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 
-assert(parentPort, 'control loops run on a thread of their own');
+assert(parentPort, 'controllers must run in a worker thread');
 const given = workerData as ControlLoopsOptions;
 const logger = createLogger('node', given.logLevel).child({ node: given.nodeName });
 // The main thread's table already accounts for machines that are away.

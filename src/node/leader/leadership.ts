@@ -105,7 +105,7 @@ export class Leadership {
     });
     const tasks = [keeper, rotation, oldEvents({ store, clock: aligned, logger }), ...this.#options.parts()];
     const repeat = (what: string, run: () => Promise<void>) => repeatUntilDone(what, { run, signal, clock, logger });
-    logger.info({ code: 'LeaderElected', term }, 'this peer leads');
+    logger.info({ code: 'LeaderElected', term }, 'became the leader');
     for (const task of tasks) task.start();
     try {
       const { promise: prepared, resolve: begin } = Promise.withResolvers<void>();
@@ -125,14 +125,14 @@ export class Leadership {
       const keepTag = tagKeeper(this.#options);
       await Promise.all([
         bootstrap,
-        repeat('control loops', () => this.#runControlLoops({ apiAddresses, isMachine, keepTag, prepared }, signal)),
+        repeat('controllers', () => this.#runControlLoops({ apiAddresses, isMachine, keepTag, prepared }, signal)),
         prepared.then(() => repeat('settings', () => this.#options.keepSettings(signal))),
         prepared.then(() => repeat('encryption', () => encryption.keepRewriting(signal))),
         prepared.then(() => repeat('aggregator', () => api.runAggregator(signal))),
       ]);
     } finally {
       await Promise.all(tasks.map((task) => task.stop()));
-      logger.info({ term }, 'this peer no longer leads');
+      logger.info({ term }, 'no longer the leader');
     }
   }
 
@@ -143,14 +143,14 @@ export class Leadership {
       const settings = loopSettings();
       const change = new AbortController();
       const stopFollowing = onSettings(() => {
-        if (!isDeepStrictEqual(settings, loopSettings())) change.abort(new Error('other settings'));
+        if (!isDeepStrictEqual(settings, loopSettings())) change.abort(new Error('the settings changed'));
       });
       try {
         await this.#runWith(settings, given, AbortSignal.any([signal, change.signal]));
       } finally {
         stopFollowing();
       }
-      if (!signal.aborted) logger.info({}, 'the control loops begin anew with other settings');
+      if (!signal.aborted) logger.info({}, 'restarting the controllers with new settings');
     }
   }
 

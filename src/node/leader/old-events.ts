@@ -35,7 +35,7 @@ export function oldEvents({ store, clock, logger }: { store: ClusterStore; clock
         await store.write({ conditions, operations: some.map(({ key }) => ({ type: 'delete', key })) }, signal);
       }
     },
-    onError: (error) => logger.warn({ error }, 'old events could not be deleted; that will be repeated'),
+    onError: (error) => logger.warn({ error }, 'failed to delete expired Events; retrying'),
   });
 }
 

@@ -17,7 +17,7 @@ export async function repeatUntilDone(what: string, { run, signal, clock, logger
       return await run();
     } catch (error) {
       if (signal.aborted) return;
-      logger.warn({ error, what }, 'a task of the leader failed and will be retried');
+      logger.warn({ error, what }, 'leader task failed; retrying');
     }
     await delay(clock, retryMs, signal).catch(() => undefined);
   }

@@ -32,7 +32,7 @@ export function tagKeeper({ store, api, nodeName, logger }: TagKeeperOptions): L
     try {
       told = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryMs })) as KeptTag;
     } catch (error) {
-      logger.debug({ image: name, error: errorMessage(error) }, 'no registry says what a tag means');
+      logger.debug({ image: name, error: errorMessage(error) }, 'failed to resolve an image tag to a digest');
       return false;
     }
     if (keptTag(store, name).digest === told.digest) return true;

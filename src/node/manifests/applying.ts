@@ -141,7 +141,7 @@ export class SourceWork {
   }
 
   #clashes({ id }: WantedSource, manifests: readonly Manifest[]): string[] {
-    if (manifests.length > objectsMax) return [`${manifests.length} objects are too many: at most ${objectsMax} can be followed`];
+    if (manifests.length > objectsMax) return [`too many objects (${manifests.length}): at most ${objectsMax} can be synced`];
     const seen = new Map<string, Manifest>();
     return manifests.flatMap((manifest) => {
       const made = madeOf(manifest, this.#cluster.kinds());
@@ -151,9 +151,9 @@ export class SourceWork {
       seen.set(key, manifest);
       const refuse = (why: string) => [`${placeOf(manifest)}: ${why}`];
       if (!manifest.object.metadata.name)
-        return refuse(`this ${made.resource.kind} needs a name: with generateName there would be more and more`);
-      if (other) return refuse(`${nameOf(made)} is in ${placeOf(other)}, too`);
-      return owner !== undefined && owner !== id ? refuse(`${nameOf(made)} is in ${sourceName(owner)}, too`) : [];
+        return refuse(`this ${made.resource.kind} needs a name: generateName would create a new object on every sync`);
+      if (other) return refuse(`${nameOf(made)} is also defined in ${placeOf(other)}`);
+      return owner !== undefined && owner !== id ? refuse(`${nameOf(made)} is also defined in ${sourceName(owner)}`) : [];
     });
   }
 

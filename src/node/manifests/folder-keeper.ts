@@ -52,7 +52,7 @@ export function folderKeeper(options: FolderKeeperOptions): RepeatingTask {
     },
     onError(error) {
       const code = errorCode(error) ?? 'other';
-      if (code !== problem) logger.warn({ error, folder }, 'the folder of manifests cannot be followed now; trying again');
+      if (code !== problem) logger.warn({ error, folder }, 'failed to sync the manifests directory; retrying');
       problem = code;
     },
   });
@@ -87,7 +87,7 @@ export class FolderKeeper {
       for (const batch of batches) await store.write({ conditions: [], operations: batch }, signal);
     };
     const { operations, told, ...state } = await this.#changes(before.renamed).catch(async (error: unknown) => {
-      await save([], { ...before, problems: [`the directory cannot be read: ${errorMessage(error)}`] });
+      await save([], { ...before, problems: [`cannot read the directory: ${errorMessage(error)}`] });
       throw error;
     });
     await save(operations, { nodeName, ...state });
@@ -116,7 +116,7 @@ export class FolderKeeper {
         if (!file) isChanging = true;
         else told.set(name, state);
         if (!file || isDeepStrictEqual(file, known.get(name))) continue;
-        logger.info({ name, ...(file.pause && { pause: file.pause }) }, 'a manifest in the folder is new or has changed');
+        logger.info({ name, ...(file.pause && { pause: file.pause }) }, 'manifest file added or changed');
         operations.push(saving(file));
       }
     }
@@ -129,11 +129,14 @@ export class FolderKeeper {
       const isGone = isRemoved(file, look);
       if (!hasSettled(name, isGone ? 'removed' : 'missing')) continue;
       if (isGone) {
-        logger.info({ name }, 'a manifest was removed from the folder');
+        logger.info({ name }, 'manifest file removed');
         operations.push(forgetting(file));
         if (isRenamed(file, look!)) renamed.push(name);
       } else if (file.pause !== 'missing') {
-        logger.warn({ name, folder }, 'a manifest is missing, but its folder is missing or another one: its objects stay');
+        logger.warn(
+          { name, folder },
+          'a manifest file is missing, but its directory is missing or was replaced: keeping its objects',
+        );
         operations.push(saving({ ...file, pause: 'missing' }));
       }
     }

@@ -77,7 +77,7 @@ export class ManifestsKeeper {
         await this.#applyAll(signal);
         await this.#prune(signal);
       },
-      onError: (error) => logger.warn({ error }, 'manifests could not be applied now; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to apply manifests; retrying'),
     });
   }
 
@@ -144,7 +144,7 @@ export class ManifestsKeeper {
       await work();
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.logger.warn({ error, source }, 'these manifests could not be applied now; trying again');
+      this.#options.logger.warn({ error, source }, 'failed to apply the manifests of a source; retrying');
     }
   }
 
@@ -193,13 +193,13 @@ export class ManifestsKeeper {
     const [problem] = after.problems ?? [];
     if (problem !== undefined) {
       if (problem !== before?.problems?.[0])
-        this.#record('Warning', 'ManifestsRefused', `${problem}; what was there before stays`);
+        this.#record('Warning', 'ManifestsRefused', `${problem}; previously applied objects are kept`);
     } else if (after.isDone && (before?.version !== after.version || !before.isDone)) {
       const title = after.title ? ` at ${after.title}` : '';
       this.#record(
         'Normal',
         'ManifestsApplied',
-        `${sourceName(after.id)}${title} is applied: ${counted(after.objects.length, 'object')}`,
+        `applied ${sourceName(after.id)}${title}: ${counted(after.objects.length, 'object')}`,
       );
     }
   }

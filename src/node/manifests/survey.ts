@@ -87,7 +87,7 @@ export class Summaries {
 const pauses: Record<Exclude<Pause, 'skip'>, string> = {
   unreadable: 'cannot be read',
   large: 'is too large',
-  open: 'is writable by all users',
+  open: 'is world-writable',
   missing: 'is missing, and its directory is missing or was replaced',
 };
 
@@ -151,7 +151,7 @@ export function survey({ store, repositories, directoryMode, summaries }: Survey
     }
     if (file?.pause === 'skip') return { ...facts, ...none, state: 'skipped', skipped: summary?.objects ?? [] };
     if (file?.pause) blockers.push(`${name} ${pauses[file.pause]}`);
-    else if (repository?.trouble !== undefined) blockers.push(`${name} cannot be fetched: ${repository.trouble}`);
+    else if (repository?.trouble !== undefined) blockers.push(`failed to fetch ${name}: ${repository.trouble}`);
     else if (!wanted || applied?.version !== wanted.version) busy.push(`${name} is not applied yet`);
     else if (!applied.isDone) blockers.push(`${name} is not applied${applied.problems ? `: ${applied.problems[0]}` : ''}`);
     else blockers.push(...(summary?.unread ?? []).map((entry) => `in ${name}, ${entry}`));

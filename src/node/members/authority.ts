@@ -11,7 +11,7 @@ import { authorityEndMs, renewAuthority } from '../records/pki.ts';
 /** Throws NodeError 'NotAMember' when the record is missing. */
 export function authorityOf(store: StoreReader): AuthorityRecord {
   const record = store.get(authorityKey);
-  if (!record) throw new NodeError('NotAMember', 'this machine has not joined its cluster yet');
+  if (!record) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
   return decodeJson<AuthorityRecord>(record.value);
 }
 
@@ -50,10 +50,7 @@ export async function youngAuthority(
     // Otherwise another machine was faster.
     if (!ok) continue;
     const formerUntil = new Date(authorityEndMs(present)).toISOString();
-    logger.info(
-      { formerUntil },
-      "the certificate of the cluster's authority was renewed; copies of the old one stay valid until then",
-    );
+    logger.info({ formerUntil }, 'renewed the cluster CA certificate; the previous one stays valid until it expires');
     return renewed;
   }
 }

@@ -52,7 +52,7 @@ export function noteMembership(config: Place, identity: Identity, members: Membe
   } catch (error) {
     logger.warn(
       { file: config.noteFile, error: errorMessage(error) },
-      'if the data folder is lost, this machine will not know its cluster',
+      'failed to write the membership file; if the data directory is lost, this node cannot rejoin automatically',
     );
   }
 }
@@ -82,7 +82,7 @@ export function noteReset(config: Place): void {
 
 /** Gives an empty data folder the identity of the note. As its log is lost, the cluster replaces it by a new one: see replacement.ts. */
 export function returnBy(note: MembershipNote | undefined, dataDir: string): void {
-  if (!note?.identity) throw new TypeError('the machine has given up its place');
+  if (!note?.identity) throw new TypeError('the node has left its cluster');
   const { nodeName, members, identity } = note;
   const paths = pathsOf(dataDir);
   writeDurably(paths.members, JSON.stringify(members));

@@ -38,7 +38,7 @@ export async function revokeToken(store: ClusterStore, id: string, signal?: Abor
   await store.barrier(signal);
   const key = tokenKey(id);
   const found = store.get(key);
-  if (!found) throw new NodeError('InvalidToken', `there is no join token ${id}; see: kontiki token list`);
+  if (!found) throw new NodeError('InvalidToken', `join token ${id} not found; see: kontiki token list`);
   await store.write({ conditions: [], operations: [{ type: 'delete', key }] }, signal);
 }
 

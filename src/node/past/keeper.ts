@@ -90,7 +90,7 @@ export class PastKeeper {
       clock,
       intervalMs: lookMs,
       run: (signal) => this.#look(signal),
-      onError: (error) => logger.warn({ error }, 'the history of the state could not be kept; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to record history; retrying'),
     });
   }
 
@@ -106,7 +106,7 @@ export class PastKeeper {
     await this.#task.stop();
     // What is not written now is found in the log at the next start.
     await this.#recorder.flush().catch((error: unknown) => {
-      this.#options.logger.warn({ error }, 'the latest changes could not be added to the history');
+      this.#options.logger.warn({ error }, 'failed to append the latest changes to the history');
     });
   }
 
@@ -120,7 +120,7 @@ export class PastKeeper {
       },
       'POST /past/file': async (body) => {
         const file = archive.files.find(({ name }) => name === (body as { name?: string } | undefined)?.name);
-        if (!file) throw new NodeError('NoHistory', 'this machine has no such file of the history');
+        if (!file) throw new NodeError('NoHistory', 'history file not found on this node');
         const bytes = await archive.read(file);
         return (async function* () {
           yield bytes;
@@ -139,7 +139,7 @@ export class PastKeeper {
           this.#flushing = false;
         },
         // The next look tries again, not the next change.
-        (error: unknown) => this.#options.logger.warn({ error }, 'the history of the state could not be written yet'),
+        (error: unknown) => this.#options.logger.warn({ error }, 'failed to write history; retrying'),
       );
     });
   }
@@ -154,12 +154,11 @@ export class PastKeeper {
     const dropped = limits ? surplus(archive.files, limits) : [];
     const reason: RemovalReason = low ? { type: 'disk-pressure' } : { type: 'retention', setting: 'history' };
     if (dropped.length > 0) {
-      await destroy(`${dropped.length} files of the history`, { reason, logger }, async () => {
+      await destroy(`${dropped.length} history files`, { reason, logger }, async () => {
         for (const file of dropped) await archive.remove(file);
       });
     }
-    if (low && dropped.length > 0)
-      logger.warn({ files: dropped.length }, 'the disk is full: the history of the state was dropped');
+    if (low && dropped.length > 0) logger.warn({ files: dropped.length }, 'the disk is full: dropped the history');
     if (!low) await this.#complete(signal);
   }
 
@@ -177,8 +176,8 @@ export class PastKeeper {
   /** What no machine can give now is asked for again, and is missing until then. */
   async #mend({ name, kind }: PastFile): Promise<void> {
     const { logger, disk } = this.#options;
-    const why = 'the disk may be broken, or another build wrote it';
-    logger.error({ name }, `a file of the history cannot be read and is dropped: ${why}; other machines are asked for it`);
+    const why = 'the disk may be failing, or another build wrote it';
+    logger.error({ name }, `dropping an unreadable history file: ${why}; fetching it from other nodes`);
     this.#toAsk = undefined;
     try {
       // The history needs a state from which it goes on.
@@ -186,7 +185,7 @@ export class PastKeeper {
       const signal = AbortSignal.timeout(mendMsMax);
       if (!disk.state.low) await abortable(this.#complete(signal), signal);
     } catch (error) {
-      logger.warn({ name, error }, 'a damaged part of the history could not be replaced yet');
+      logger.warn({ name, error }, 'failed to replace a corrupt history file; retrying');
     }
   }
 
@@ -208,7 +207,7 @@ export class PastKeeper {
         this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
       } catch (error) {
         signal.throwIfAborted();
-        this.#options.logger.debug({ peer, error }, 'a machine gave nothing of its history yet');
+        this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
         // An older release has none.
         if (error instanceof NodeError && error.code === 'MemberRefused')
           this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
@@ -224,8 +223,8 @@ export class PastKeeper {
     for (const { name } of files) {
       signal.throwIfAborted();
       if (await archive.copy(name, await other.read(name, signal))) copied++;
-      else logger.warn({ name }, 'a file of the history is damaged on another machine as well');
+      else logger.warn({ name }, 'a history file is also corrupt on another node');
     }
-    if (copied > 0) logger.info({ files: copied }, 'a part of the history that was missing here came from another machine');
+    if (copied > 0) logger.info({ files: copied }, 'fetched missing history from another node');
   }
 }

@@ -35,7 +35,7 @@ export async function openPast(
       logger: logger.child({ part: 'history' }),
     });
   } catch (error) {
-    logger.error({ error, folder: paths.past }, 'the history of the state cannot be kept: its folder cannot be used');
+    logger.error({ error, folder: paths.past }, 'history is disabled: its directory is unusable');
     return undefined;
   }
 }
@@ -54,7 +54,7 @@ async function missedChanges(
     return log && changesFromLog(log.entries, (requestId) => store.resultOf(requestId), { from: last, to: store.revision });
   } catch (error) {
     // Consensus finds the same damage when it starts, and says what happens then.
-    logger.debug({ error }, 'the log does not tell the latest changes');
+    logger.debug({ error }, 'failed to read the latest changes from the Raft log');
     return undefined;
   }
 }

@@ -146,9 +146,9 @@ export function askAgent(socketPath: string, revision: number, signal?: AbortSig
     const call = request({ socketPath, path: `/led/${revision}`, timeout: agentPatienceMs, signal }, (response) => {
       response.resume();
       if (response.statusCode === 200) resolve();
-      else reject(new Error(`the agent answers with status ${response.statusCode}`));
+      else reject(new Error(`the agent returned status ${response.statusCode}`));
     });
-    call.on('timeout', () => call.destroy(new Error('the agent does not answer')));
+    call.on('timeout', () => call.destroy(new Error('the agent is not responding')));
     call.on('error', reject);
     call.end();
   });

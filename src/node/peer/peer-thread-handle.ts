@@ -112,7 +112,7 @@ export class PeerThread {
       clock,
     });
     this.#worker.on('error', (error) => this.#end(error, events));
-    this.#worker.on('exit', (code) => this.#end(new Error(`the peer thread ended with code ${code}`), events));
+    this.#worker.on('exit', (code) => this.#end(new Error(`the peer thread exited with code ${code}`), events));
     this.#watch = new Watchdog({
       clock,
       // The peer thread asks every two seconds whether this thread answers.
@@ -188,7 +188,7 @@ export class PeerThread {
   }
 
   get #store(): Store {
-    assert(this.#heldStore, 'consensus runs only where there is a store');
+    assert(this.#heldStore, 'consensus requires a store');
     return this.#heldStore;
   }
 
@@ -208,8 +208,8 @@ export class PeerThread {
     const seen = await workerStack(this.#worker.threadId, clock);
     // The thread may have answered meanwhile.
     if (seen?.debugged || this.silentMs < silenceMsMax) return;
-    const where = seen ? { stack: seen.stack } : { state: 'waits in a system call' };
-    createLogger('peer', logLevel).error(where, `the peer thread has not answered for ${this.silentMs / 1000} s and is stopped`);
+    const where = seen ? { stack: seen.stack } : { state: 'blocked in a system call' };
+    createLogger('peer', logLevel).error(where, `stopping the peer thread: unresponsive for ${this.silentMs / 1000} s`);
     // The process cannot exit while the thread runs.
     if (!(await endThread(this.#worker, clock))) process.kill(process.pid, 'SIGKILL');
   }
@@ -221,7 +221,7 @@ export class PeerThread {
   }
 
   async #snapshotOpen(distrusted: string | undefined): Promise<{ stream: number; index: number; term: number }> {
-    if (distrusted !== undefined) throw new NodeError('StateDamaged', `this peer cannot provide a snapshot: ${distrusted}`);
+    if (distrusted !== undefined) throw new NodeError('StateDamaged', `this node cannot provide a snapshot: ${distrusted}`);
     return this.#streams.openSnapshot(this.#store);
   }
 }

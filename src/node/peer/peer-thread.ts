@@ -48,7 +48,7 @@ import { StateHolders } from './state-holders.ts';
 import { serveStreams } from './streams-server.ts';
 import { type RelayedService, relayedServices, VoterRelay } from './voter-relay.ts';
 
-assert(parentPort, 'the peer thread must be a worker');
+assert(parentPort, 'the peer thread must be a worker thread');
 /** An election starts after ten to twenty ticks without a leader, so the cluster has a new leader within a second. */
 const tickMs = 50;
 /** A disk writes the log as fast as this if the thread may wait for it. It may when no other machine hears from this one. */
@@ -72,7 +72,7 @@ const transport = await createTransport({
   logger: logger.child({ part: 'transport' }),
   clock,
 });
-assert(transport.id === options.id, 'the transport must have the identity of this peer');
+assert(transport.id === options.id, "the transport must use this node's identity");
 
 const ending = new AbortController();
 const isWorker = options.raftDir === undefined;
@@ -103,7 +103,7 @@ const handlers: PeerCalls & { [Notice in keyof PeerNotices]: (argument: PeerNoti
     lease.start();
     runFirst(clock, ending.signal).catch((error: unknown) => {
       if (!ending.signal.aborted)
-        logger.info({ error }, 'this thread may not run before others, so a busy computer slows it down');
+        logger.info({ error }, "failed to raise the peer thread's priority; high CPU load may delay it");
     });
   },
   addresses: async () => transport.addresses(),
@@ -160,7 +160,7 @@ const stateMachine = new RemoteStateMachine(ask, options.durable, stopped);
 
 function stopped(error: unknown): void {
   sole.end();
-  logger.error({ code: 'ConsensusStopped', error }, 'consensus stopped: this peer takes no further part');
+  logger.error({ code: 'ConsensusStopped', error }, 'consensus stopped: this node no longer participates in Raft');
   tell('fatal', { message: errorMessage(error), code: errorCode(error) });
 }
 
@@ -198,7 +198,7 @@ function learnAddresses(peer: string, addresses: readonly string[]): void {
 let consensus: ConsensusNode | undefined;
 
 function started(): ConsensusNode {
-  if (!consensus) throw new KontikiError('NoLeader', 'this peer does not take part in consensus yet');
+  if (!consensus) throw new KontikiError('NoLeader', 'this node does not participate in Raft yet');
   return consensus;
 }
 
@@ -290,7 +290,7 @@ const lease = new LeaseKeeper({
   isAnswered: (peer) => gossip.isAnswered(peer),
   clock,
   leaseClock: withSleep(clock),
-  onError: (error) => logger.warn({ error }, 'a round of the lease failed and will be repeated'),
+  onError: (error) => logger.warn({ error }, 'lease renewal failed; retrying'),
 });
 const clientsLed = new ClientsLed({
   // A witness leads nobody.
@@ -355,14 +355,14 @@ const handovers = [diskHandover({ ...leading, medianMs: diskMedianMs, logger: lo
 transport.onAsk((from, request) => ask('answerAsk', { from, request }));
 
 function join(left: Duplex, right: Duplex): void {
-  joinStreams(left, right, (error) => logger.debug({ error: errorMessage(error) }, 'a stream between machines broke'));
+  joinStreams(left, right, (error) => logger.debug({ error: errorMessage(error) }, 'stream between nodes failed'));
 }
 
 /** Serves members that hold the state. A worker has no business with what only they ask for. */
 function serveHolders(service: string, serve: (stream: Duplex, from: string) => void, alsoWitness = false): void {
   transport.handleStream(service, async (from, stream) => {
     if ((alsoWitness && holders.isWitness(from)) || (await holders.confirm(from))) return serve(stream, from);
-    logger.warn({ from, service }, 'a worker was refused what only the control plane may ask for');
+    logger.warn({ from, service }, 'rejected a control-plane-only request from a worker node');
     stream.destroy();
   });
 }
@@ -384,7 +384,7 @@ if (!isWorker) {
   const send = (stream: Duplex, from: string) => {
     const timeoutMs = holders.isWitness(from) ? farTimeoutMs : undefined;
     sendState(stateMachine, stream, timeoutMs).catch((error: unknown) =>
-      logger.warn({ error, from }, 'a snapshot was not sent completely'),
+      logger.warn({ error, from }, 'failed to send a complete snapshot'),
     );
   };
   serveHolders('state', send, true);

@@ -29,7 +29,7 @@ export function serveStreams(options: StreamsServerOptions): Server {
   if (existsSync(socketPath)) rmSync(socketPath);
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     passThrough(socket, options).catch((error: unknown) => {
-      logger.debug({ error }, 'a stream to another machine failed');
+      logger.debug({ error }, 'stream to another node failed');
       socket.destroy();
     });
   });
@@ -45,7 +45,7 @@ async function passThrough(socket: Duplex, { machines, openRelayed, openStream, 
   }
   if (peer === '*') {
     const gone = new AbortController();
-    socket.once('close', () => gone.abort(new Error('the asker has gone')));
+    socket.once('close', () => gone.abort(new Error('the caller disconnected')));
     const stream = await openRelayed(second as RelayedService, gone.signal, third);
     socket.write('\n');
     return join(socket, stream);
@@ -65,11 +65,11 @@ function firstLine(socket: Duplex): Promise<{ line: string; rest: Buffer }> {
       if (end < 0 && seen.length < lineBytesMax) return;
       socket.off('data', onData);
       socket.pause();
-      if (end < 0) reject(new Error('no peer was named'));
+      if (end < 0) reject(new Error('no peer specified'));
       else resolve({ line: seen.subarray(0, end).toString(), rest: seen.subarray(end + 1) });
     };
     socket.on('data', onData);
-    socket.once('end', () => reject(new Error('the asker has gone')));
+    socket.once('end', () => reject(new Error('the caller disconnected')));
     socket.once('error', reject);
   });
 }

@@ -86,9 +86,9 @@ export class VoterRelay {
     const next = this.#choose();
     if (next === before) return;
     this.#present = next;
-    logger.info({ from: before, to: next }, 'another machine serves this one');
+    logger.info({ from: before, to: next }, 'switched to another control-plane node');
     for (const stream of [...this.#streams])
-      stream.destroy(new NodeError('NoVoter', 'the machine that served this one was lost'));
+      stream.destroy(new NodeError('NoVoter', 'lost the connection to the control-plane node'));
   }
 
   /**
@@ -98,7 +98,7 @@ export class VoterRelay {
   async open(service: RelayedService, signal: AbortSignal, except?: string): Promise<Duplex> {
     const { clock, logger } = this.#options;
     if (this.#streams.size >= relayStreamsMax)
-      throw new NodeError('NoVoter', `more than ${relayStreamsMax} streams to others are open`);
+      throw new NodeError('NoVoter', `more than ${relayStreamsMax} streams to other nodes are open`);
     const untilMs = clock.monotonicMs() + openPatienceMs;
     let failure: unknown;
     do {
@@ -110,7 +110,7 @@ export class VoterRelay {
         } catch (error) {
           signal.throwIfAborted();
           failure = error;
-          logger.debug({ peer, error: errorMessage(error) }, 'a control-plane member could not be reached');
+          logger.debug({ peer, error: errorMessage(error) }, 'a control-plane node is unreachable');
           this.#avoided.set(peer, clock.monotonicMs() + avoidedMs);
           if (this.#choose() !== peer) continue;
         }
@@ -118,7 +118,7 @@ export class VoterRelay {
       await delay(clock, retryMs, signal);
     } while (clock.monotonicMs() < untilMs);
     const why = failure === undefined ? 'none is connected' : errorMessage(failure);
-    throw new NodeError('NoVoter', `no control-plane machine can be reached: ${why}`, {}, failure);
+    throw new NodeError('NoVoter', `no control-plane node is reachable: ${why}`, {}, failure);
   }
 
   #choose(): string | undefined {
@@ -165,7 +165,7 @@ export function takenByte(stream: Duplex, signal: AbortSignal): Promise<void> {
     const onReadable = () => {
       if (stream.read(1) !== null) settle();
     };
-    const onEnd = () => settle(new NodeError('NoVoter', 'the other side did not take the stream'));
+    const onEnd = () => settle(new NodeError('NoVoter', 'the remote node did not accept the stream'));
     const onAbort = () => settle(signal.reason);
     stream.on('readable', onReadable);
     stream.once('end', onEnd);

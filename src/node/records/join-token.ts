@@ -29,7 +29,7 @@ export function formatToken(token: JoinToken): string {
 export function parseToken(text: string): JoinToken {
   const match = /^kontiki\.([0-9a-f]{32})\.([0-9a-f]{8})\.([0-9a-f]{32})$/.exec(text.trim());
   if (!match) {
-    throw new NodeError('InvalidToken', 'this is not a join token; make one on a member with: kontiki token create');
+    throw new NodeError('InvalidToken', 'malformed join token; create one on a member with: kontiki token create');
   }
   const [, caHash = '', id = '', secret = ''] = match;
   return { caHash, id, secret };

@@ -45,11 +45,11 @@ export async function signMachineCertificate(
   if (foreign.length > 0) {
     throw new NodeError(
       'MemberRefused',
-      `${machine.nodeName} gets no certificate for ${foreign.join(', ')}: that is not its own address`,
+      `refusing to issue ${machine.nodeName} a certificate for ${foreign.join(', ')}: the address does not belong to that node`,
     );
   }
   const publicKey = requestedKey(request);
-  if (!publicKey) throw new NodeError('MemberRefused', 'the request for a certificate is not signed with its key');
+  if (!publicKey) throw new NodeError('MemberRefused', 'the certificate signing request has an invalid signature');
   const names = [...(namesOfApi.test(machine.nodeName) ? [] : [machine.nodeName]), ...loopback, ...addresses];
   return signCertificate(
     authority,

@@ -48,8 +48,7 @@ export class SnapshotSource {
    */
   async open({ mustBeEncrypted = false } = {}): Promise<AsyncIterable<Uint8Array>> {
     const { store, cluster } = this.#options;
-    if (this.#saves >= savesMax)
-      throw new RecoveryError('Busy', `${savesMax} snapshots are being saved already; try again later`);
+    if (this.#saves >= savesMax) throw new RecoveryError('Busy', `${savesMax} backups are already in progress; try again later`);
     this.#saves++;
     try {
       await cluster.barrier();
@@ -74,13 +73,13 @@ export class SnapshotSource {
     if (!record) return undefined;
     const key = this.#options.clusterKeys(decodeKeys(record.value).clusterKey);
     if (key) return key;
-    throw new RecoveryError('Busy', 'the cluster key is being replaced; try again later');
+    throw new RecoveryError('Busy', 'the cluster key is being rotated; try again later');
   }
 
   #header(): SnapshotFileHeader {
     const { store, nodeName, peer, clock } = this.#options;
     const settings = store.get(settingsKey);
-    if (!settings) throw new NodeError('NotAMember', 'this machine has not joined its cluster yet');
+    if (!settings) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
     return {
       format: snapshotFileFormat,
       clusterId: decodeJson<SettingsRecord>(settings.value).clusterId,
@@ -119,7 +118,7 @@ export class SnapshotSource {
   }
 }
 
-export const keyCure = 'kontiki backup key create makes one';
+export const keyCure = 'create one with: kontiki backup key create';
 
 export interface VerifiedSnapshot {
   file: string;
@@ -148,7 +147,7 @@ export async function verifySnapshot(content: AsyncIterable<Uint8Array>): Promis
     });
     for (const name of ['revision', 'index', 'term'] as const) {
       if (inner[name] === claimed[name]) continue;
-      throw new RecoveryError('SnapshotDamaged', `the header says ${name} ${claimed[name]}, but the content has ${inner[name]}`);
+      throw new RecoveryError('SnapshotDamaged', `the header has ${name} ${claimed[name]}, but the content has ${inner[name]}`);
     }
   });
   const sorted = Object.fromEntries(Object.entries(objects).sort(([a], [b]) => (a < b ? -1 : 1)));

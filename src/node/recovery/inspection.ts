@@ -49,14 +49,14 @@ export async function inspectFolder(folder: string, scratch: string): Promise<In
   };
   try {
     const text = readIfExists(paths.identity);
-    if (text === undefined) return { ...known, problem: 'there is no identity.json: this is not the data folder of a peer' };
+    if (text === undefined) return { ...known, problem: "identity.json not found: this is not a node's data directory" };
     const { id: peer, nodeName, incarnation, member, client, witness } = JSON.parse(text) as Identity;
     known = { ...known, peer, nodeName, incarnation };
-    if (client) return { ...known, problem: 'this machine was a worker: it had no log and no state' };
+    if (client) return { ...known, problem: 'this was a worker node: it has no Raft log and no state' };
     if (witness)
-      return { ...known, problem: 'this machine was a witness: it has the log and the state only as bytes for other machines' };
-    if (!member) return { ...known, problem: 'this machine never became a member of a cluster' };
-    if (!existsSync(paths.raft) || !existsSync(paths.store)) return { ...known, problem: 'its log or its state is missing' };
+      return { ...known, problem: 'this was a witness: it stores the Raft log and state only as opaque data for other nodes' };
+    if (!member) return { ...known, problem: 'this host never joined a cluster' };
+    if (!existsSync(paths.raft) || !existsSync(paths.store)) return { ...known, problem: 'its Raft log or state is missing' };
     const found = await inspectCopies(await copyOf(paths.raft, scratch, 'raft'), await copyOf(paths.store, scratch, 'store'));
     return typeof found === 'string' ? { ...known, problem: found } : { ...known, found };
   } catch (error) {
@@ -76,10 +76,10 @@ async function copyOf(folder: string, scratch: string, name: string): Promise<st
 async function inspectCopies(raftDir: string, storeDir: string): Promise<Found | string> {
   await using store = await Store.open({ dir: storeDir });
   const settings = store.get(settingsKey);
-  if (!settings) return 'its state is not that of a cluster';
+  if (!settings) return 'its state is not a valid cluster state';
   const { clusterId } = decodeJson<SettingsRecord>(settings.value);
   const members = membersIn(store);
   const { applied, revision, damage } = store;
   const log = await readOfflineLog(raftDir, applied);
-  return log ? { applied, revision, clusterId, members, damage, log, storeDir } : 'its log is empty';
+  return log ? { applied, revision, clusterId, members, damage, log, storeDir } : 'its Raft log is empty';
 }

@@ -62,8 +62,8 @@ function clusterKeysFor(
   }
   throw new RecoveryError(
     'ClusterKeyMissing',
-    `secrets in it are encrypted with the cluster key ${clusterKey}, which is not in ${files.join(', ')}: give a copy of cluster.key ` +
-      'from the data folder of any machine of that cluster with --cluster-key, or give up the secrets with --discard-secrets',
+    `its Secrets are encrypted with cluster key ${clusterKey}, which is missing from ${files.join(', ')}: pass a copy of cluster.key ` +
+      'from the data directory of any node of that cluster with --cluster-key, or discard the Secrets with --discard-secrets',
   );
 }
 

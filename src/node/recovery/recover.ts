@@ -69,7 +69,7 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Lone
   onInspected(inspected);
   const plan = planRecovery(inspected);
   const others = plan.best.found.members.filter(({ id }) => id !== identity.id);
-  if (!(await confirm(plan, await progress('checking whether the other members still answer', answering(others)))))
+  if (!(await confirm(plan, await progress('checking whether the other members are still reachable', answering(others)))))
     return undefined;
   const encrypted = { keyFiles: [...keyFiles, ...from.map((folder) => pathsOf(resolve(folder)).clusterKey)], discard };
   const goOn = async () => {
@@ -77,7 +77,7 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Lone
     removeScratchSync(scratch);
     return becomeLonePeer({ config, identity, image, currency: currencyOf(plan), term: plan.term, staging, clock, encrypted });
   };
-  return progress('creating a cluster from this log', goOn());
+  return progress('bootstrapping a cluster from this Raft log', goOn());
 }
 
 function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Currency {

@@ -40,12 +40,12 @@ export interface RecoveryPlan {
 export function planRecovery(inspected: readonly Inspected[]): RecoveryPlan {
   const usable = inspected.filter((one): one is Inspected & { found: Found } => one.found !== undefined);
   const first = usable[0];
-  if (!first) throw new RecoveryError('NothingToRecover', 'none of these folders has a usable log and state');
+  if (!first) throw new RecoveryError('NothingToRecover', 'none of these directories has a usable Raft log and state');
   const stranger = usable.find(({ found }) => found.clusterId !== first.found.clusterId);
   if (stranger) {
     throw new RecoveryError(
       'Contradiction',
-      `${first.folder} is of cluster ${first.found.clusterId}, ${stranger.folder} of ${stranger.found.clusterId}: leave one out`,
+      `${first.folder} belongs to cluster ${first.found.clusterId}, but ${stranger.folder} to cluster ${stranger.found.clusterId}: omit one of them`,
     );
   }
   const best = usable.reduce((chosen, one) => (isBetter(one.found, chosen.found) ? one : chosen));
@@ -54,7 +54,7 @@ export function planRecovery(inspected: readonly Inspected[]): RecoveryPlan {
   if (committed > log.last.index) {
     throw new RecoveryError(
       'Contradiction',
-      `entry ${committed} is committed, but the best log ends at ${log.last.index}: leave out the folder that is not the latest state of a member`,
+      `entry ${committed} is committed, but the most recent log ends at ${log.last.index}: omit the directory that is not a member's latest state`,
     );
   }
   const { voters, votersOutgoing } = log.membership;

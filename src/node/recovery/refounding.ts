@@ -68,10 +68,7 @@ export function refound(
     }
   }
   if (!settings || !keys.has(authorityKey)) {
-    throw new RecoveryError(
-      'NothingToRecover',
-      'this is not the state of a cluster: it has no settings or no certificate authority',
-    );
+    throw new RecoveryError('NothingToRecover', 'invalid cluster state: the settings or the CA are missing');
   }
   const fenced = members.filter(({ id }) => id !== self.id);
   const others = new Set(fenced.map(({ nodeName }) => nodeName).filter((name) => name !== self.nodeName));

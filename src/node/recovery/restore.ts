@@ -23,7 +23,7 @@ export function checkRestorable(config: NodeConfig): void {
   if (text === undefined || !(JSON.parse(text) as Identity).member) return;
   throw new RecoveryError(
     'AlreadyMember',
-    `${config.dataDir} belongs to a member of a cluster; remove it first with "kontiki reset --yes", or set another dataDir`,
+    `${config.dataDir} belongs to a cluster member; wipe it first with "kontiki reset --yes", or set another dataDir`,
   );
 }
 
@@ -39,7 +39,7 @@ export async function withSnapshotFile<T>(
   const file = join(dataDir, 'incoming.snapshot');
   try {
     await progress(
-      'receiving the snapshot',
+      'reading the backup',
       replaceFile(file, typeof source === 'string' ? bytesOf(source) : source, async () => undefined),
     );
     return await work(file);

@@ -98,7 +98,8 @@ export async function readSnapshotFile<T>(
     const { clusterKey, ...header } = parseHeader(await reader.next(kind.header));
     const result = await read(header, reader.chunks());
     // The snapshot marks its own end. Only the end of the file may follow.
-    for await (const chunk of reader.chunks()) throw damaged(reader.offset, `${chunk.byteLength} bytes follow the snapshot`);
+    for await (const chunk of reader.chunks())
+      throw damaged(reader.offset, `${chunk.byteLength} unexpected bytes after the end of the backup`);
     const key = clusterKey === undefined ? {} : { clusterKey: Buffer.from(clusterKey, 'base64') };
     return { header, ...key, bytes: reader.offset, sha256: reader.digest, result };
   } catch (error) {
@@ -110,7 +111,7 @@ export async function readSnapshotFile<T>(
 }
 
 function damaged(offset: number, what: string, cause?: unknown): RecoveryError {
-  return new RecoveryError('SnapshotDamaged', `the snapshot is damaged near byte ${offset}: ${what}`, { offset }, cause);
+  return new RecoveryError('SnapshotDamaged', `the backup is corrupt near byte ${offset}: ${what}`, { offset }, cause);
 }
 
 function parseHeader(content: Buffer): StoredHeader {
@@ -118,7 +119,7 @@ function parseHeader(content: Buffer): StoredHeader {
   if (header.format === snapshotFileFormat) return header;
   throw new RecoveryError(
     'SnapshotFormat',
-    `the snapshot has format ${header.format}, this version knows ${snapshotFileFormat}: use the version that wrote it, or a later one`,
+    `the backup has format ${header.format}, but this version supports ${snapshotFileFormat}: use the version that wrote it, or a newer one`,
   );
 }
 
@@ -140,7 +141,7 @@ class FrameReader {
     await this.#fill(magic.length);
     const length = Math.min(this.#rest.length, magic.length);
     if (!this.#rest.subarray(0, length).equals(magic.subarray(0, length))) {
-      throw new RecoveryError('NotASnapshot', 'this is not a snapshot: its first bytes are wrong');
+      throw new RecoveryError('NotASnapshot', 'not a cluster backup: unrecognized file header');
     }
     this.#hash.update(await this.#take(magic.length));
   }
@@ -148,7 +149,7 @@ class FrameReader {
   /** Returns the content of the next frame, which must be of this kind. */
   async next(wanted: number): Promise<Buffer> {
     const frame = await this.#frame();
-    if (frame.kind !== wanted) throw damaged(this.offset, 'its parts are not in order');
+    if (frame.kind !== wanted) throw damaged(this.offset, 'chunks are out of order');
     return frame.content;
   }
 
@@ -157,7 +158,7 @@ class FrameReader {
     while (this.digest === '') {
       const frame = await this.#frame();
       if (frame.kind === kind.chunk) yield frame.content;
-      else if (frame.kind !== kind.end) throw damaged(this.offset, 'its parts are not in order');
+      else if (frame.kind !== kind.end) throw damaged(this.offset, 'chunks are out of order');
     }
   }
 
@@ -168,20 +169,20 @@ class FrameReader {
   async #frame(): Promise<{ kind: number; content: Buffer }> {
     const from = this.offset;
     const head = await this.#take(frameHeaderBytes);
-    if (crc32(head.subarray(0, 9)) !== head.readUInt32BE(9)) throw damaged(from, 'the beginning of a part is wrong');
+    if (crc32(head.subarray(0, 9)) !== head.readUInt32BE(9)) throw damaged(from, 'invalid chunk header');
     const length = head.readUInt32BE(1);
-    if (length > frameBytesMax) throw damaged(from, 'a part is too long');
+    if (length > frameBytesMax) throw damaged(from, 'a chunk is too long');
     const content = await this.#take(length);
-    if (crc32(content) !== head.readUInt32BE(5)) throw damaged(from, 'the checksum of a part is wrong');
+    if (crc32(content) !== head.readUInt32BE(5)) throw damaged(from, 'chunk checksum mismatch');
     if (head[0] === kind.end) await this.#end(content);
     else this.#hash.update(head).update(content);
     return { kind: head[0] as number, content };
   }
 
   async #end(content: Buffer): Promise<void> {
-    if (!this.#hash.digest().equals(content)) throw damaged(this.offset, 'the checksum of the whole is wrong');
+    if (!this.#hash.digest().equals(content)) throw damaged(this.offset, 'file checksum mismatch');
     await this.#fill(1);
-    if (this.#rest.length > 0) throw damaged(this.offset, 'something follows its end');
+    if (this.#rest.length > 0) throw damaged(this.offset, 'unexpected trailing data');
     this.digest = content.toString('hex');
   }
 
@@ -190,7 +191,7 @@ class FrameReader {
     await this.#fill(length);
     if (this.#rest.length < length) {
       const end = this.offset + this.#rest.length;
-      throw new RecoveryError('SnapshotTruncated', `the snapshot is cut off: it ends at byte ${end}, before its end`, { end });
+      throw new RecoveryError('SnapshotTruncated', `the backup is truncated at byte ${end}`, { end });
     }
     const taken = this.#rest.subarray(0, length);
     this.#rest = this.#rest.subarray(length);

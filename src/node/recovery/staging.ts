@@ -72,7 +72,7 @@ export function finishStaging(dataDir: string): string | undefined {
       if (existsSync(old)) {
         throw new RecoveryError(
           'StagingBroken',
-          `${target} was created again during a recovery; move it away, then start the daemon again`,
+          `${target} was recreated during a recovery; move it away, then start the daemon again`,
         );
       }
       mkdirSync(kept, { recursive: true, mode: 0o700 });

@@ -41,7 +41,7 @@ export class ClusterKeyKeeper {
       clock,
       intervalMs: () => (this.#isBehind ? retryMs : lookMs),
       run: (signal) => this.#look(signal),
-      onError: (error) => logger.warn({ error }, 'this machine does not have the cluster key yet, trying again'),
+      onError: (error) => logger.warn({ error }, 'this node does not have the cluster key yet; retrying'),
     });
   }
 
@@ -81,6 +81,6 @@ export class ClusterKeyKeeper {
     const { keys } = this.#options;
     if (keys.find(name)) return;
     keys.add(await askForClusterKey({ ...this.#options, file: keys.path }, name));
-    if (!keys.find(name)) throw new NodeError('ClusterKeyMissing', `no other machine has told the cluster key ${name} yet`);
+    if (!keys.find(name)) throw new NodeError('ClusterKeyMissing', `no other node has provided cluster key ${name} yet`);
   }
 }

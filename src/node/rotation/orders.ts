@@ -76,8 +76,8 @@ export class KeyOrders {
     const member = this.#members().find(({ nodeName }) => nodeName === name);
     if (!member && sinceMs === undefined) {
       const names = this.#members().map(({ nodeName }) => nodeName);
-      const why = `no member is named ${name}; there are: ${names.join(', ')}`;
-      throw new NodeError('NoSuchMember', `${why}. If it was removed before, say when it was lost: --since TIME`);
+      const why = `member ${name} not found; members: ${names.join(', ')}`;
+      throw new NodeError('NoSuchMember', `${why}. If it was already removed, specify when it was lost: --since TIME`);
     }
     const lost: LostMachine = {
       nodeName: name,
@@ -86,7 +86,7 @@ export class KeyOrders {
     };
     const known = await this.#knownTo(lost, member);
     const operations = [putRotation({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
-    let message = `${name} was removed before`;
+    let message = `${name} was already removed`;
     if (member) message = await administration.remove(name, true, signal, { also: operations, abandonReplicas: true });
     else await store.write({ conditions: [], operations }, signal);
     return { message, isReplaced: await this.#replaced(signal), ...known };
@@ -97,9 +97,9 @@ export class KeyOrders {
     const behind = this.#members().filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
     if (behind.length === 0) return;
     const names = behind.map(({ nodeName }) => nodeName).join(', ');
-    const what = `the keys cannot be replaced while ${names} run${behind.length === 1 ? 's' : ''} an earlier release, or never started yet`;
+    const what = `cannot rotate keys while ${names} run${behind.length === 1 ? 's' : ''} an older release, or never started`;
     const meanwhile =
-      except === undefined ? '' : `. To remove the machine at once: kontiki member remove ${except}; then upgrade and`;
+      except === undefined ? '' : `. To remove the node immediately: kontiki member remove ${except}; then upgrade and`;
     const again = except === undefined ? '' : ` run: kontiki member remove ${except} --stolen --since TIME`;
     throw new NodeError('MemberRefused', `${what}: upgrade or start them first, see kontiki upgrade status${meanwhile}${again}`);
   }

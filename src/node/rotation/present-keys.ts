@@ -42,7 +42,7 @@ export class PresentKeys {
       clock,
       intervalMs: () => (this.#isBehind ? retryMs : lookMs),
       run: () => this.#look(),
-      onError: (error) => logger.warn({ error }, 'the present keys of the cluster cannot be read yet, trying again'),
+      onError: (error) => logger.warn({ error }, "failed to read the cluster's current keys; retrying"),
     });
   }
 

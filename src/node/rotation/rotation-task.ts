@@ -74,7 +74,7 @@ export class RotationTask {
       clock,
       intervalMs: () => (rotationIn(options.store) ? roundMs : calmRoundMs),
       run: (signal) => this.round(signal),
-      onError: (error) => logger.warn({ error }, 'a step of the replacement of all keys failed and will be repeated'),
+      onError: (error) => logger.warn({ error }, 'key rotation step failed; retrying'),
     });
   }
 
@@ -137,7 +137,7 @@ export class RotationTask {
         },
         signal,
       );
-      if (ok) logger.info({ clusterKey: name }, 'the cluster key was replaced; all encrypted values get new keys');
+      if (ok) logger.info({ clusterKey: name }, 'rotated the cluster key; re-encrypting all encrypted values');
     }
   }
 
@@ -176,7 +176,7 @@ export class RotationTask {
       },
       signal,
     );
-    if (ok) logger.info({}, 'the certificate authority was replaced; join tokens and sessions of the web page have ended');
+    if (ok) logger.info({}, 'rotated the CA; join tokens and dashboard sessions are revoked');
   }
 
   /** Deletes what lets machines and people in, up to what fits into one transaction, and returns the deletion of that. */
@@ -219,8 +219,8 @@ export class RotationTask {
     );
     if (!ok) return;
     if (behind.length > 0)
-      logger.warn({ behind }, 'old service account tokens are refused now, though not all pods may have new ones');
-    else logger.info({}, 'all pods have new service account tokens; old ones are refused now');
+      logger.warn({ behind }, 'old service account tokens are now rejected, although some pods may not have new ones');
+    else logger.info({}, 'all pods have new service account tokens; old ones are now rejected');
   }
 
   /** The oldest first: the clients of each need the bridges of all later ones. */
@@ -237,11 +237,7 @@ export class RotationTask {
     const value = encodeRecord({ ...authority, ...(kept.length > 0 ? { former: kept } : {}) });
     const conditions = [{ key: authorityKey, modRevision: found.modRevision }];
     const { ok } = await store.write({ conditions, operations: [{ type: 'put', key: authorityKey, value }] }, signal);
-    if (ok)
-      logger.info(
-        { forgotten: former.length - kept.length },
-        'nobody uses the former certificate authority any more; it is forgotten',
-      );
+    if (ok) logger.info({ forgotten: former.length - kept.length }, 'removed the previous CA, which is no longer in use');
   }
 
   #members(): MemberRecord[] {

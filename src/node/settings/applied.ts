@@ -13,10 +13,7 @@ import type { FollowedSettings } from './followed-settings.ts';
 
 /** The machine runs all the same, so that somebody can correct the settings: only this provider's tokens are refused. */
 const telling = (logger: Logger) => (error: unknown) =>
-  logger.error(
-    { problem: errorMessage(error) },
-    'nobody can sign in at the OpenID provider through this machine until it has this file',
-  );
+  logger.error({ problem: errorMessage(error) }, 'OIDC login through this node fails until it has this file');
 
 /** The settings for the start. Throws NodeError 'InvalidConfig' when this machine's own file names others that cannot be read. */
 export function openIdOf(settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {

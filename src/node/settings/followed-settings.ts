@@ -104,7 +104,7 @@ export class FollowedSettings {
       this.#nextRead = deferred();
     } catch (error) {
       // Its key comes with the next change of the keys, which writes it again.
-      this.#logger.warn({ error }, 'the settings of the cluster cannot be read now: those from before count');
+      this.#logger.warn({ error }, 'failed to read the cluster settings: keeping the previous ones');
       return;
     }
     const [before, sharedBefore] = [this.#now, this.sharedAddress];
@@ -113,7 +113,7 @@ export class FollowedSettings {
     if (problems.length > 0) {
       // The values are left out: they may be secrets.
       const keys = problems.map(({ path }) => path);
-      this.#logger.error({ keys }, 'a section of the settings of the cluster is wrong: its former values count');
+      this.#logger.error({ keys }, 'a section of the cluster settings is invalid: keeping its previous values');
     }
     const held = heldSections(spec);
     const mark = object?.metadata.annotations?.[backupOfFiles];
@@ -129,16 +129,16 @@ export class FollowedSettings {
     // The address of the file counts from the moment at which the object has it, too.
     const sections = clusterSections.filter((name) => isOther(name) || (name === 'api' && this.sharedAddress !== sharedBefore));
     if (sections.length === 0) return;
-    this.#logger.info({ sections }, 'other settings of the cluster count on this machine now');
+    this.#logger.info({ sections }, 'applied new cluster settings');
     for (const listener of this.#listeners) listener();
   }
 
   #tellOwnBackup(isOwn: boolean): void {
     if (isOwn === this.#ownBackup) return;
     this.#ownBackup = isOwn;
-    const cure = 'to follow the cluster, remove that section and restart the daemon';
+    const cure = 'to use the cluster settings, remove that section and restart the daemon';
     if (isOwn)
-      this.#logger.info({}, `the section backup of this machine's configuration counts here, not that of the cluster: ${cure}`);
+      this.#logger.info({}, `the backup section of this node's configuration file overrides the cluster settings: ${cure}`);
   }
 
   #tellUnheeded(): void {
@@ -146,7 +146,7 @@ export class FollowedSettings {
     if (isDeepStrictEqual(keys, this.#unheeded)) return;
     this.#unheeded = keys;
     if (keys.length === 0) return;
-    const cure = 'remove them there, or change the settings with: kubectl edit clustersettings';
-    this.#logger.warn({ keys }, `these keys of this machine's configuration have no effect, since the cluster decides: ${cure}`);
+    const cure = 'remove them from the file, or change the settings with: kubectl edit clustersettings';
+    this.#logger.warn({ keys }, `ClusterSettings overrides these keys in this node's configuration file: ${cure}`);
   }
 }

@@ -25,7 +25,7 @@ export function notePlace({ placeFile }: Pick<NodeConfig, 'placeFile'>, note: Pl
   } catch (error) {
     logger.warn(
       { file: placeFile, error: errorMessage(error) },
-      'without the cluster, commands on this machine will not know where its backups are',
+      'failed to record the backup target locally; commands on this node cannot find it while the cluster is down',
     );
   }
 }

@@ -50,14 +50,14 @@ export async function takeOverSettings({ client, nodeName, file, clock, logger }
     if (!spec.api || !isReason(error, 'Invalid')) throw error;
     delete (spec as Partial<Record<string, object>>).api;
     written = await write(spec);
-    const message = `api.sharedAddress in the configuration of ${nodeName} has no effect: ${error.message}`;
+    const message = `api.sharedAddress in the configuration of ${nodeName} is ignored: ${error.message}`;
     logger.error({}, message);
     events.record(written, 'Warning', 'SettingRefused', message);
     await events.flush();
   }
   const sections = Object.keys(spec);
   if (sections.length === 0) return;
-  const message = `Settings of the cluster were taken over from the configuration of ${nodeName}: ${sections.join(', ')}. They count on all machines now. To change them: kubectl edit clustersettings`;
+  const message = `Imported cluster settings from the configuration file of ${nodeName}: ${sections.join(', ')}. They now apply to all nodes. To change them: kubectl edit clustersettings`;
   logger.info({ sections }, message);
   events.record(written, 'Normal', 'SettingsTakenOver', message);
   await events.flush();

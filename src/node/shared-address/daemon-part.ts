@@ -49,10 +49,7 @@ export function shareAddress(
       triedMs = nowMs;
       const to = successorFor(ip, await state.status(), members());
       if (to === undefined) return;
-      logger.warn(
-        { ip, to },
-        'this leader is not in the network of the address that the machines share: another voter takes over',
-      );
+      logger.warn({ ip, to }, 'the leader is not in the subnet of the virtual IP: transferring leadership');
       await state.peer.call('transferLeadership', to, AbortSignal.timeout(handOverMsMax));
     },
     serve: (ip) => api.serveAt(ip),

@@ -73,7 +73,7 @@ export class SharedAddress {
       clock,
       intervalMs: () => this.#pauseMs(),
       run: (signal) => this.#look(signal),
-      onError: (error) => logger.warn({ error }, 'the address that the machines share could not be renewed; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to renew the virtual IP; retrying'),
     });
   }
 
@@ -184,13 +184,15 @@ export class SharedAddress {
         await this.#giveUp();
         throw error;
       }
-      logger.info({ ip, device: link.ifname }, 'this machine answers for the address that the machines share');
+      logger.info({ ip, device: link.ifname }, 'acquired the virtual IP');
     }
     const nowMs = clock.monotonicMs();
     if (nowMs > this.#tellUntilMs || nowMs - this.#toldMs < tellingPauseMs) return;
     this.#toldMs = nowMs;
     // It takes a while, and the address must be renewed meanwhile.
-    wire.tell(ip, link).catch((error: unknown) => logger.warn({ error, ip }, 'the neighbours could not be told of the address'));
+    wire
+      .tell(ip, link)
+      .catch((error: unknown) => logger.warn({ error, ip }, 'failed to announce the virtual IP to the local network'));
   }
 
   async #giveUp(): Promise<void> {
@@ -199,6 +201,6 @@ export class SharedAddress {
     this.#held = undefined;
     await this.#options.wire.giveUp(held.ip, held.link);
     held.endServing?.();
-    this.#options.logger.info({ ip: held.ip }, 'this machine no longer answers for the address that the machines share');
+    this.#options.logger.info({ ip: held.ip }, 'released the virtual IP');
   }
 }

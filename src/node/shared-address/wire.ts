@@ -33,12 +33,12 @@ export class Wire {
     const favour = async () => {
       if (this.#pid === undefined) return;
       await letRunFirst(this.#pid).catch((error: unknown) =>
-        logger.debug({ error }, 'the process that sets addresses may not run before others'),
+        logger.debug({ error }, 'failed to raise the priority of the virtual IP helper process'),
       );
     };
     this.#run()
       .then(favour)
-      .catch((error: unknown) => logger.warn({ error }, 'the process that sets addresses did not start'));
+      .catch((error: unknown) => logger.warn({ error }, 'failed to start the virtual IP helper process'));
   }
 
   /** The device that leads into the network of `ip`, if there is one. */

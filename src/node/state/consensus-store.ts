@@ -41,8 +41,8 @@ const proposalBytesMax = 256 << 10;
 const loneWritesMin = 3;
 /** The origin of what the daemon writes for itself. */
 const ownOrigin = { user: '', program: 'kontiki' };
-const writeUnconfirmed = 'the write was not confirmed by a quorum of the peers; it may still take effect';
-const readUnconfirmed = 'no quorum of the peers confirmed the read; ?resourceVersion=0 reads what this peer has';
+const writeUnconfirmed = 'the write was not confirmed by a quorum; it may still take effect';
+const readUnconfirmed = "the read was not confirmed by a quorum; use ?resourceVersion=0 to read this node's possibly stale state";
 
 /** The calls to the peer thread that ConsensusStore needs. */
 export interface ConsensusCalls {
@@ -120,7 +120,7 @@ export class ConsensusStore implements ClusterStore {
   }
 
   #check(): void {
-    if (this.#suspended !== undefined) throw serviceUnavailable(`this peer does not serve: ${this.#suspended}`);
+    if (this.#suspended !== undefined) throw serviceUnavailable(`this node is not serving requests: ${this.#suspended}`);
   }
 
   get(key: string): StoreRecord | undefined {
@@ -167,7 +167,7 @@ export class ConsensusStore implements ClusterStore {
 
   async write(transaction: Write, signal?: AbortSignal): Promise<TransactionResult> {
     this.#check();
-    if (this.#writes.size >= writesMax) throw serviceUnavailable(`more than ${writesMax} writes are under way on this peer`);
+    if (this.#writes.size >= writesMax) throw serviceUnavailable(`more than ${writesMax} writes are in flight on this node`);
     signal?.throwIfAborted();
     const { requestId = `${this.#options.requestPrefix}-${++this.#lastRequest}` } = transaction;
     // The same request came twice on this peer: the second one gets the same result in its turn.

@@ -48,7 +48,7 @@ export class DecisionJournal {
     this.record = decisionRecorder({ clock, send: (lines) => this.add(lines) });
     this.#writes = new GatheredWrites({
       write: () => this.#write(),
-      onError: (error) => logger.debug({ error }, 'decisions could not be recorded; trying again'),
+      onError: (error) => logger.debug({ error }, 'failed to record decisions; retrying'),
       retry: (again) => void clock.setTimer(retryMs, again),
     });
   }

@@ -31,7 +31,7 @@ export function diskPressure(voters: readonly VoterDisk[]): string | undefined {
   const low = voters.filter(({ low }) => low).map(({ nodeName }) => nodeName);
   if (voters.length === 0 || (voters.length - low.length) * 2 > voters.length) return undefined;
   const disks = low.length === 1 ? 'the disk of' : 'the disks of';
-  return `too little room on ${disks} ${low.sort().join(', ')}`;
+  return `not enough free space on ${disks} ${low.sort().join(', ')}`;
 }
 
 /** The voters as this peer knows them. `status` is undefined while it does not know them yet. */
@@ -69,6 +69,6 @@ export function watchDiskSpace(
     told = low;
     showDisk(disk.state);
   };
-  const onError = (error: unknown) => logger.warn({ error }, 'the disk space could not be checked and will be checked again');
+  const onError = (error: unknown) => logger.warn({ error }, 'failed to check free disk space; retrying');
   return new RepeatingTask({ clock, intervalMs: () => nextDiskLookMs(disk.state), run, onError });
 }

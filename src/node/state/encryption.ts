@@ -53,7 +53,7 @@ export class Encryption {
     if (isDeepStrictEqual(resources, this.#resources)) return;
     this.#resources = resources;
     this.store.encryptBelow(prefixesOf(resources));
-    this.#change.abort(new Error('other resources are encrypted'));
+    this.#change.abort(new Error('the list of encrypted resources changed'));
     this.#change = new AbortController();
   }
 
@@ -80,7 +80,7 @@ export class Encryption {
   async keepRewriting(signal: AbortSignal): Promise<void> {
     const { store: cluster, logger } = this.#options;
     const onPass = ({ rewritten, forgotten }: { rewritten: number; forgotten: number }) => {
-      if (rewritten + forgotten > 0) logger.info({ rewritten, forgotten }, 'secrets are encrypted with the newest key');
+      if (rewritten + forgotten > 0) logger.info({ rewritten, forgotten }, 're-encrypted Secrets with the newest key');
     };
     for (;;) {
       const change = this.#change.signal;

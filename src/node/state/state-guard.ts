@@ -52,7 +52,7 @@ export class StateGuard {
     if (![...membership.voters, ...membership.learners].some((peer) => peer !== id)) {
       throw new NodeError(
         'StateDamaged',
-        `${store.damage}, and no other member has the state: its disk may be broken; restore this machine from a backup`,
+        `${store.damage}, and no other member has the state: the disk may be failing; restore this node from a backup`,
       );
     }
     this.repair.distrust(store.damage);
@@ -64,15 +64,12 @@ export class StateGuard {
     if (judgement.kind === 'split') {
       logger.error(
         { code: 'StateSplit', ...judgement },
-        'peers have different states, and no state has a majority: compare them before any further write',
+        'control-plane nodes have diverged, and no state has a majority: compare them before any further write',
       );
     } else if (judgement.kind === 'odd') {
       const { index, own, majority, agreeing } = judgement;
-      logger.error(
-        { code: 'StateDiverged', index, own, majority, agreeing },
-        'the state of this peer differs from that of the majority',
-      );
-      this.repair.distrust(`the state of this peer differs from that of the majority at log index ${index}`);
+      logger.error({ code: 'StateDiverged', index, own, majority, agreeing }, "this node's state has diverged from the majority");
+      this.repair.distrust(`this node's state has diverged from the majority at log index ${index}`);
     }
   }
 

@@ -71,7 +71,7 @@ export class StateRepair {
     this.#reason = reason;
     this.#options.logger.error(
       { code: 'StateCorrupt', reason },
-      'the state of this peer is wrong: it stops serving until it has a new copy',
+      "this node's state is corrupt: not serving until it is restored from a snapshot",
     );
     this.#options.onChange(reason);
     if (!this.#looping) this.#loop = this.#repair();
@@ -94,7 +94,7 @@ export class StateRepair {
     attempt.lastIndex = entries.at(-1)?.index ?? attempt.lastIndex;
     if (attempt.reached && attempt.reached.index <= attempt.lastIndex) attempt.reached.settled.resolve();
     if (attempt.held.length <= heldEntriesMax && attempt.heldBytes <= heldBytesMax) return;
-    attempt.abort.abort(new Error('too many entries came meanwhile'));
+    attempt.abort.abort(new Error('too many log entries arrived in the meantime'));
     await attempt.ended.promise;
   }
 
@@ -104,7 +104,7 @@ export class StateRepair {
    */
   async beforeRestore(): Promise<void> {
     this.#foreign++;
-    this.#attempt?.abort.abort(new Error('the leader sends a snapshot'));
+    this.#attempt?.abort.abort(new Error('the leader is sending a snapshot'));
     await this.#attempt?.ended.promise;
   }
 
@@ -124,7 +124,7 @@ export class StateRepair {
     this.#reason = undefined;
     this.#options.logger.info(
       { code: 'StateRepaired', reason, from, index: this.#options.store.applied.index },
-      'the state was replaced by a snapshot',
+      'restored the state from a snapshot',
     );
     this.#options.onChange(undefined);
   }
@@ -136,7 +136,7 @@ export class StateRepair {
       try {
         if (this.#foreign === 0) this.#trust(await this.#replace());
       } catch (error) {
-        logger.warn({ error }, 'the state could not be replaced yet; the next attempt follows');
+        logger.warn({ error }, 'failed to restore the state from a snapshot; retrying');
       }
       if (this.#reason !== undefined) await delay(clock, retryMs, this.#stop.signal).catch(() => undefined);
     }
@@ -153,7 +153,7 @@ export class StateRepair {
     try {
       const { from, index, term, chunks } = await this.#options.fetch(signal);
       // Earlier entries were not kept, and the log may not have them any more.
-      if (index < lastIndex) throw new Error(`the snapshot ends at ${index}, this peer has applied ${lastIndex}`);
+      if (index < lastIndex) throw new Error(`the snapshot ends at index ${index}, but this node has applied ${lastIndex}`);
       await store.restore({ index, term }, this.#inLog(attempt, index, chunks, signal));
       return from;
     } finally {

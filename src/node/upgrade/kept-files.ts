@@ -46,7 +46,7 @@ export class KeptFiles {
     const content = Buffer.from(data, 'base64');
     const has = await sizeOf(`${path}${partial}`);
     if (has !== from) return has;
-    if (has + content.length > bytesMax) throw new NodeError('UpgradeRefused', `the file is above ${bytesMax} bytes`);
+    if (has + content.length > bytesMax) throw new NodeError('UpgradeRefused', `the binary exceeds ${bytesMax} bytes`);
     const target = await open(`${path}${partial}`, 'a', 0o600);
     await target.writeFile(content).finally(() => target.close());
     return has + content.length;
@@ -56,10 +56,11 @@ export class KeptFiles {
   async finish(sha256: string): Promise<KeptFile> {
     const path = this.#path(sha256);
     if ((await sizeOf(path)) === 0) {
-      if ((await sizeOf(`${path}${partial}`)) === 0) throw new NodeError('UpgradeRefused', 'the file did not arrive; try again');
+      if ((await sizeOf(`${path}${partial}`)) === 0)
+        throw new NodeError('UpgradeRefused', 'the binary was not uploaded; try again');
       if ((await digestOf(`${path}${partial}`)) !== sha256) {
         await rm(`${path}${partial}`);
-        throw new NodeError('UpgradeRefused', 'the file was damaged on its way; try again');
+        throw new NodeError('UpgradeRefused', 'checksum mismatch for the uploaded binary; try again');
       }
       // Under its final name the file is trusted without another check.
       await sync(`${path}${partial}`);
@@ -70,7 +71,7 @@ export class KeptFiles {
     try {
       const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
       const head = headOf(buffer.toString('latin1', 0, bytesRead));
-      if (!head) throw new NodeError('UpgradeRefused', 'it is not the one file of Kontiki (packages/ARCH/kontiki)');
+      if (!head) throw new NodeError('UpgradeRefused', 'not a Kontiki release binary (packages/ARCH/kontiki)');
       return { ...head, sha256, bytes: (await file.stat()).size };
     } finally {
       await file.close();
@@ -95,7 +96,8 @@ export class KeptFiles {
   }
 
   #path(sha256: string): string {
-    if (!/^[0-9a-f]{64}$/.test(sha256)) throw new NodeError('UpgradeRefused', 'a file is named by its SHA-256 in hexadecimal');
+    if (!/^[0-9a-f]{64}$/.test(sha256))
+      throw new NodeError('UpgradeRefused', 'a binary must be identified by its hexadecimal SHA-256');
     return join(this.#folder, sha256);
   }
 }

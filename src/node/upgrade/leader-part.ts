@@ -37,7 +37,7 @@ export class UpgradeTask {
       clock,
       intervalMs: roundMs,
       run: (signal) => this.round(signal),
-      onError: (error) => logger.warn({ error }, 'a step of the upgrade failed and will be repeated'),
+      onError: (error) => logger.warn({ error }, 'upgrade step failed; retrying'),
     });
   }
 
@@ -68,10 +68,9 @@ export class UpgradeTask {
     );
     if (!ok) return;
     const { version } = record;
-    if (step.do === 'go back')
-      logger.warn({ version, ...step.trouble }, 'the upgrade is undone, since a machine has trouble with it');
-    else if (!('peer' in step)) logger.info({ version, to }, 'the upgrade has ended');
-    else logger.info({ version, to, machine: nameOf(machines, step.peer), step: step.do }, 'the upgrade goes on');
+    if (step.do === 'go back') logger.warn({ version, ...step.trouble }, 'rolling back the upgrade: it failed on a node');
+    else if (!('peer' in step)) logger.info({ version, to }, 'upgrade finished');
+    else logger.info({ version, to, machine: nameOf(machines, step.peer), step: step.do }, 'upgrade advanced to the next step');
   }
 
   async #podsOn(nodeName: string | undefined) {

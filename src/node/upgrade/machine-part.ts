@@ -53,7 +53,7 @@ export class MachineUpgrade {
       clock,
       intervalMs: lookMs,
       run: (signal) => this.look(signal),
-      onError: (error) => logger.debug({ error }, 'the cluster cannot tell now whether there is an upgrade'),
+      onError: (error) => logger.debug({ error }, 'failed to get the upgrade status from the cluster'),
     });
   }
 
@@ -84,13 +84,13 @@ export class MachineUpgrade {
     // There is no other order before the last one has ended.
     if (program.isOnTrial && (order.id !== program.triedFor || isAccepted)) {
       await program.confirm();
-      logger.info({ build }, 'the cluster has confirmed this version');
+      logger.info({ build }, 'the cluster confirmed this version');
     }
     if (order.turn !== id) return;
     if (isNew === (order.to === 'new') || failed?.order === order.id) return;
     const refuse = async (error: unknown) => {
       signal.throwIfAborted();
-      logger.error({ error }, 'this machine cannot follow the upgrade');
+      logger.error({ error }, 'upgrade failed on this node');
       const what = order.to === 'old' ? 'stuck' : 'refused';
       const detail = cutText(errorMessage(error), detailMax);
       await program.refuse({ order: order.id, build: file.build, failed: { what, detail } });
@@ -101,7 +101,8 @@ export class MachineUpgrade {
       else {
         await this.#fetch(order.holder, file, signal);
         const version = await this.#versionOf('.next');
-        if (version !== order.version) throw new NodeError('UpgradeRefused', `the file calls itself ${cutText(version, 80)}`);
+        if (version !== order.version)
+          throw new NodeError('UpgradeRefused', `version mismatch: the binary reports ${cutText(version, 80)}`);
       }
     } catch (error) {
       return refuse(error);
@@ -116,7 +117,7 @@ export class MachineUpgrade {
       return refuse(error);
     }
     this.#ends = true;
-    logger.info({ from: build, to: order.to === 'new' ? file.build : 'the version before' }, 'another version takes over');
+    logger.info({ from: build, to: order.to === 'new' ? file.build : 'the previous version' }, 'restarting with another version');
     this.#options.restart();
   }
 
@@ -137,11 +138,11 @@ export class MachineUpgrade {
           if (has < bytes) {
             for await (const chunk of await read(holder, { sha256, from }, signal)) {
               has += chunk.length;
-              if (has > bytes) throw new NodeError('UpgradeRefused', `${holder} sends more than the ${bytes} bytes of the file`);
+              if (has > bytes) throw new NodeError('UpgradeRefused', `${holder} sent more than the expected ${bytes} bytes`);
               await target.writeFile(chunk);
             }
           }
-          if (has < bytes) throw new NodeError('NoVoter', 'the file came only in part');
+          if (has < bytes) throw new NodeError('NoVoter', 'incomplete download of the binary');
           await target.sync();
         } finally {
           await target.close();
@@ -150,11 +151,11 @@ export class MachineUpgrade {
       } catch (error) {
         signal.throwIfAborted();
         if (attempt === fetchesMax) throw error;
-        logger.debug({ error: errorMessage(error) }, 'the new program could not be fetched completely; going on');
+        logger.debug({ error: errorMessage(error) }, 'download of the new binary was interrupted; resuming');
         await delay(clock, retryMs, signal);
       }
     }
-    if ((await digestOf(path)) !== sha256) throw new NodeError('UpgradeRefused', 'the file was damaged on its way');
+    if ((await digestOf(path)) !== sha256) throw new NodeError('UpgradeRefused', 'checksum mismatch for the downloaded binary');
   }
 
   /** Runs a program beside this one once, which also unpacks it: so this machine is away for a moment only. Resolves with its version. */
@@ -164,7 +165,12 @@ export class MachineUpgrade {
     // Pods come first.
     if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
     const { stdout } = await tried.catch((error: Error & { stderr?: string }) => {
-      throw new NodeError('UpgradeRefused', error.stderr?.trim() || `it does not run here: ${errorMessage(error)}`, {}, error);
+      throw new NodeError(
+        'UpgradeRefused',
+        error.stderr?.trim() || `the binary does not run on this node: ${errorMessage(error)}`,
+        {},
+        error,
+      );
     });
     // Earlier releases do this when a power failure has emptied their unpacked files.
     if (stdout.trim() === '')

@@ -41,7 +41,7 @@ export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): Co
       await store.barrier(signal);
       const present = upgradeIn(store);
       if (present && present.record.endedMs === undefined)
-        throw refusal(`an upgrade to ${present.record.version} is under way; to end it: kontiki upgrade --undo`);
+        throw refusal(`an upgrade to ${present.record.version} is in progress; to cancel it: kontiki upgrade rollback`);
       const kept: KeptFile[] = [];
       for (const name of (body as { files: string[] }).files) kept.push(await files.finish(name));
       const record: UpgradeRecord = {
@@ -56,7 +56,7 @@ export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): Co
       if (ordered.machines.length === 0) return ordered;
       const conditions = [{ key: upgradeKey, modRevision: present?.modRevision ?? 0 }];
       const { ok } = await store.write({ conditions, operations: [putUpgrade(record)] }, signal);
-      if (!ok) throw refusal('somebody else has begun an upgrade just now');
+      if (!ok) throw refusal('another upgrade has just been started');
       await files.keepOnly(kept.map(({ sha256 }) => sha256));
       return ordered;
     },
@@ -64,7 +64,7 @@ export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): Co
       for (;;) {
         await store.barrier(signal);
         const present = upgradeIn(store);
-        if (!present) throw refusal('there was no upgrade yet');
+        if (!present) throw refusal('no upgrade has been started yet');
         const operations = [putUpgrade(changed(present.record, body as { undo?: boolean; paused?: boolean }))];
         const conditions = [{ key: upgradeKey, modRevision: present.modRevision }];
         if ((await store.write({ conditions, operations }, signal)).ok) return { upgrade: upgradeReport(store) ?? null };
@@ -75,11 +75,11 @@ export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): Co
 
 function versionOf(files: readonly KeptFile[]): string {
   const [first, ...others] = files;
-  if (!first) throw refusal('no file was named');
+  if (!first) throw refusal('no release binary specified');
   const other = others.find(({ version }) => version !== first.version);
-  if (other) throw refusal(`the files have different versions: ${first.version} and ${other.version}`);
+  if (other) throw refusal(`the binaries have different versions: ${first.version} and ${other.version}`);
   if (new Set(files.map(({ architecture }) => architecture)).size < files.length)
-    throw refusal('two of the files are for the same processor');
+    throw refusal('two of the binaries are for the same architecture');
   return first.version;
 }
 
@@ -90,7 +90,7 @@ export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): 
   const missing = members.find(isMissing);
   if (missing) {
     const { architecture } = missing.program as { architecture: Architecture };
-    throw refusal(`name a file for ${architecture}, too, which ${names(isMissing).join(', ')} need`);
+    throw refusal(`a release binary for ${architecture} is also required, for ${names(isMissing).join(', ')}`);
   }
   return {
     version: record.version,
@@ -104,10 +104,10 @@ export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): 
 export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolean; paused?: boolean }): UpgradeRecord {
   const { paused: _paused, endedMs, ...rest } = record;
   if (undo) {
-    if (record.to === 'old') throw refusal(`the upgrade to ${record.version} is undone already`);
+    if (record.to === 'old') throw refusal(`the upgrade to ${record.version} is already rolled back`);
     return { ...rest, to: 'old' };
   }
-  if (endedMs !== undefined) throw refusal('no upgrade is under way');
+  if (endedMs !== undefined) throw refusal('no upgrade is in progress');
   return paused ? { ...rest, paused: true } : rest;
 }
 

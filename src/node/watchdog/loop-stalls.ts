@@ -53,14 +53,14 @@ export class LoopStalls {
     logger.error({ work, stack: error.fields.stack }, error.message);
     if (work) {
       await this.#setAside(work).catch((cause: unknown) =>
-        logger.error({ error: cause, work }, 'the object could not be set aside: the control loops may hang on it again'),
+        logger.error({ error: cause, work }, 'failed to quarantine the object: the controllers may hang on it again'),
       );
     }
     const nowMs = clock.monotonicMs();
     const again = nowMs - this.#lastMs < setAsideMs;
     this.#lastMs = again ? Number.NEGATIVE_INFINITY : nowMs;
     if (!again) return;
-    logger.warn({}, 'the control loops of this leader hung twice: another voter takes over, if there is one');
+    logger.warn({}, 'the controllers hung twice on this leader: transferring leadership, if there is another voter');
     await handOver();
   }
 
@@ -83,8 +83,8 @@ export class LoopStalls {
     if (!object) return;
     const recorder = new EventRecorder({ client, component: 'kontiki', clock, logger, signal });
     const message =
-      `${work.loop} hung on this object, which blocked all control loops of the cluster. It skips the object until you change it, ` +
-      `but at most until ${new Date(untilMs).toISOString()}. Correct or delete the object. After any change, such as a new annotation, ${work.loop} tries again.`;
+      `${work.loop} hung on this object and blocked all controllers. It skips the object until you change it, ` +
+      `or until ${new Date(untilMs).toISOString()} at the latest. Fix or delete the object. After any change, such as a new annotation, ${work.loop} retries.`;
     recorder.record(object, 'Warning', 'SetAside', message);
     await recorder.flush();
   }

@@ -60,8 +60,8 @@ export async function becomeMember({ config, paths, identity, members, reason, j
     const { address, tokenFile } = join;
     const token = join.token ?? (tokenFile === undefined ? undefined : await readGivenToken(tokenFile));
     if (token === undefined) {
-      const cure = 'make one on a member: kontiki member add --witness';
-      throw new NodeError('JoinRefused', `this machine is not a member yet, and needs a token: ${cure}`);
+      const cure = 'create one on a member: kontiki member add --witness';
+      throw new NodeError('JoinRefused', `this host is not a cluster member yet, and needs a join token: ${cure}`);
     }
     const all = await joinCluster({ address, token, self, networks: ownNetworks(), ask });
     const holders = all.filter(({ log }) => log !== 'none');

@@ -27,7 +27,7 @@ export async function callOver(
     const { value, done } = await chunks.next();
     if (done || seen.length > headBytesMax) {
       stream.destroy();
-      throw new NodeError('NoVoter', 'the other machine does not answer');
+      throw new NodeError('NoVoter', 'the remote node is not responding');
     }
     seen = Buffer.concat([seen, value]);
     end = seen.indexOf('\r\n\r\n');
@@ -36,7 +36,7 @@ export async function callOver(
   const bytes = rest(seen.subarray(end + 4), chunks);
   if (status === '200') return bytes;
   const { error } = await jsonOf<{ error?: string }>(bytes);
-  throw new NodeError('MemberRefused', error ?? `the other machine answered ${status}`);
+  throw new NodeError('MemberRefused', error ?? `the remote node returned ${status}`);
 }
 
 async function* rest(first: Buffer, chunks: AsyncIterator<Buffer>): AsyncGenerator<Uint8Array> {
@@ -54,8 +54,7 @@ export async function jsonOf<T>(bytes: AsyncIterable<Uint8Array>): Promise<T> {
   let size = 0;
   for await (const chunk of bytes) {
     size += chunk.length;
-    if (size > jsonBytesMax)
-      throw new NodeError('MemberRefused', `the answer of the other machine is above ${jsonBytesMax} bytes`);
+    if (size > jsonBytesMax) throw new NodeError('MemberRefused', `the remote node's response exceeds ${jsonBytesMax} bytes`);
     chunks.push(chunk);
   }
   return JSON.parse(Buffer.concat(chunks).toString()) as T;

@@ -62,9 +62,9 @@ function readHead(socket: Socket): Promise<Buffer> {
     const onData = (chunk: Buffer) => {
       seen = Buffer.concat([seen, chunk]);
       if (seen.includes('\r\n')) settle(() => resolve(seen));
-      else if (seen.length > headBytesMax) settle(() => reject(new Error('the request cannot be read')));
+      else if (seen.length > headBytesMax) settle(() => reject(new Error('malformed request')));
     };
-    const onEnd = () => settle(() => reject(new Error('the caller has gone')));
+    const onEnd = () => settle(() => reject(new Error('the caller disconnected')));
     const timer = setTimeout(onEnd, headMs);
     socket.on('data', onData);
     socket.once('end', onEnd);

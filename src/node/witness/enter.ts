@@ -35,18 +35,18 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
   const before = readIdentity(paths);
   demandDisk(config, note, before);
   if (before?.member && !before.witness) {
-    const cure = `on another one: kontiki member remove ${nodeName}; then here: kontiki reset --yes, and join again`;
-    throw new NodeError('InvalidConfig', `this machine has pods or the state of its cluster; to make it a witness, ${cure}`);
+    const cure = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
+    throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${cure}`);
   }
   makePrivate(dataDir);
   takeLock(paths);
   try {
     if (!before?.member && !join) {
       if (!note?.identity || note.nodeName !== nodeName) {
-        const cure = 'it joins two machines that are there; on one of them: kontiki member add --witness';
-        throw new NodeError('JoinRefused', `a witness founds no cluster: ${cure}`);
+        const cure = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
+        throw new NodeError('JoinRefused', `--witness requires --join: ${cure}`);
       }
-      logger.warn({}, 'the data of this witness are lost: it rejoins its cluster with an empty log');
+      logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
       returnBy(note, dataDir);
       saveIdentity(paths, { ...readIdentity(paths)!, witness: true });
     }
@@ -66,7 +66,7 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
   // By the arguments of `kontiki up`, other commands know that a daemon runs here.
   const command = [process.execPath, ...flags, entryFile('witness'), ...process.argv.slice(2), JSON.stringify(options)];
   process.execve?.(process.execPath, command, process.env as Record<string, string>);
-  throw new NodeError('InvalidConfig', 'this Node.js cannot replace its own process');
+  throw new NodeError('InvalidConfig', 'this Node.js version does not support process.execve');
 }
 
 async function enter(config: NodeConfig, join: Joining | undefined): Promise<void> {
@@ -79,7 +79,8 @@ async function enter(config: NodeConfig, join: Joining | undefined): Promise<voi
     setNodeIp(config, (await firstAddress(members, identity.id, ownAddresses, systemClock)) ?? config.nodeIp);
   }
   await checkStart(config, identity, join !== undefined);
-  const reason = identity.replacement?.reason ?? (identity.logged && !existsSync(paths.raft) ? 'the log is lost' : undefined);
+  const reason =
+    identity.replacement?.reason ?? (identity.logged && !existsSync(paths.raft) ? 'the Raft log is lost' : undefined);
   if (identity.member && reason === undefined) return noteMembership(config, identity, members, logger);
   const { becomeMember } = await import('./become-member.ts');
   const others = await becomeMember({ config, paths, identity, members, reason, join, logger });

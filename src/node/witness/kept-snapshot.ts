@@ -105,7 +105,7 @@ export class KeptSnapshot implements StateMachine {
       this.#adopt();
     } catch (error) {
       this.#failedMs = clock.monotonicMs();
-      logger.warn({ error: errorMessage(error) }, 'no machine gave a newer snapshot; trying again');
+      logger.warn({ error: errorMessage(error) }, 'failed to fetch a newer snapshot from any node; retrying');
     } finally {
       this.#fetching = false;
     }
@@ -119,7 +119,7 @@ export class KeptSnapshot implements StateMachine {
     // The leader has sent a newer one meanwhile.
     if (fetched.index <= this.#kept.index) return;
     this.#take(this.#newFile, fetched);
-    this.#options.logger.info({ index: fetched.index, bytes: fetched.bytes }, 'this witness has a newer snapshot');
+    this.#options.logger.info({ index: fetched.index, bytes: fetched.bytes }, 'stored a newer snapshot');
   }
 
   #take(written: string, { index, term, bytes }: Position & { bytes: number }): void {

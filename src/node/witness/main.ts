@@ -50,7 +50,7 @@ const options = JSON.parse(process.argv.at(-1) ?? '') as WitnessOptions;
 const paths = pathsOf(options.dataDir);
 const clock = daemonClock(process.pid);
 const identity = readIdentity(paths);
-if (!identity?.witness) throw new Error(`${options.dataDir} does not belong to a witness`);
+if (!identity?.witness) throw new Error(`${options.dataDir} is not a witness's data directory`);
 const { id, nodeName, incarnation } = identity;
 const logger = createLogger('witness', options.logLevel).child({ node: nodeName });
 takeLock(paths);
@@ -76,7 +76,7 @@ const snapshot = new KeptSnapshot({
     // The leader has more to do than others, but another one may have a damaged state, and give none.
     able.sort((a, b) => Number(a === leader) - Number(b === leader));
     const from = able[fetches++ % able.length];
-    if (from === undefined) throw new Error('no other machine is connected');
+    if (from === undefined) throw new Error('no other node is connected');
     return await readOffered(from, await transport.openStream(from, 'state', AbortSignal.timeout(askMs)));
   },
   clock,
@@ -153,7 +153,7 @@ const follow = new RepeatingTask({
       return setMembers(next);
     }
   },
-  onError: (error) => logger.warn({ error }, 'the members could not be read; trying again'),
+  onError: (error) => logger.warn({ error }, 'failed to read the member list; retrying'),
 });
 node.onChange(() => follow.now());
 
@@ -184,7 +184,7 @@ transport.onAsk(async (from, request) => {
     default:
       return answer({
         type: 'refused',
-        message: `${nodeName} is a witness, which only votes: name another machine of the cluster`,
+        message: `${nodeName} is a witness, which only votes: use another node of the cluster`,
       });
   }
 });
@@ -217,14 +217,14 @@ const control = await serveControl({
     return { nodeName, pid: process.pid, witness: true, consensus: node.status(), ...(latest ? { upgrade: latest } : {}) };
   },
   open: () => relay.open('door-control', AbortSignal.timeout(askMs)),
-  onBroken: (error) => logger.debug({ error: errorMessage(error) }, 'a control call broke off'),
+  onBroken: (error) => logger.debug({ error: errorMessage(error) }, 'control API request aborted'),
 });
 
 const addresses = options.isNodeIpGiven
   ? undefined
   : new AddressWatch({
       address: options.nodeIp,
-      onMoved: () => void startAnew('the machine has another address'),
+      onMoved: () => void startAnew("the node's IP address changed"),
       clock,
       logger,
     });
@@ -234,7 +234,7 @@ const thrift = new RepeatingTask({
   clock,
   intervalMs: thriftMs,
   run: returnPages,
-  onError: (error) => logger.debug({ error: errorMessage(error) }, 'memory that is not used could not be returned'),
+  onError: (error) => logger.debug({ error: errorMessage(error) }, 'failed to release unused memory'),
 });
 clock.setTimer(settledMs, () => ending || thrift.start());
 
@@ -254,13 +254,13 @@ function close(): Promise<void> {
 }
 
 async function stop(code: number): Promise<void> {
-  await close().catch((error: unknown) => logger.error({ error }, 'stopping failed'));
+  await close().catch((error: unknown) => logger.error({ error }, 'failed to stop cleanly'));
   process.exit(code);
 }
 
 async function startAnew(reason: string): Promise<void> {
   if (ending) return;
-  logger.warn({ reason }, 'this witness starts anew');
+  logger.warn({ reason }, 'restarting the witness');
   await close();
   const command = [...options.program, ...process.argv.slice(2, -1)];
   process.execve?.(command[0]!, command, process.env as Record<string, string>);

@@ -54,7 +54,7 @@ export class WitnessUpgrade {
         isTold = true;
         await machine.look(signal);
       },
-      onError: (error) => logger.debug({ error }, 'the cluster cannot tell now whether there is an upgrade'),
+      onError: (error) => logger.debug({ error }, 'failed to get the upgrade status from the cluster'),
     });
   }
 

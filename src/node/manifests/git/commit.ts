@@ -29,7 +29,7 @@ export async function latestHead(git: Git, url: string, branch: string | undefin
   const lines = (await git.run(['ls-remote', ...asked], signal)).toString().split('\n');
   const link = lines.map((line) => /^ref: refs\/heads\/(\S+)\tHEAD$/.exec(line)?.[1]).find(Boolean);
   const hash = lines.map((line) => /^([0-9a-f]{40,64})\t/.exec(line)?.[1]).find(Boolean);
-  if (!hash) throw new NodeError('GitFailed', branch === undefined ? 'the repository is empty' : `there is no branch ${branch}`);
+  if (!hash) throw new NodeError('GitFailed', branch === undefined ? 'the repository is empty' : `branch ${branch} not found`);
   return { branch: branch ?? link ?? 'HEAD', hash };
 }
 
@@ -44,7 +44,8 @@ export async function fetchCommit(git: Git, url: string, { branch }: Head, signa
   const { entries, gaps } = chosen(tree);
   const names = entries.map(({ blob }) => `${blob}\n`).join('');
   const blobs = blobsIn(await git.run([...here, 'cat-file', '--batch'], signal, names));
-  if (blobs.length !== entries.length) throw new NodeError('GitFailed', `git gave ${blobs.length} of ${entries.length} files`);
+  if (blobs.length !== entries.length)
+    throw new NodeError('GitFailed', `git returned ${blobs.length} of ${entries.length} files`);
   const contents = new Map<string, Buffer>();
   for (const [index, { path }] of entries.entries()) {
     const blob = blobs[index]!;
@@ -71,7 +72,7 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
     const bytes = Number(size);
     if (mode === '120000') gaps.set(path, { why: 'is a symlink', mayBeDirectory: true });
     else if (mode === '160000') gaps.set(path, { why: 'is a submodule', mayBeDirectory: true });
-    else if (!Number.isInteger(bytes)) throw new NodeError('GitFailed', `git cannot list a file of the commit: ${line}`);
+    else if (!Number.isInteger(bytes)) throw new NodeError('GitFailed', `git failed to list a file in the commit: ${line}`);
     else if (bytes > fileBytesMax) gaps.set(path, { why: `is larger than ${fileBytesMax >> 20} MiB`, mayBeDirectory: false });
     else files.push({ path, blob, bytes });
   }
@@ -80,7 +81,7 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
   let free = allBytesMax;
   for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
     if (file.bytes > free) {
-      gaps.set(file.path, { why: `exceeds the ${allBytesMax >> 20} MiB that are read of a commit`, mayBeDirectory: false });
+      gaps.set(file.path, { why: `exceeds the limit of ${allBytesMax >> 20} MiB per commit`, mayBeDirectory: false });
       continue;
     }
     free -= file.bytes;
@@ -95,7 +96,7 @@ function blobsIn(output: Buffer): Buffer[] {
   for (let at = 0; at < output.length; ) {
     const end = output.indexOf(10, at);
     const size = Number(output.toString('latin1', at, end).split(' ')[2]);
-    if (end < 0 || !Number.isInteger(size)) throw new NodeError('GitFailed', 'git cannot read a file of the commit');
+    if (end < 0 || !Number.isInteger(size)) throw new NodeError('GitFailed', 'git failed to read a file in the commit');
     blobs.push(output.subarray(end + 1, end + 1 + size));
     at = end + 1 + size + 1;
   }

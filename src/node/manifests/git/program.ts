@@ -131,7 +131,7 @@ export class Git {
       child.stdout.on('data', (piece: Buffer) => {
         bytes += piece.length;
         if (bytes > outputBytesMax)
-          fail(new NodeError('GitFailed', `the repository has more than ${outputBytesMax >> 20} MiB to read`));
+          fail(new NodeError('GitFailed', `the repository content exceeds ${outputBytesMax >> 20} MiB`));
         else pieces.push(piece);
       });
       child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -141,7 +141,7 @@ export class Git {
       child.once('close', (code) => {
         signal.removeEventListener('abort', onAbort);
         if (code === 0) resolve(Buffer.concat(pieces));
-        else reject(new NodeError('GitFailed', code === 127 ? 'this needs the program git: apt install git' : told(complaint)));
+        else reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : told(complaint)));
       });
       // It may end without reading.
       child.stdin.on('error', () => undefined).end(input);
@@ -152,5 +152,5 @@ export class Git {
 /** The last lines of a complaint as one. */
 function told(complaint: string): string {
   const lines = complaint.split('\n').map((line) => line.trim());
-  return lines.filter(Boolean).slice(-3).join(' ') || 'git has failed, or the repository is larger than 256 MiB';
+  return lines.filter(Boolean).slice(-3).join(' ') || 'git failed, or the repository is larger than 256 MiB';
 }

@@ -47,7 +47,7 @@ export class Repositories {
       clock,
       intervalMs: lookMs,
       run: (signal) => this.#look(signal),
-      onError: (error) => logger.warn({ error }, 'git repositories cannot be followed now; trying again'),
+      onError: (error) => logger.warn({ error }, 'failed to sync Git repositories; retrying'),
     });
   }
 
@@ -97,9 +97,9 @@ export class Repositories {
         delete known.trouble;
       } catch (error) {
         signal.throwIfAborted();
-        known.trouble = late.aborted ? `it took longer than ${fetchMsMax / 1_000} s` : errorMessage(error);
+        known.trouble = late.aborted ? `timed out after ${fetchMsMax / 1_000} s` : errorMessage(error);
         if (known.trouble !== last?.trouble)
-          logger.warn({ repository: name, trouble: known.trouble }, 'a git repository cannot be read');
+          logger.warn({ repository: name, trouble: known.trouble }, 'failed to fetch a Git repository');
       }
       this.#known.set(name, known);
       if (known.commit !== last?.commit || known.trouble !== last?.trouble) for (const listener of this.#listeners) listener();
@@ -128,7 +128,7 @@ export class Repositories {
     const [key, knownHosts, username, password] = ['ssh-privatekey', 'known_hosts', 'username', 'password'].map(text);
     if (key === undefined && password === undefined)
       throw new Error(`the Secret ${secret} has neither ssh-privatekey nor password`);
-    if (password !== undefined && url.startsWith('http:')) throw new Error('a password is only sent to https');
+    if (password !== undefined && url.startsWith('http:')) throw new Error('password authentication requires an https URL');
     return {
       ...(key !== undefined && { key }),
       ...(knownHosts !== undefined && { knownHosts }),

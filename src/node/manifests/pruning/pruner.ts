@@ -110,7 +110,7 @@ export class Pruner {
       const isOver = source.version === '' && source.objects.length + dropped.length === 0;
       const written = await noteApplied(store, source.id, isOver ? undefined : { ...source, dropped }, revision, signal);
       if (isOver && written !== undefined)
-        record('Normal', 'ManifestsRemoved', `${sourceName(source.id)} is gone, and nothing of it is left to prune`);
+        record('Normal', 'ManifestsRemoved', `${sourceName(source.id)} was removed, and has no objects left to prune`);
     }
   }
 
@@ -121,7 +121,7 @@ export class Pruner {
     await writeRecord(store, { key: reportKey }, report.pending.length > 0 ? report : undefined, signal);
     const errorOf = ({ blockers, failures }: PruneReport) => blockers[0] ?? failures[0];
     if (errorOf(report) !== undefined && errorOf(report) !== errorOf(before)) {
-      record('Warning', 'ManifestsNotPruned', `dropped objects are not pruned: ${errorOf(report)}`);
+      record('Warning', 'ManifestsNotPruned', `removed objects have not been pruned: ${errorOf(report)}`);
     } else if (report.id !== '' && report.id !== before.id) {
       const objects = report.pending.filter(({ action }) => action !== 'stay').map(({ object }) => object);
       record('Warning', 'ManifestsNotPruned', `waiting for kontiki manifests prune: ${listed(objects)}`);

@@ -21,7 +21,7 @@ export function pruneRoutes(store: ClusterStore, clock: Clock): ControlRoutes {
     },
     'POST /manifests/prune': async (body, signal): Promise<PruneResult> => {
       const { id } = (body ?? {}) as { id?: unknown };
-      if (typeof id !== 'string' || id === '') throw refused('the id of the list to prune is missing');
+      if (typeof id !== 'string' || id === '') throw refused('the ID of the prune list is required');
       await store.barrier(signal);
       if (pruneReport(store).id !== id) throw outdated();
       const modRevision = (await writeRecord(store, { key: confirmationKey }, { id, state: 'requested' }, signal)) ?? 0;
@@ -29,7 +29,7 @@ export function pruneRoutes(store: ClusterStore, clock: Clock): ControlRoutes {
       while (clock.monotonicMs() < endMs) {
         await delay(clock, pollIntervalMs, signal);
         const confirmation = confirmationIn(store)?.value;
-        if (confirmation?.id !== id) throw refused('another confirmation has replaced this one: see kontiki status');
+        if (confirmation?.id !== id) throw refused('another confirmation has superseded this one: see kontiki status');
         if (confirmation.state === 'outdated') throw outdated();
         if (confirmation.state === 'done') return { pruned: confirmation.pruned, failures: confirmation.failures };
       }
@@ -37,7 +37,7 @@ export function pruneRoutes(store: ClusterStore, clock: Clock): ControlRoutes {
       throw refused(
         isWithdrawn
           ? 'nothing was pruned: the leader is busy or runs an older release. Run the command again'
-          : 'the leader has begun to prune and has not finished: kontiki status shows what is left',
+          : 'pruning is still in progress: kontiki status shows what is left',
       );
     },
   };

@@ -73,7 +73,7 @@ async function makeFirst({ store, logger, signal }: ClusterKeyOptions, own: Clus
     );
   } catch (error) {
     if (signal.aborted) throw error;
-    logger.warn({ error }, 'the first encryption key could not be stored yet');
+    logger.warn({ error }, 'failed to store the initial encryption key; retrying');
   }
 }
 
@@ -104,7 +104,7 @@ export async function askForClusterKey(
   if (others.length === 0) {
     throw new NodeError(
       'ClusterKeyMissing',
-      `secrets are encrypted with the cluster key ${name}, which is not in ${file}: put a copy there, see docs/user/recovery.md`,
+      `Secrets are encrypted with cluster key ${name}, which is missing from ${file}: copy it there, see docs/user/recovery.md`,
     );
   }
   for (const { id, addresses } of others) {
@@ -116,7 +116,7 @@ export async function askForClusterKey(
         const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === keyBytes);
         if (keys.some((each) => namedBySecret(each).id === name)) return keys;
       } catch (error) {
-        logger.debug({ address, reason: errorMessage(error) }, 'a member could not be asked for the cluster key');
+        logger.debug({ address, reason: errorMessage(error) }, 'failed to request the cluster key from a member');
       }
     }
   }

@@ -35,6 +35,6 @@ export async function askConfirmed(
 async function heardBy(member: string, address: string, ask: AskPeer): Promise<number> {
   const { from, answer } = await ask(address, encodeQuestion({ type: 'logged' }));
   const index = from === member ? decodeAnswer<LoggedAnswer>('logged', answer)?.index : undefined;
-  if (index === undefined) throw new Error('this member does not know');
+  if (index === undefined) throw new Error('the member did not report a log index');
   return index;
 }

@@ -20,15 +20,16 @@ export function demandDisk(
   if (!note?.identity) return;
   const isThere = (disk: string | undefined) => disk === undefined || mountPoints(table).includes(disk);
   const missing = (what: string, disk: string | undefined, folder: string) =>
-    `the ${what} of ${note.nodeName} are on a disk that is missing: nothing is mounted at ${disk}, where ${folder} was. Mount it; if it is lost for good, `;
+    `the disk with the ${what} of ${note.nodeName} is missing: nothing is mounted at ${disk}, where ${folder} was. Mount it; if it is permanently lost, `;
   if (identity?.id !== note.identity.id && !isThere(note.disk)) {
-    const cure = 'run: kontiki reset --yes, then on a member: kontiki member add, and here the command that it prints';
+    const cure =
+      'run: kontiki reset --yes, then run kontiki member add on a cluster member, and run the printed command on this host';
     throw new NodeError('DataMissing', missing('data', note.disk, dataDir) + cure);
   }
   const { agent } = pathsOf(dataDir);
   // Where the folder is elsewhere by now, somebody has moved it.
   if (!isThere(note.agentDisk) && isBelow(realFolder(agent), note.agentDisk ?? '/')) {
-    const cure = `remove ${noteFile}: the machine then starts without them`;
+    const cure = `remove ${noteFile}: the node then starts without them`;
     throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + cure);
   }
 }
@@ -43,8 +44,11 @@ export async function foundOrReturn(
   serviceOptions = noteFile === service.noteFile ? readIfExists(service.options) : undefined,
 ): Promise<'found' | 'return'> {
   if (note?.identity && note.members.every(({ id }) => id === note.identity?.id)) {
-    const cure = 'if there is a backup: kontiki snapshot restore FILE';
-    throw refusal(`${noteFile} says that this machine was ${note.nodeName}, alone in its cluster, and its data are gone`, cure);
+    const cure = 'if you have a backup: kontiki backup restore FILE';
+    throw refusal(
+      `according to ${noteFile}, this host was ${note.nodeName}, the only node of its cluster, and its data is gone`,
+      cure,
+    );
   }
   const others = (note?.members ?? []).filter(({ id }) => id !== note?.identity?.id);
   if (note && others.length > 0) {
@@ -52,26 +56,29 @@ export async function foundOrReturn(
     const [alive] = await answering(others);
     const names = others.map((member) => member.nodeName).join(', ');
     if (note.identity) {
-      const cure = `to return, set nodeName: ${note.nodeName}; to join as another machine: ${joining(alive?.address)}`;
-      throw refusal(`${noteFile} says that this machine is ${note.nodeName} of the cluster of ${names}, not ${nodeName}`, cure);
+      const cure = `to rejoin, set nodeName: ${note.nodeName}; to join as a new node: ${joining(alive?.address)}`;
+      throw refusal(
+        `according to ${noteFile}, this host is node ${note.nodeName}, not ${nodeName}, in a cluster with ${names}`,
+        cure,
+      );
     }
     if (alive) {
-      const was = `this machine was ${note.nodeName} of the cluster of ${names} until kontiki reset, and ${alive.nodeName} answers`;
-      const listed = `if kontiki members there still lists ${note.nodeName}, first: kontiki member remove ${note.nodeName}`;
-      throw refusal(was, `to go back: ${joining(alive.address)}; ${listed}`);
+      const was = `until kontiki reset, this host was node ${note.nodeName} in a cluster with ${names}, and ${alive.nodeName} is still reachable`;
+      const listed = `if kontiki member list there still shows ${note.nodeName}, first run: kontiki member remove ${note.nodeName}`;
+      throw refusal(was, `to rejoin: ${joining(alive.address)}; ${listed}`);
     }
   }
   if (/^[^#]*--join/m.test(serviceOptions ?? '')) {
-    throw refusal(`${service.options} says that this machine joins a cluster`, 'to do that: systemctl start kontiki');
+    throw refusal(`${service.options} configures this host to join a cluster`, 'to join: systemctl start kontiki');
   }
   return 'found';
 }
 
 const joining = (address = 'ADDRESS:7420') =>
-  `kontiki up --join ${address} --token-file -, which reads a token that a member makes by: kontiki token create --machines 1`;
+  `kontiki up --join ${address} --token-file -, with a join token created on a member by: kontiki token create --nodes 1`;
 
 const refusal = (found: string, cure: string) =>
   new NodeError(
     'MayNotFound',
-    `no cluster was created: ${found}; ${cure}; to create a new cluster anyway: kontiki up --new-cluster`,
+    `refusing to bootstrap a cluster: ${found}; ${cure}; to bootstrap a new cluster anyway: kontiki up --new-cluster`,
   );

@@ -116,7 +116,7 @@ async function currentSettings(
     const wider = withSecondFamily(settings, cluster);
     const problems = rangeProblems(wider ?? settings, nodeIp, ownNetworks());
     // What a cluster has cannot be changed, so these are only told.
-    for (const problem of problems) logger.warn({ problem }, 'address ranges of this cluster overlap');
+    for (const problem of problems) logger.warn({ problem }, "the cluster's CIDRs overlap");
     if (!wider || problems.length > 0) return settings;
     await barrierUntilReady(store, clock, signal);
     const written = await store.write(

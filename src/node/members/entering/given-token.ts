@@ -20,10 +20,10 @@ export async function readGivenToken(file: string): Promise<string> {
       if (text.length > charactersMax || text.trimStart().includes('\n')) break;
     }
   } catch (error) {
-    throw new NodeError('JoinRefused', `the join token cannot be read: ${errorMessage(error)}`, { file }, error);
+    throw new NodeError('JoinRefused', `cannot read the join token: ${errorMessage(error)}`, { file }, error);
   }
   const [token = ''] = text.trim().split('\n');
   if (token === '')
-    throw new NodeError('JoinRefused', `${name} holds no join token; make one on a member with: kontiki token create`);
+    throw new NodeError('JoinRefused', `${name} contains no join token; create one on a member with: kontiki token create`);
   return token.trim();
 }

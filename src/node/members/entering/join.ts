@@ -57,12 +57,12 @@ export interface JoinOptions {
   ask: AskPeer;
 }
 
-const wrongToken = 'the join token is wrong; make a new one on a member with: kontiki token create';
+const wrongToken = 'the join token is invalid; create a new one on a member with: kontiki token create';
 const usedToken =
-  'the join token has admitted all machines that it was made for; make a new one for each machine: kontiki member add, ' +
-  'or one for N machines: kontiki token create --machines N';
+  'the join token has no uses left; create a new one for each node: kontiki member add, ' +
+  'or one for N nodes: kontiki token create --nodes N';
 
-const tooOldForWitness = `a witness needs release ${version} on all machines of the cluster: upgrade them first`;
+const tooOldForWitness = `a witness requires release ${version} on all nodes: upgrade them first`;
 
 const apiPortUsual = 6443;
 const networksMax = 100;
@@ -81,21 +81,21 @@ export async function joinCluster({ address, token: text, self, networks = [], a
     const member: Newcomer = { ...record, networks: networks.slice(0, networksMax) };
     const proof = joinProof('newcomer', secretHash, self.id, from, nonce, JSON.stringify(member));
     const reply = await ask(multiaddr, encode({ type: 'join', tokenId: token.id, nonce, member, proof }));
-    if (reply.from !== from) throw new NodeError('JoinRefused', `${address} changed its identity while joining`);
+    if (reply.from !== from) throw new NodeError('JoinRefused', `the identity of ${address} changed during the join`);
     const answer = decodeJson<JoinAnswer>(reply.answer);
     if (answer.type === 'refused') throw new NodeError('JoinRefused', answer.message);
-    if (answer.type !== 'admitted') throw new NodeError('JoinRefused', `${address} gave an unexpected answer`);
+    if (answer.type !== 'admitted') throw new NodeError('JoinRefused', `unexpected response from ${address}`);
     const content = JSON.stringify([answer.members, answer.caHash]);
     const expected = joinProof('member', secretHash, self.id, from, nonce, content);
     if (!sameProof(expected, answer.proof) || answer.caHash.slice(0, 32) !== token.caHash) {
-      throw new NodeError('JoinRefused', `${address} is not a member of the cluster that made this token`);
+      throw new NodeError('JoinRefused', `${address} is not a member of the cluster that issued this token`);
     }
     return answer.members;
   } catch (error) {
     if (error instanceof NodeError) throw error;
     const port = Number(address.split(':').at(-1));
     const reason = [apiPortUsual, self.apiPort].includes(port)
-      ? `${port} is the port of its API; use the peer port: 7420, unless peer.port is set there`
+      ? `${port} is the API server port; use the peer port: 7420, unless peer.port is set on that node`
       : errorMessage(error);
     throw new NodeError('JoinRefused', `cannot join through ${address}: ${reason}`, { address }, error);
   }
@@ -140,11 +140,10 @@ export class JoinService {
     try {
       request = decodeJson<JoinRequest>(bytes);
     } catch {
-      return encode({ type: 'refused', message: 'the request cannot be read' });
+      return encode({ type: 'refused', message: 'malformed request' });
     }
     if (request.type === 'hello') return encode({ type: 'hello', knowsWitness: true });
-    if (request.type !== 'join' || !isMember(request.member))
-      return encode({ type: 'refused', message: 'the request cannot be read' });
+    if (request.type !== 'join' || !isMember(request.member)) return encode({ type: 'refused', message: 'malformed request' });
     return encode(await this.#admit(ownId, from, request));
   }
 
@@ -160,10 +159,8 @@ export class JoinService {
     }
     if (isExpired(token, this.#clock.wallMs())) {
       const why =
-        token.expiresMs < this.#clock.wallMs()
-          ? 'has expired'
-          : "was created by a machine whose clock was ahead of this member's";
-      return { type: 'refused', message: `the join token ${why}; make a new one on a member with: kontiki token create` };
+        token.expiresMs < this.#clock.wallMs() ? 'has expired' : "was created on a node whose clock was ahead of this member's";
+      return { type: 'refused', message: `the join token ${why}; create a new one on a member with: kontiki token create` };
     }
     const { nodeName, addresses, apiAddress, apiPort, incarnation, networks, ownKeysOnly } = request.member;
     const misplaced = misplacement(store, from, apiAddress, networks);
@@ -171,7 +168,7 @@ export class JoinService {
     if (!ownKeysOnly && membersIn(store).every((member) => member.ownKeysOnly)) {
       return {
         type: 'refused',
-        message: `this machine runs an earlier release than the cluster: install release ${version} here first`,
+        message: `this host runs an older release than the cluster: install release ${version} first`,
       };
     }
     const unfit = witnessProblem(membersIn(store), from, request.member);
@@ -207,7 +204,7 @@ export class JoinService {
       const holder = membersIn(store).find((other) => other.nodeName === member.nodeName && other.id !== member.id);
       if (holder) {
         return (
-          `a machine named ${member.nodeName} is already a member, with another identity; if it was this machine and its data are ` +
+          `a node named ${member.nodeName} is already a member, with a different identity; if that was this host and its data is ` +
           `lost, run on a member: kontiki member remove ${member.nodeName}, then join again; otherwise choose another nodeName`
         );
       }
@@ -219,7 +216,7 @@ export class JoinService {
       const others = membersIn(store).filter(({ id }) => id !== member.id);
       const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : placeOfNewcomer(others));
       const next = { ...member, log, ...(wanted ? { wanted } : {}) };
-      if (wanted === 'gone') return `${member.nodeName} is being removed; join again when that is done`;
+      if (wanted === 'gone') return `${member.nodeName} is being removed; join again when the removal has finished`;
       // Somebody may have revoked it meanwhile.
       const found = store.get(admission);
       if (!found) return wrongToken;
@@ -272,13 +269,11 @@ export function witnessProblem(
   const present = others.find(isWitness);
   if (!isWitness({ log })) {
     const isOld = present !== undefined && !knowsWitness;
-    return isOld
-      ? `this machine runs an earlier release, which knows no witness: install release ${version} here first`
-      : undefined;
+    return isOld ? `this host runs an older release without witness support: install release ${version} first` : undefined;
   }
   if (present) {
-    const cure = `if that one is lost, on a member: kontiki member remove ${present.nodeName}`;
-    return `the cluster has a witness, ${present.nodeName}, and needs only one; ${cure}`;
+    const cure = `if it is lost, run on a member: kontiki member remove ${present.nodeName}`;
+    return `the cluster already has a witness, ${present.nodeName}, and needs only one; ${cure}`;
   }
   const old = others.filter((member) => !member.knowsWitness).map(({ nodeName }) => nodeName);
   return old.length > 0 ? `${old.join(', ')}: ${tooOldForWitness}` : undefined;

@@ -102,7 +102,7 @@ export class MemberQuestions implements AnswersQuestions {
   async #replace(from: string, member: unknown): Promise<ReplacementAnswer> {
     const { id } = (member ?? {}) as Partial<MemberRecord>;
     if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
-      return { type: 'replace', outcome: 'the request cannot be read' };
+      return { type: 'replace', outcome: 'malformed request' };
     }
     return { type: 'replace', outcome: await replaceMember(this.#options.store, from, { ...member, id }) };
   }

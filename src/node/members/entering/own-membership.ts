@@ -157,7 +157,7 @@ export class OwnMembership {
       try {
         return await state.cluster.barrier(signal);
       } catch (error) {
-        logger.debug({ error }, 'this machine has not caught up with the cluster yet');
+        logger.debug({ error }, 'this node has not caught up with the cluster yet');
       }
       await delay(clock, retryMs, signal).catch(() => undefined);
     }
@@ -169,7 +169,7 @@ export class OwnMembership {
   }
 
   async close(): Promise<void> {
-    this.#closing.abort(new Error('the daemon stops'));
+    this.#closing.abort(new Error('the daemon is stopping'));
     for (const watch of this.#watches.toReversed()) await watch.stop();
   }
 
@@ -183,7 +183,10 @@ export class OwnMembership {
       const { address, tokenFile } = join;
       const token = join.token ?? (tokenFile === undefined ? undefined : await readGivenToken(tokenFile));
       if (token === undefined) {
-        throw new NodeError('JoinRefused', 'this machine is not a member yet: pass a token as well, from: kontiki token create');
+        throw new NodeError(
+          'JoinRefused',
+          'this host is not a cluster member yet: also pass a join token, from: kontiki token create',
+        );
       }
       members = await joinCluster({ address, token, self, networks: ownNetworks(), ask: this.ask });
     } else if (!identity.member) {
@@ -194,7 +197,7 @@ export class OwnMembership {
     identity.member = true;
     if (worker) identity.client = true;
     saveIdentity(paths, identity);
-    if (worker) throw new NodeError('BecomesWorker', 'enough machines hold the log; this one runs as a worker');
+    if (worker) throw new NodeError('BecomesWorker', 'the cluster has enough control-plane nodes; running as a worker node');
     return members;
   }
 

@@ -60,6 +60,6 @@ export async function replaceMember(store: ClusterStore, former: string, next: M
       if (result.ok) return 'replaced';
     }
   } catch (error) {
-    return signal.aborted ? 'no quorum of the voters answers' : errorMessage(error);
+    return signal.aborted ? 'the cluster has no quorum' : errorMessage(error);
   }
 }

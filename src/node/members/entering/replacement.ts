@@ -43,7 +43,7 @@ export async function openState(paths: NodePaths, dataDir: string, options: Stor
   } catch (error) {
     if (!isCorruption(error)) throw error;
     const folder = `damaged-${stampOf(clock)}`;
-    logger.error({ error, folder }, 'the state on disk cannot be read and is set aside');
+    logger.error({ error, folder }, 'the on-disk state is unreadable; moving it aside');
     setAside(dataDir, folder, [paths.store]);
     return await Store.open({ ...options, dir: paths.store });
   }
@@ -73,11 +73,8 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
   const { paths, identity, members, reason, clock, logger } = options;
   const others = members.filter(({ id }) => id !== identity.id);
   if (others.length === 0) {
-    const what = 'and no other machine of the cluster is known. No file was changed';
-    throw new NodeError(
-      'LogDamaged',
-      `${reason}; ${what}: restore a snapshot (kontiki snapshot restore), see docs/user/recovery.md`,
-    );
+    const what = 'no other cluster member is known. No file was changed';
+    throw new NodeError('LogDamaged', `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/recovery.md`);
   }
   const next = identity.replacement ?? (await newReplacement(reason, clock));
   // Written before anybody is asked: from here on the old identity must not be used, even if the log is readable next time.
@@ -85,7 +82,7 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
   saveIdentity(paths, identity);
   logger.error(
     { code: 'IdentityReplaced', reason, former: identity.id, next: next.id },
-    'the log of this peer is damaged: it joins again under a new identity',
+    "this node's Raft log is corrupt: rejoining with a new identity",
   );
   const endMs = clock.monotonicMs() + (options.patienceMs ?? patienceMs);
   for (;;) {
@@ -106,19 +103,19 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
 }
 
 const hopeless = (reason: string, refusals: readonly string[]) =>
-  `${reason}; no member could readmit this machine (${refusals.join('; ')}). It tries again at its next start. If most of the ` +
-  'voters are lost or damaged, continue from a machine whose log is intact: kontiki recover, see docs/user/recovery.md';
+  `${reason}; no member could readmit this node (${refusals.join('; ')}). It retries at its next start. If a majority of the ` +
+  'voters is lost or corrupt, recover from a node whose Raft log is intact: kontiki quorum recover, see docs/user/recovery.md';
 
 async function askMember(options: ReplacementOptions, member: Member, id: string): Promise<string> {
   const { self, ask } = options;
   const question = encodeQuestion({ type: 'replace', member: { ...self, id } });
-  let refusal = 'it has no address';
+  let refusal = 'no known address';
   for (const address of member.addresses.slice(0, addressesMax)) {
     try {
       const { from, answer } = await ask(address, question);
-      if (from !== member.id) refusal = 'another peer has its address';
+      if (from !== member.id) refusal = 'another node has its address';
       else {
-        const { outcome } = decodeAnswer<ReplacementAnswer>('replace', answer) ?? { outcome: 'its answer cannot be read' };
+        const { outcome } = decodeAnswer<ReplacementAnswer>('replace', answer) ?? { outcome: 'malformed response' };
         return outcome;
       }
     } catch (error) {
@@ -134,7 +131,7 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
  */
 export function finishReplacement(dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
   const { replacement: next } = identity;
-  if (!next) throw new TypeError('no replacement was begun');
+  if (!next) throw new TypeError('no member replacement is in progress');
   setAside(dataDir, next.folder, [paths.raft, paths.store]);
   writeDurably(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
   const { incarnation, nodeName, witness } = identity;

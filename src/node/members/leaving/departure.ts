@@ -24,7 +24,7 @@ export async function depart({ config, paths, identity, stop, clock, logger }: D
   const message = removedMessage(config.nodeName);
   logger.error({}, message);
   await stop().catch((error: unknown) => {
-    logger.warn({ error }, 'a part of the daemon did not stop cleanly while the machine leaves its cluster');
+    logger.warn({ error }, 'a component did not stop cleanly while this node was leaving the cluster');
   });
   // It may have credentials of the cluster.
   rmSync(config.placeFile, { force: true });

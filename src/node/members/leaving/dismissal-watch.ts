@@ -48,7 +48,7 @@ export class DismissalWatch {
         if (role === 'leader' || (role === 'follower' && leader !== undefined)) await this.#feed.stop();
         else if (role !== undefined) this.#feed.start();
       },
-      onError: (error) => logger.warn({ error }, 'checking the role of this machine failed and will be retried'),
+      onError: (error) => logger.warn({ error }, "failed to check this node's role; retrying"),
     });
   }
 

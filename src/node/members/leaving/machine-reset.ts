@@ -153,7 +153,7 @@ async function killAll(config: NodeConfig, clock: Clock): Promise<void> {
     thawPausedVolumes(join(realFolder(pathsOf(config.dataDir).agent), volumesFolder));
     await delay(clock, roundMs);
   }
-  throw new NodeError('InvalidConfig', `processes below ${roots.join(', ')} do not end`);
+  throw new NodeError('InvalidConfig', `failed to kill the processes under ${roots.join(', ')}`);
 }
 
 async function processesBelow(folder: string): Promise<number[]> {
@@ -170,5 +170,5 @@ function unmountBelow({ path, foreign }: Directory): void {
     if (mounts.length === 0) return;
     for (const { point } of mounts) spawnSync('umount', ['--lazy', point], { stdio: 'ignore' });
   }
-  throw new NodeError('InvalidConfig', `something below ${path} stays mounted; see: grep ${path} /proc/self/mountinfo`);
+  throw new NodeError('InvalidConfig', `failed to unmount everything under ${path}; see: grep ${path} /proc/self/mountinfo`);
 }

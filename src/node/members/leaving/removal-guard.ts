@@ -9,8 +9,8 @@ export async function guardRemoval(client: Client, name: string, signal: AbortSi
   const [volumes, all] = await Promise.all([client.list(persistentVolumes, { signal }), client.list(nodes, { signal })]);
   const last = lastReplicasOn(name, volumes.items, all.items);
   if (last.length === 0) return;
-  const move = `While it runs, move its replicas first: kontiki volume evacuate ${name}`;
-  const abandon = 'If it is gone for good, or was reset and will rejoin with its disk, add --abandon-replicas';
+  const move = `If it is still running, move its replicas first: kontiki volume evacuate ${name}`;
+  const abandon = 'If it is permanently lost, or was reset and will rejoin with its disk, add --abandon-replicas';
   const fields = { volumes: last.map(({ metadata }) => metadata.name) };
   throw new NodeError('MemberRefused', `${lastReplicaText(name, last)}. ${move}. ${abandon}`, fields);
 }

@@ -35,8 +35,7 @@ export class RemovalWatch {
   constructor(options: RemovalWatchOptions) {
     const { clock, logger } = options;
     this.#options = options;
-    const onError = (error: unknown) =>
-      logger.warn({ error }, 'asking whether this machine is a member failed and will be retried');
+    const onError = (error: unknown) => logger.warn({ error }, "failed to check this node's membership; retrying");
     this.#task = new RepeatingTask({ clock, intervalMs, run: () => this.round(), onError });
   }
 
@@ -74,10 +73,7 @@ export class RemovalWatch {
         const { from, answer } = await ask(address, encodeQuestion({ type: 'standing' }));
         if (from === id) return decodeAnswer<MembershipAnswer>('standing', answer)?.member;
       } catch (error) {
-        logger.debug(
-          { nodeName, address, error: errorMessage(error) },
-          'a member did not answer whether this machine is a member',
-        );
+        logger.debug({ nodeName, address, error: errorMessage(error) }, 'a member did not respond to the membership check');
       }
     }
     return undefined;
@@ -104,8 +100,8 @@ export function watchForRemoval(context: {
     refusers,
     ask: (address, request) => peer.call('ask', { address, request }),
     onRemoved: (toldBy) => {
-      logger.warn({ toldBy }, 'a member reports that this machine was removed');
-      onRemoved().catch((error: unknown) => logger.error({ error }, 'this machine could not leave the cluster completely'));
+      logger.warn({ toldBy }, 'a member reports that this node was removed');
+      onRemoved().catch((error: unknown) => logger.error({ error }, 'failed to clean up completely after leaving the cluster'));
     },
   });
   watch.start();

@@ -122,7 +122,7 @@ export class MemberAdministration {
       throw this.#noSuchMember(name);
     }
     if (member.id === ownId) {
-      throw new NodeError('MemberRefused', `${name} cannot remove itself: run this on another machine of the cluster`);
+      throw new NodeError('MemberRefused', `${name} cannot remove itself: run this on another node`);
     }
     if (member.wanted !== 'gone') {
       if (!abandonReplicas) await guardRemoval(client, name, signal);
@@ -132,7 +132,7 @@ export class MemberAdministration {
     await this.#until(`the removal of ${name}`, signal, async () => store.get(memberKey(member.id)) === undefined);
     await this.#deleteNode(name, signal);
     await this.#options.onRemoved?.(name, signal);
-    return `${name} is no longer a member${isWitness(member) ? '' : '; its Node is deleted and its pods move'}`;
+    return `${name} is no longer a member${isWitness(member) ? '' : '; its Node is deleted and its pods are rescheduled'}`;
   }
 
   /**
@@ -146,21 +146,21 @@ export class MemberAdministration {
     const { voters } = view.status.membership;
     if (!voters.includes(member.id)) {
       if (voters.length >= votersMax) {
-        throw new NodeError('MemberRefused', `there are ${votersMax} voters, the maximum; demote one first`);
+        throw new NodeError('MemberRefused', `the cluster already has the maximum of ${votersMax} voters; demote one first`);
       }
       if (!isReachable(view, member.id)) {
         const { voters: after, reachable, needed } = outlookWith(view, member.id);
-        const what = `${name} cannot be reached; with it ${after} would vote, of which ${reachable} can be reached; a majority of ${needed}`;
-        throw new NodeError('MemberRefused', `${what} would be needed for every write: start it first, or remove it`);
+        const what = `${name} is unreachable; promoting it would make ${after} voters with ${reachable} reachable, and a quorum of ${needed}`;
+        throw new NodeError('MemberRefused', `${what} would be required for every write: start it first, or remove it`);
       }
     }
     await this.#want(member.id, 'voter', signal);
-    if (!patient) return `${name} will vote and restarts to copy the log; see: kontiki members`;
+    if (!patient) return `${name} is restarting as a control-plane node to replicate the Raft log; see: kontiki member list`;
     const votes = async () => (await this.#options.status()).membership.voters.includes(member.id);
     await this.#until(`the promotion of ${name}`, signal, votes);
     const count = (await this.#options.status()).membership.voters.length;
-    const even = count % 2 === 0 ? `; ${count} voters survive no more failures than ${count - 1}` : '';
-    return `${name} votes${even}`;
+    const even = count % 2 === 0 ? `; ${count} voters tolerate no more failures than ${count - 1}` : '';
+    return `${name} is now a control-plane node${even}`;
   }
 
   /** Makes a machine a worker: it drops its vote, its log and its state. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
@@ -169,14 +169,14 @@ export class MemberAdministration {
     const member = this.#mustFindMachine(name);
     this.#refuse('demoting', name, outlookWithout(await this.#view(), member.id), force);
     await this.#want(member.id, 'client', signal);
-    if (member.id === this.#options.ownId) return `${name} will no longer vote and restarts as a worker; see: kontiki members`;
+    if (member.id === this.#options.ownId) return `${name} is restarting as a worker node; see: kontiki member list`;
     await this.#until(`the demotion of ${name}`, signal, async () => {
       const { voters, votersOutgoing } = (await this.#options.status()).membership;
       if ([...voters, ...votersOutgoing].includes(member.id)) return false;
       const { log } = this.#mustFind(name);
       return log === 'none' || log === 'dismissed';
     });
-    return `${name} no longer votes`;
+    return `${name} is now a worker node`;
   }
 
   /** Undoes promote or demote: the leader chooses the role again. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
@@ -184,7 +184,7 @@ export class MemberAdministration {
     await this.#confirm(signal);
     const member = this.#mustFind(name);
     await this.#want(member.id, 'auto', signal);
-    return `the leader decides again whether ${name} votes`;
+    return `the role of ${name} is assigned automatically again`;
   }
 
   /** Fails early when there is no quorum: nothing could be changed then. */
@@ -195,24 +195,22 @@ export class MemberAdministration {
       signal.throwIfAborted();
       const { voters } = (await this.#options.status()).membership;
       const needed = Math.floor(voters.length / 2) + 1;
-      const message = `the cluster has no leader: a majority of ${needed} of its ${voters.length} voters is needed for any change`;
+      const message = `the cluster has no leader: any change requires a quorum of ${needed} of its ${voters.length} voters`;
       throw new NodeError('MemberRefused', `${message} (${errorMessage(error)})`, { voters }, error);
     }
   }
 
   #refuse(doing: string, name: string, outlook: QuorumOutlook, force: boolean): void {
     const { verdict, voters, reachable, needed } = outlook;
-    const left = `${doing} ${name} leaves ${voters} ${voters === 1 ? 'voter' : 'voters'} of which ${reachable} can be reached`;
+    const left = `${doing} ${name} leaves ${voters} ${voters === 1 ? 'voter' : 'voters'}, ${reachable} of them reachable`;
     if (verdict === 'fatal') {
       const what =
-        voters === 0
-          ? 'no change to the cluster would be possible any more'
-          : `a majority of ${needed} is needed: every write would stop`;
-      throw new NodeError('MemberRefused', `${left}; ${what}. Start the missing machines, or first remove those that are lost`);
+        voters === 0 ? 'the cluster could no longer accept writes' : `quorum requires ${needed}, so all writes would stop`;
+      throw new NodeError('MemberRefused', `${left}; ${what}. Start the unreachable nodes, or first remove those that are lost`);
     }
     if (verdict === 'fragile' && !force) {
-      const what = `a majority of ${needed} is needed, so the next failure would stop all writes`;
-      throw new NodeError('MemberRefused', `${left}; ${what}. Let another machine join first, or add --force`);
+      const what = `quorum requires ${needed}, so the next failure would stop all writes`;
+      throw new NodeError('MemberRefused', `${left}; ${what}. Add another node first, or use --force`);
     }
   }
 
@@ -236,8 +234,8 @@ export class MemberAdministration {
     const patience = AbortSignal.timeout(patienceMs);
     while (!(await done())) {
       if (patience.aborted) {
-        const message = `${what} was accepted, but not completed within ${patienceMs / 1000} s; the leader keeps trying`;
-        throw new NodeError('MemberRefused', `${message}; see: kontiki members`);
+        const message = `${what} was accepted, but did not complete within ${patienceMs / 1000} s; the leader keeps retrying`;
+        throw new NodeError('MemberRefused', `${message}; see: kontiki member list`);
       }
       await delay(clock, pollMs, signal);
     }
@@ -258,7 +256,7 @@ export class MemberAdministration {
   async #view(): Promise<MembershipView> {
     const { store, nodeHealth, clock } = this.#options;
     const { status, known } = await this.#leadersStatus();
-    if (!known) throw new NodeError('MemberRefused', 'the leader did not report the progress of the members; try again');
+    if (!known) throw new NodeError('MemberRefused', "the leader did not report the members' replication progress; try again");
     return { status, recorded: recordedMembers(store, nodeHealth, new Map(), clock.monotonicMs()) };
   }
 
@@ -292,12 +290,12 @@ export class MemberAdministration {
   #mustFindMachine(name: string): MemberRecord {
     const member = this.#mustFind(name);
     if (!isWitness(member)) return member;
-    const what = `${name} is a witness, which votes whenever it is needed`;
-    throw new NodeError('MemberRefused', `${what}; to take it out of the cluster: kontiki member remove ${name}`);
+    const what = `${name} is a witness, which votes automatically when needed`;
+    throw new NodeError('MemberRefused', `${what}; to remove it from the cluster: kontiki member remove ${name}`);
   }
 
   #noSuchMember(name: string): NodeError {
     const names = this.#records().map(({ nodeName }) => nodeName);
-    return new NodeError('NoSuchMember', `no member is named ${name}; there are: ${names.join(', ')}`);
+    return new NodeError('NoSuchMember', `member ${name} not found; members: ${names.join(', ')}`);
   }
 }

@@ -55,16 +55,16 @@ export class MembershipTask {
         clock,
         intervalMs: () => (clock.monotonicMs() < this.#calm.untilMs ? calmRoundMs : roundMs),
         run: (signal) => this.#round(signal),
-        onError: (error) => logger.warn({ error }, 'a membership change failed and will be repeated'),
+        onError: (error) => logger.warn({ error }, 'membership change failed; retrying'),
       }),
       new RepeatingTask({
         clock,
         intervalMs: cleanUpMs,
         run: async (signal) => {
           const deleted = await deleteExpiredTokens(store, clock.wallMs(), signal);
-          if (deleted > 0) logger.info({ deleted }, 'expired join tokens were deleted');
+          if (deleted > 0) logger.info({ deleted }, 'deleted expired join tokens');
         },
-        onError: (error) => logger.warn({ error }, 'expired join tokens could not be deleted; that will be repeated'),
+        onError: (error) => logger.warn({ error }, 'failed to delete expired join tokens; retrying'),
       }),
     ];
   }
@@ -93,11 +93,11 @@ export class MembershipTask {
     // handles.
     const bounded = () => AbortSignal.any([signal, AbortSignal.timeout(stepTimeoutMs)]);
     if (step?.type === 'transfer') {
-      logger.info({ to: step.peer }, 'this peer will stop voting, so it hands over leadership');
+      logger.info({ to: step.peer }, 'transferring leadership before this node stops being a voter');
       return await peer.call('transferLeadership', step.peer, bounded());
     }
     if (step?.type === 'log') {
-      logger.info({ ...step }, 'the role of a machine changes');
+      logger.info({ ...step }, "changing a node's role");
       await setLogPlace(store, step.peer, [placeBefore[step.to]], step.to, bounded());
       return;
     }
@@ -126,7 +126,7 @@ export class MembershipTask {
         operations.push({ type: 'delete', key: name.key }, { type: 'delete', key: awayKey(nodeName) });
       }
       await store.write({ conditions, operations }, bounded());
-      logger.info({ peer: id, nodeName }, 'the machine is no longer a member');
+      logger.info({ peer: id, nodeName }, 'removed a node from the cluster');
     }
   }
 }

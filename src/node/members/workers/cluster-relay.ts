@@ -36,7 +36,7 @@ export class ClusterRelay {
     } catch (error) {
       socket.destroy();
       signal.throwIfAborted();
-      throw new NodeError('NoVoter', 'no control-plane machine can be reached', {}, error);
+      throw new NodeError('NoVoter', 'no control-plane node is reachable', {}, error);
     }
   }
 
@@ -88,6 +88,6 @@ export class ClusterRelay {
     });
     if (answer.statusCode === 200) return answer;
     const { error } = (await json(answer)) as { error?: string };
-    throw new NodeError('MemberRefused', error ?? `the other machine answered ${answer.statusCode}`);
+    throw new NodeError('MemberRefused', error ?? `the remote node returned ${answer.statusCode}`);
   }
 }

@@ -90,7 +90,7 @@ export function clusterRoutes({ store, applied, asks, settings, client, clock }:
   return {
     'GET /cluster': async (): Promise<ClusterFacts> => {
       const [settings, authority] = [store.get(settingsKey), store.get(authorityKey)];
-      if (!settings || !authority) throw new NodeError('NotAMember', 'this machine has not joined its cluster yet');
+      if (!settings || !authority) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
       return { settings: decodeJson(settings.value), authority: decodeJson(authority.value) };
     },
     'GET /cluster/members': async (body, signal) => {

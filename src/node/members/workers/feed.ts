@@ -48,7 +48,7 @@ export class MemberFeed {
         const answer = await relay.stream('GET', '/cluster/members', undefined, signal);
         for await (const line of lines(answer as AsyncIterable<Buffer>)) await onUpdate(JSON.parse(line) as MemberUpdate);
       } catch (error) {
-        if (!signal.aborted) logger.debug({ error: errorMessage(error) }, 'the member list cannot be watched now');
+        if (!signal.aborted) logger.debug({ error: errorMessage(error) }, 'failed to watch the member list');
       }
       // This rejects only when the feed is stopped, which ends the loop.
       await delay(clock, retryMs, signal).catch(() => undefined);

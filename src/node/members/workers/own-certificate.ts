@@ -33,8 +33,8 @@ export function keepOwnCertificate({ relay, nodeName, addresses, onTls, clock, l
       const signed = await relay.call<SignedCertificate>('POST', '/cluster/certificate', question, signal);
       onTls({ ...signed, key });
       held = { ca: signed.ca, sinceMs: clock.wallMs() };
-      logger.info({}, 'this machine has a new certificate for its kubelet port');
+      logger.info({}, 'obtained a new kubelet serving certificate');
     },
-    onError: (error) => logger.warn({ error }, 'this machine could not get a certificate for its kubelet port yet'),
+    onError: (error) => logger.warn({ error }, 'failed to obtain a kubelet serving certificate; retrying'),
   });
 }

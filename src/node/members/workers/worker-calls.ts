@@ -69,7 +69,7 @@ export function workerCalls(
   { store, authority, clock }: WorkerCallsOptions,
 ): ControlRoutes {
   const own = (isOwn: boolean) => {
-    if (!isOwn) throw new NodeError('MemberRefused', `${nodeName} is a worker, which may only speak for itself`);
+    if (!isOwn) throw new NodeError('MemberRefused', `${nodeName} is a worker node and may only make requests about itself`);
   };
   /** The call as it is, once it was checked. */
   const checked = <Body>(name: string, check: (body: Body) => void): ControlRoutes => ({
@@ -83,7 +83,7 @@ export function workerCalls(
     'GET /cluster/members': async (_body, signal) => routes['GET /cluster/members']?.({ worker: id }, signal),
     'GET /cluster/facts': async (): Promise<WorkerFacts> => {
       const settings = store.get(settingsKey);
-      if (!settings) throw new NodeError('NotAMember', 'this machine has not joined its cluster yet');
+      if (!settings) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
       return { settings: decodeJson(settings.value), ca: acceptedAuthorities(authority) };
     },
     'POST /cluster/certificate': async (body): Promise<SignedCertificate> => {

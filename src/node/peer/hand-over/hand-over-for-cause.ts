@@ -54,16 +54,16 @@ export function handover(
     const to = present.successor(current);
     if (to === undefined) return;
     triedMs = nowMs;
-    logger.warn({ ...present.facts, to }, `${present.text}: another voter takes over`);
+    logger.warn({ ...present.facts, to }, `${present.text}: transferring leadership`);
     const late = new AbortController();
-    const timer = clock.setTimer(transferTimeoutMs, () => late.abort(new Error('the other voter did not take over in time')));
+    const timer = clock.setTimer(transferTimeoutMs, () => late.abort(new Error('leadership transfer timed out')));
     try {
       await transfer(to, AbortSignal.any([signal, late.signal]));
     } finally {
       timer.cancel();
     }
   };
-  const onError = (error: unknown) => logger.warn({ error }, 'this leader could not hand over');
+  const onError = (error: unknown) => logger.warn({ error }, 'failed to transfer leadership');
   const intervalMs = () => (status().membership.voters.length > 1 ? lookIntervalMs : aloneIntervalMs);
   return new RepeatingTask({ clock, intervalMs, run, onError });
 }

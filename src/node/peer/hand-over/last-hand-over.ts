@@ -20,6 +20,6 @@ export async function handOver(office: Office, logger: Logger): Promise<void> {
     const best = candidates.sort((a, b) => (status.progress[b]?.match ?? 0) - (status.progress[a]?.match ?? 0))[0];
     if (best) await office.transferLeadership(best, AbortSignal.timeout(2_000));
   } catch (error) {
-    logger.warn({ error }, 'leadership was not handed over; the others will elect a leader');
+    logger.warn({ error }, 'failed to transfer leadership; the remaining voters will elect a leader');
   }
 }

@@ -21,7 +21,7 @@ export function linkHandover({ reachesAll, endsLease, health, ...options }: Link
   return handover(options, () => {
     // Links to a machine that starts come one after another, so a new leader waits as long as others.
     if (options.status().role !== 'leader' || reachesAll()) return undefined;
-    const text = 'this leader has no connection to a machine that is alive';
+    const text = 'the leader has no connection to a live node';
     return { text, isUrgent: endsLease(), successor: (status) => betterLeader(status, linked, Number.POSITIVE_INFINITY) };
   });
 }

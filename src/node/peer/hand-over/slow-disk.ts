@@ -96,6 +96,6 @@ export function diskHandover({ medianMs, health, ...options }: DiskHandoverOptio
     const syncMs = medianMs();
     if (syncMs <= slowMs) return undefined;
     const successor = (status: ConsensusStatus) => betterLeader(status, health, syncMs);
-    return { text: 'the disk of this leader is slow', facts: { code: 'LeaderDiskSlow', syncMs: Math.round(syncMs) }, successor };
+    return { text: "the leader's disk is slow", facts: { code: 'LeaderDiskSlow', syncMs: Math.round(syncMs) }, successor };
   });
 }

@@ -132,7 +132,7 @@ export class GossipLoop {
       isDead: (peer) => this.isDead(peer),
       onHeartbeat: (from, heartbeat, by) => this.#take(from, heartbeat, by),
     });
-    const onError = (error: unknown) => logger.warn({ error }, 'a gossip round failed and will be repeated');
+    const onError = (error: unknown) => logger.warn({ error }, 'gossip round failed; retrying');
     const unlessAlone = (intervalMs: () => number) => () => (this.#isAlone && this.#agent.isReady ? aloneMs : intervalMs());
     this.#publish = new RepeatingTask({
       clock,
@@ -172,7 +172,7 @@ export class GossipLoop {
     try {
       this.#testimony.receive(from, frame, clock.monotonicMs());
     } catch (error) {
-      logger.warn({ error, from }, 'what a machine says of workers could not be read and was dropped');
+      logger.warn({ error, from }, 'dropped a malformed worker liveness report');
     }
   }
 
@@ -329,7 +329,7 @@ export class GossipLoop {
       this.#tell(changes);
       return this.#detector.isMissed(heartbeat.peer);
     } catch (error) {
-      logger.warn({ error, from }, 'a heartbeat could not be read and was dropped');
+      logger.warn({ error, from }, 'dropped a malformed heartbeat');
       return false;
     }
   }
@@ -369,7 +369,7 @@ export class GossipLoop {
     const isLinked = transport.connections().size > 0;
     const counted = await (isLinked ? counts() : Promise.resolve(new Map<string, Counted>())).catch((error: unknown) => {
       // Whether there is a connection is known all the same.
-      logger.debug({ error }, 'the kernel did not tell how good the connections are');
+      logger.debug({ error }, 'failed to read TCP statistics from the kernel');
       return new Map<string, Counted>();
     });
     const connections = transport.connections();
@@ -395,7 +395,7 @@ export class GossipLoop {
       if (sinceMs !== undefined && nowMs - sinceMs < deafMs) continue;
       this.#deafSinceMs.set(peer, nowMs);
       if (sinceMs === undefined) continue;
-      logger.warn({ peer }, 'a machine is silent in gossip although its link is alive: reconnecting');
+      logger.warn({ peer }, 'no heartbeats from a node although its connection is up: reconnecting');
       transport.reconnect(peer);
     }
   }
@@ -416,7 +416,7 @@ export class GossipLoop {
   #tell(changes: VerdictChange[]): void {
     const monotonicMs = Math.round(this.#context.clock.monotonicMs());
     for (const change of changes) {
-      this.#context.logger.info({ code: 'LivenessChanged', ...change, monotonicMs }, 'the verdict on a machine changed');
+      this.#context.logger.info({ code: 'LivenessChanged', ...change, monotonicMs }, 'node liveness changed');
       if (change.from === 'dead') this.#context.onRevived(change.peer);
     }
     if (changes.length === 0) return;

@@ -20,7 +20,7 @@ export async function serveLease(
     const [, revision] = /^\/led\/(\d+)$/.exec(request.url ?? '') ?? [];
     if (request.method === 'GET' && revision) {
       const gone = new AbortController();
-      response.on('close', () => gone.abort(new Error('the agent waits no longer')));
+      response.on('close', () => gone.abort(new Error('the agent canceled the request')));
       led.everywhere(Number(revision), gone.signal).then(
         () => response.writeHead(200).end(),
         () => response.destroy(),

@@ -27,7 +27,7 @@ export async function readOffered(from: string, stream: AsyncIterable<Buffer>): 
   let head = Buffer.alloc(0);
   while (head.length < snapshotHeadBytes) {
     const next = await parts.next();
-    if (next.done) throw new Error(`${from} gave no snapshot`);
+    if (next.done) throw new Error(`${from} returned no snapshot`);
     head = Buffer.concat([head, next.value]);
   }
   async function* chunks(): AsyncGenerator<Uint8Array> {

@@ -31,7 +31,7 @@ export class StateStreams {
   /** Returns undefined at the end. */
   async nextOfSnapshot(stream: number): Promise<Uint8Array | undefined> {
     const chunks = this.#snapshots.get(stream);
-    assert(chunks, 'a snapshot is read only while it is open');
+    assert(chunks, 'cannot read a snapshot that is not open');
     const next = await chunks.next();
     return next.done ? undefined : ownBytes(next.value);
   }
@@ -60,13 +60,13 @@ export class StateStreams {
     const { writer, done } = this.#restore(stream);
     this.#restores.delete(stream);
     // The store would wait for the rest for ever, and refuse other snapshots meanwhile.
-    await (complete ? writer.close() : writer.abort(new Error('the snapshot broke off and was not restored')));
+    await (complete ? writer.close() : writer.abort(new Error('the snapshot is incomplete and was not restored')));
     await done;
   }
 
   #restore(stream: number): Restore {
     const restore = this.#restores.get(stream);
-    assert(restore, 'a restore is fed only while it is open');
+    assert(restore, 'cannot write to a restore that is not open');
     return restore;
   }
 }

@@ -169,7 +169,7 @@ test('reference.yaml shows every key at its default, or with an example that is 
   const defaults = parseConfig('', 'nothing');
   assert.equal(parseConfig(text, 'reference.yaml'), defaults);
   const set = (line: RegExp) => text.replace(line, '$1');
-  assert.equal(parseConfig(set(/^( *)#(?=\S)(?!.*# an example$)/gm), 'with every default'), defaults);
+  assert.equal(parseConfig(set(/^( *)#(?=\S)(?!.*# example$)/gm), 'with every default'), defaults);
 
   const all = set(/^( *)#(?=\S)/gm);
   const settings = settingsOf(parseConfig(all, 'with every key'), schema, parse(all), 'a file');

@@ -15,11 +15,12 @@ const about = (system: Partial<HostSystem>) => examineHostSystem(config, { ...us
 
 test('a usual machine has nothing in the way', () => {
   assert.equal(about({}), []);
-  assert.equal(about({ kernel: '5.4.0-generic', managedDevices: 'eth0:connected\nkontiki0:connected (externally)\n' }), []);
+  assert.equal(about({ kernel: '5.10.0-generic', managedDevices: 'eth0:connected\nkontiki0:connected (externally)\n' }), []);
 });
 
 test('a kernel that is too old is named', () => {
-  assert.equal(about({ kernel: '5.3.18' }), ['kernel']);
+  assert.equal(about({ kernel: '5.9.16' }), ['kernel']);
+  assert.equal(about({ kernel: '5.4.0-generic' }), ['kernel']);
   assert.equal(about({ kernel: '4.19.0-26-amd64' }), ['kernel']);
 });
 
