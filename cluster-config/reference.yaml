@@ -1,369 +1,374 @@
-# Every key of a machine's configuration, each behind a # at its default. Take the # away to set one; an unknown key is refused.
-# Check your file with: kontiki config check /etc/kontiki/config.yaml
-# Made from schema.json by: npm run generate:reference
+# All node configuration keys, commented out at their defaults. Uncomment a key to set it. Unknown keys are rejected.
+# Validate your file with: kontiki config check /etc/kontiki/config.yaml
+# Generated from schema.json by: npm run generate
 
-# Name of this machine in the cluster, a lower-case DNS name. Default: the host name.
-#nodeName: machine-1  # an example
+# Name of this node, a lowercase DNS name. Default: the hostname.
+#nodeName: node-1  # example
 
-# Address by which the other machines reach this one. Default: the first address that is not loopback.
-#nodeIp: 10.0.0.1  # an example
+# IP address at which other nodes reach this node. Default: the first non-loopback address.
+#nodeIp: 10.0.0.1  # example
 
-# Folder for all data of this machine: identity, log, store, images, pods. Only root can read it. At most 80 bytes long.
+# Data directory of this node: identity, Raft log, cluster state, images and pods. Readable only by root. At most 80 bytes
+# long.
 #dataDir: /var/lib/kontiki
 
-# Only vote and hold the log, as the third machine beside two others: no pods, no state, no API. The same as kontiki up
-# --witness. Of the other keys, only nodeName, nodeIp, dataDir, peer and log count then.
+# Run as a witness (tiebreaker, arbiter) beside two other nodes: it votes and stores the Raft log, but runs no pods and serves
+# no state or API. Same as kontiki up --witness. A witness uses only the keys nodeName, nodeIp, dataDir, peer and log.
 #witness: false
 
-# Connections between the machines.
+# Node-to-node connections.
 peer:
-  # TCP port on nodeIp for the other peers.
+  # TCP port on nodeIp for connections from other nodes.
   #port: 7420
 
-# The Kubernetes API of this machine.
+# The Kubernetes API server on this node.
 api:
-  # Address to listen on. All requests need a certificate or a token, except for health and version.
+  # IP address to listen on. All requests require a client certificate or a token, except health and version.
   #address: 0.0.0.0
   # TCP port, TLS only.
   #port: 6443
-  # Further DNS names and addresses for the API's certificate, for example a load balancer's.
-  #extraNames: [kontiki.example.com]  # an example
-  # A free address in the machines' network that always leads to the API: the leader answers for it, and the next one takes it
-  # over. New kubeconfigs have it. A setting of the cluster.
-  #sharedAddress: 192.168.1.10  # an example
+  # Additional DNS names and IP addresses (SANs) for the API server certificate, such as those of a load balancer.
+  #extraNames: [kontiki.example.com]  # example
+  # Virtual IP (VIP) for the API server: an unused IP address in the nodes' subnet. The leader holds it, and it fails over to
+  # the next leader. New kubeconfigs use it. Cluster setting.
+  #sharedAddress: 192.168.1.10  # example
 
-# The OpenID Connect provider whose tokens the API accepts. A setting of the cluster.
+# The OpenID Connect (OIDC) provider whose tokens the API server accepts. Cluster setting.
 openId:
-  # URL of the provider, as in its tokens. Default: no provider.
-  #issuerUrl: https://login.example.com  # an example
-  # The audience that tokens must have. Required with issuerUrl.
-  #clientId: kubernetes  # an example
-  # The claim that holds the user's name.
+  # Issuer URL of the provider, as in the iss claim of its tokens. Default: OIDC is disabled.
+  #issuerUrl: https://login.example.com  # example
+  # Client ID, which tokens must have as their audience. Required with issuerUrl.
+  #clientId: kubernetes  # example
+  # The token claim to use as the username.
   #usernameClaim: sub
-  # Prefix of user names. Default: issuerUrl and #, but none for email addresses.
-  #usernamePrefix: "login:"  # an example
-  # The claim that holds the user's groups. Default: none.
-  #groupsClaim: groups  # an example
-  # Prefix of group names.
-  #groupsPrefix: "login:"  # an example
-  # Claims that a token must have, and their values.
-  #requiredClaims: {team: platform}  # an example
-  # What the web page asks the provider for when somebody signs in. Default: openid, profile, email, groups and offline_access,
-  # as far as the provider allows.
-  #scopes: [openid, email, groups]  # an example
-  # The secret that the provider gave this client, for signing in on the web page. Write it into ClusterSettings, which only
-  # administrators can read. Default: none, which most providers allow, as the page uses PKCE.
-  #clientSecret: of-your-provider  # an example
-  # A file on each machine that holds the secret instead.
-  #clientSecretFile: /etc/kontiki/openid-secret  # an example
-  # File with the certificates (PEM) of the provider's authority. Default: the authorities that the machine trusts.
-  #caFile: /etc/ssl/certs/ca-certificates.crt  # an example
+  # Prefix for usernames. Default: issuerUrl followed by #; none for email addresses.
+  #usernamePrefix: "login:"  # example
+  # The token claim to use as the user's groups. Default: none.
+  #groupsClaim: groups  # example
+  # Prefix for group names.
+  #groupsPrefix: "login:"  # example
+  # Claims that a token must have, with their required values.
+  #requiredClaims: {team: platform}  # example
+  # Scopes that the dashboard requests at login. Default: those of openid, profile, email, groups and offline_access that the
+  # provider supports.
+  #scopes: [openid, email, groups]  # example
+  # Client secret for dashboard login. Set it in ClusterSettings, which only administrators can read. Default: none, which most
+  # providers allow because the dashboard uses PKCE.
+  #clientSecret: your-client-secret  # example
+  # File on each node that contains the client secret, instead of clientSecret.
+  #clientSecretFile: /etc/kontiki/openid-secret  # example
+  # CA bundle (PEM) for verifying the provider. Default: the host's trusted CAs.
+  #caFile: /etc/ssl/certs/ca-certificates.crt  # example
 
-# Settings of the whole cluster. The first machine sets them, and machines that join ignore them. A second address family can
-# be added later, on the machines that hold the cluster's state.
+# Cluster-wide network settings. The node that bootstraps the cluster sets them; joining nodes ignore them. A second IP family
+# (dual-stack) can be added later, on the control-plane nodes.
 cluster:
-  # Address range of pods. Each machine gets a /24 of it, with IPv6 a /64. For both families write one range of each, such as
-  # 10.42.0.0/16,fd42::/56; services use the first family by default.
+  # Pod CIDR. Each node gets a /24 of it (IPv6: a /64). For dual-stack, give one CIDR per IP family, such as
+  # 10.42.0.0/16,fd42::/56; Services use the first family by default.
   #podCidr: 10.42.0.0/16
-  # Address range of services. For both families write one range of each, such as 10.43.0.0/16,fd43::/112.
+  # Service CIDR. For dual-stack, give one CIDR per IP family, such as 10.43.0.0/16,fd43::/112.
   #serviceCidr: 10.43.0.0/16
-  # Range for node ports, inclusive.
+  # Port range for NodePort Services, inclusive.
   nodePorts:
     # First port.
     #from: 30000
     # Last port.
     #to: 32767
 
-# How this machine runs pods.
+# The node agent, which runs pods (Kontiki's kubelet).
 agent:
-  # The OCI runtime of pods without a RuntimeClass: crun or runc. A RuntimeClass can use either as its handler if it is
-  # installed.
+  # OCI runtime for pods without a RuntimeClass: crun or runc. A RuntimeClass can use either as its handler if it is installed.
   #runtime: crun
-  # Runs this machine's pods by another container runtime that speaks CRI v1, such as containerd: the address of its socket.
-  # See docs/user/containerd.md. The machine must be drained before this changes. Left out: by the built-in one.
-  #runtimeEndpoint: unix:///run/containerd/containerd.sock  # an example
-  # Cgroup, below the root of each controller, for everything that this machine's agent runs.
+  # Socket of an external CRI v1 container runtime, such as containerd. See docs/user/containerd.md. Drain the node before
+  # changing this. Default: the built-in runtime.
+  #runtimeEndpoint: unix:///run/containerd/containerd.sock  # example
+  # Parent cgroup for everything that the agent runs, relative to the root of each cgroup controller.
   #cgroupRoot: kontiki
-  # Registries (host or host:port) that use plain HTTP. Those at localhost need no entry.
-  #insecureRegistries: [registry.example.com:5000]  # an example
-  # Mirrors of each registry, which are tried before it, in this order: host, host:port or URL (http:// for plain HTTP).
-  # docker.io is the registry of names without a host, "*" means all registries that are not listed. A mirror gets credentials
+  # Registries (host or host:port) that use plain HTTP. Registries on localhost need no entry.
+  #insecureRegistries: [registry.example.com:5000]  # example
+  # Mirrors for each registry, tried in order before the registry itself: host, host:port or URL (http:// for plain HTTP).
+  # docker.io is the registry of image names without a host; "*" matches all unlisted registries. A mirror receives credentials
   # only from pull secrets that name it.
-  #registryMirrors: {docker.io: [https://mirror.example.com, https://cache.example.com/docker-hub]}  # an example
-  # Machines take images from each other before they ask a registry for the content.
+  #registryMirrors: {docker.io: [https://mirror.example.com, https://cache.example.com/docker-hub]}  # example
+  # Peer-to-peer image sharing: nodes fetch image content from each other before pulling it from a registry.
   sharedImages:
-    # false: this machine neither gives images to others nor takes any from them.
+    # false: this node neither serves images to other nodes nor fetches images from them.
     #enabled: true
-    # The most that this machine sends of its images, to all others together. Lower it for a slow network.
+    # Total bandwidth limit for serving images to other nodes. Lower it on a slow network.
     #megabytesPerSecond: 60
-  # Unused images are deleted when this percentage of the disk is used, least recently used first. Pinned images (kontiki image
-  # pin) are never deleted. 100: never.
+  # Disk usage at which image garbage collection starts deleting unused images, least recently used first. Pinned images
+  # (kontiki image pin) are never deleted. 100: never.
   #imageGCHighThresholdPercent: 85
-  # Then images are deleted until this percentage of the disk is used.
+  # Disk usage at which image garbage collection stops.
   #imageGCLowThresholdPercent: 80
-  # Images are kept for at least this time after their pull or last use.
+  # Minimum time that an image is kept after it was pulled or last used.
   #imageMinimumGCAgeSeconds: 120
-  # Images that were not used for this time are deleted even if there is enough space. 0: never.
+  # Images unused for this long are deleted regardless of disk usage. 0: never.
   #imageMaximumGCAgeSeconds: 0
-  # Resources that pods do not get, because the system and Kontiki need them.
+  # Resources reserved for the operating system and Kontiki, and not allocatable to pods.
   systemReserved:
-    # Cores.
+    # CPU cores.
     #cpu: 100m
-    # Bytes.
+    # Memory, in bytes.
     #memory: 256Mi
-  # static: containers of Guaranteed pods that request whole cores get cores that no other container uses. systemReserved.cpu
-  # is then rounded up to whole cores. A change counts for pods that start afterwards.
+  # CPU manager policy. static: containers of Guaranteed pods that request whole cores get exclusive cores, and
+  # systemReserved.cpu is rounded up to whole cores. A change applies to pods that start afterwards.
   #cpuManager: none
-  # Overrides the machine's resources, for several peers on one machine.
+  # Overrides the detected capacity, for running several nodes on one host.
   capacity:
-    # Cores.
-    #cpu: "2"  # an example
-    # Bytes.
-    #memory: 4Gi  # an example
-  # TCP port at api.address for metrics, logs and pods of this machine, as a kubelet serves them, for Prometheus and others
-  # with the permissions. TLS only. 0: none.
+    # CPU cores.
+    #cpu: "2"  # example
+    # Memory, in bytes.
+    #memory: 4Gi  # example
+  # TCP port on api.address for the kubelet API (metrics, logs and pods of this node), for Prometheus and other authorized
+  # clients. TLS only. 0: disabled.
   #kubeletPort: 10250
-  # The most pods on this machine.
+  # Maximum number of pods on this node.
   #podsMax: 110
-  # Kernel settings that pods may change in addition to those that Kubernetes considers safe. A * at the end matches all
-  # settings with this beginning.
-  #allowedUnsafeSysctls: [net.core.somaxconn, kernel.msg*]  # an example
-  # Your own DNS servers for the cluster's names. Default: each machine answers itself, at the address of the service kube-dns.
-  #clusterDns: [10.0.0.53]  # an example
-  # Additional names and servers for the DNS of this machine's pods.
+  # Unsafe sysctls that pods may set, in addition to those that Kubernetes considers safe. A trailing * matches a prefix.
+  #allowedUnsafeSysctls: [net.core.somaxconn, kernel.msg*]  # example
+  # IP addresses of your own cluster DNS servers. Default: each node serves DNS itself, at the cluster IP of the kube-dns
+  # Service.
+  #clusterDns: [10.0.0.53]  # example
+  # Additional DNS records and forwarders for pods on this node.
   dns:
-    # Names with fixed addresses.
-    #hosts: {printer.example: [10.0.0.9]}  # an example
-    # DNS servers for certain domains.
-    #forward: {corp.example: [10.0.0.53]}  # an example
-  # How this machine serves Ingresses and Gateways.
+    # Static hostnames and their IP addresses.
+    #hosts: {printer.example: [10.0.0.9]}  # example
+    # Upstream DNS servers for specific domains.
+    #forward: {corp.example: [10.0.0.53]}  # example
+  # How this node serves Ingresses and Gateways.
   ingress:
-    # Address ranges of load balancers in front of this machine. They must use the PROXY protocol.
-    #proxyProtocolFrom: [10.0.0.0/24]  # an example
-    # Logs each request to agent/ingress-access.log in the data folder. The last 64 to 128 MiB are kept.
+    # CIDRs of load balancers in front of this node. They must use the PROXY protocol.
+    #proxyProtocolFrom: [10.0.0.0/24]  # example
+    # Log each request to agent/ingress-access.log in the data directory. The last 64 to 128 MiB are kept.
     #accessLog: false
-  # File with the DNS servers for pods. If it names only a resolver on the machine itself (127.0.0.53), pods use the servers
-  # behind it, as known to systemd-resolved, NetworkManager or Debian's dnsmasq.
+  # Resolver configuration with the upstream DNS servers for pods. If it lists only a local stub resolver (127.0.0.53), pods
+  # use that resolver's upstream servers, taken from systemd-resolved, NetworkManager or Debian's dnsmasq.
   #resolvConf: /etc/resolv.conf
-  # MTU of the network between the machines. Pods get 50 bytes less, which the tunnel needs. 0: the MTU of the device with
-  # nodeIp when the agent starts. Set it only if large packets get lost on the way.
+  # MTU of the network between nodes. The pod MTU is 50 bytes less, for the tunnel overhead. 0: the MTU of the interface with
+  # nodeIp when the agent starts. Set it only if large packets are dropped.
   #underlayMtu: 0
-  # How packets reach pods on other machines. auto: by plain routes within a subnet if the network forwards them, otherwise
-  # through a VXLAN tunnel. tunnel: always through the tunnel. wireguard: encrypted between machines with this setting, through
-  # the tunnel to others; needs Debian's wireguard-tools, and wireguard-go if the kernel has no WireGuard.
+  # How pod traffic reaches other nodes. auto: direct routes within a subnet if the network forwards them, otherwise a VXLAN
+  # tunnel. tunnel: always VXLAN. wireguard: encrypted between nodes with this setting, VXLAN to the others; uses
+  # wireguard-tools, and wireguard-go if the kernel has no WireGuard.
   #podRoutes: auto
-  # Who connects pods: builtin is Kontiki; cni are the plugins of flannel, Calico, Cilium and others, once they have written a
-  # configuration to agent.cni.confDir. Configure all machines equally, with the addresses of pods as cluster.podCidr. To
-  # change it, restart the machine.
+  # Pod network provider. builtin: Kontiki's own. cni: a CNI plugin such as flannel, Calico or Cilium, once it has written its
+  # configuration to agent.cni.confDir. Use the same value on all nodes, and set cluster.podCidr to the plugin's pod CIDR.
+  # Reboot the host after changing it.
   #network: builtin
-  # The CNI plugins of this machine, for agent.network and for further networks of pods.
+  # CNI plugins on this node, for agent.network and for secondary pod networks.
   cni:
-    # Folder with network configurations. The first one by name is that of all pods if agent.network is cni.
+    # Directory of CNI network configurations. If agent.network is cni, the first one by name is the default pod network.
     #confDir: /etc/cni/net.d
-    # Folders with plugins. The first that has a plugin counts.
+    # Directories of CNI plugin binaries, searched in order.
     #binDirs: [/opt/cni/bin, /usr/lib/cni]
-    # Whether Kontiki enforces network policies when agent.network is cni. false: the plugins do, such as Calico's and
-    # Cilium's.
+    # Whether Kontiki enforces NetworkPolicies when agent.network is cni. false: leave enforcement to the plugin, such as
+    # Calico or Cilium.
     #networkPolicies: true
-  # When pods are evicted because the machine runs out of resources. Thresholds are amounts or percentages; 0% disables one.
+  # Node-pressure eviction. Thresholds are quantities or percentages; 0% disables one.
   eviction:
-    # A pod is evicted at once when less than this is left. pid.available has no default.
+    # Hard thresholds: a pod is evicted immediately when less than this is available. pid.available has no default.
     hard:
       # Available memory.
       #memory.available: 100Mi
-      # Free space on the disk of the data folder.
+      # Free space on the data directory's file system.
       #nodefs.available: 10%
-      # Inodes of that disk.
+      # Free inodes on that file system.
       #nodefs.inodesFree: 5%
-      # Free space on the disk of the images.
+      # Free space on the image file system.
       #imagefs.available: 15%
-      # Inodes of that disk.
+      # Free inodes on that file system.
       #imagefs.inodesFree: 5%
-      # Free ids for processes and threads.
-      #pid.available: "500"  # an example
-    # A pod is evicted when less than this is left for the time in softGracePeriodSeconds. Default: none.
+      # Available process IDs (PIDs).
+      #pid.available: "500"  # example
+    # Soft thresholds: a pod is evicted when less than this is available for softGracePeriodSeconds. Default: none.
     soft:
       # Available memory.
-      #memory.available: 300Mi  # an example
-      # Free space on the disk of the data folder.
-      #nodefs.available: 10%  # an example
-      # Inodes of that disk.
-      #nodefs.inodesFree: 5%  # an example
-      # Free space on the disk of the images.
-      #imagefs.available: 15%  # an example
-      # Inodes of that disk.
-      #imagefs.inodesFree: 5%  # an example
-      # Free ids for processes and threads.
-      #pid.available: "500"  # an example
+      #memory.available: 300Mi  # example
+      # Free space on the data directory's file system.
+      #nodefs.available: 10%  # example
+      # Free inodes on that file system.
+      #nodefs.inodesFree: 5%  # example
+      # Free space on the image file system.
+      #imagefs.available: 15%  # example
+      # Free inodes on that file system.
+      #imagefs.inodesFree: 5%  # example
+      # Available process IDs (PIDs).
+      #pid.available: "500"  # example
     # How long each soft threshold must be exceeded. Required for every soft threshold.
     softGracePeriodSeconds:
       # Available memory.
-      #memory.available: 90  # an example
-      # Free space on the disk of the data folder.
-      #nodefs.available: 90  # an example
-      # Inodes of that disk.
-      #nodefs.inodesFree: 90  # an example
-      # Free space on the disk of the images.
-      #imagefs.available: 90  # an example
-      # Inodes of that disk.
-      #imagefs.inodesFree: 90  # an example
-      # Free ids for processes and threads.
-      #pid.available: 90  # an example
-    # How much more than the threshold must be free before evictions stop. Default: nothing more.
+      #memory.available: 90  # example
+      # Free space on the data directory's file system.
+      #nodefs.available: 90  # example
+      # Free inodes on that file system.
+      #nodefs.inodesFree: 90  # example
+      # Free space on the image file system.
+      #imagefs.available: 90  # example
+      # Free inodes on that file system.
+      #imagefs.inodesFree: 90  # example
+      # Available process IDs (PIDs).
+      #pid.available: 90  # example
+    # How much must be reclaimed beyond the threshold before evictions stop. Default: 0.
     minimumReclaim:
       # Available memory.
-      #memory.available: 100Mi  # an example
-      # Free space on the disk of the data folder.
-      #nodefs.available: 1Gi  # an example
-      # Inodes of that disk.
-      #nodefs.inodesFree: 1%  # an example
-      # Free space on the disk of the images.
-      #imagefs.available: 2Gi  # an example
-      # Inodes of that disk.
-      #imagefs.inodesFree: 1%  # an example
-      # Free ids for processes and threads.
-      #pid.available: "100"  # an example
-    # How long a pressure condition of the Node stays after a threshold was last exceeded.
+      #memory.available: 100Mi  # example
+      # Free space on the data directory's file system.
+      #nodefs.available: 1Gi  # example
+      # Free inodes on that file system.
+      #nodefs.inodesFree: 1%  # example
+      # Free space on the image file system.
+      #imagefs.available: 2Gi  # example
+      # Free inodes on that file system.
+      #imagefs.inodesFree: 1%  # example
+      # Available process IDs (PIDs).
+      #pid.available: "100"  # example
+    # How long a node pressure condition persists after its threshold was last exceeded.
     #pressureTransitionSeconds: 300
-    # The longest grace period of a pod that is evicted because of a soft threshold.
+    # Maximum termination grace period for a pod evicted by a soft threshold.
     #maxPodGracePeriodSeconds: 0
-  # How long the pods have to end when this machine is switched off or rebooted, including their preStop hooks. 0: the system
-  # kills them last, without hooks.
+  # Graceful node shutdown: how long pods have to terminate, including preStop hooks, when the host shuts down or reboots. 0:
+  # the operating system kills them last, without hooks.
   #shutdownGracePeriodSeconds: 60
-  # The part of shutdownGracePeriodSeconds that is reserved for critical pods, which end after all others. At most half of it.
+  # The part of shutdownGracePeriodSeconds reserved for critical pods, which terminate last. At most half of it.
   #shutdownGracePeriodCriticalPodsSeconds: 10
-  # How long StatefulSet pods keep running when this machine has lost contact with the quorum. The annotation
-  # kontiki.io/on-lease-loss: Stop or Keep overrides it for a pod. With more than 0, another machine may run the same pod at
+  # How long StatefulSet pods keep running after this node loses contact with the quorum, before they are fenced. The
+  # annotation kontiki.io/on-lease-loss (Stop or Keep) overrides it for a pod. Above 0, another node may run the same pod at
   # the same time.
   #stopAfterLeaseLossSeconds: 0
-  # Devices of this machine that pods can ask for by name, without a device plugin. `paths` are its files, `count` says how
-  # many containers may use it at the same time (1). kontiki doctor shows what the machine has, and the lines for it.
-  #devices: [{name: home.example/zigbee, paths: [/dev/serial/by-id/usb-stick]}]  # an example
-  # Folder with manifests (YAML or JSON, one Pod in each file) that this machine runs even without a cluster. Default: none.
-  #staticPodPath: /etc/kontiki/static-pods  # an example
+  # Host devices that pods can request as extended resources, without a device plugin. `paths` lists the device files; `count`
+  # is how many containers may use the device at once (default 1). kontiki doctor lists the host's devices and prints entries
+  # for them.
+  #devices: [{name: home.example/zigbee, paths: [/dev/serial/by-id/usb-zigbee]}]  # example
+  # Directory of static pod manifests (YAML or JSON, one Pod per file), which this node runs even without a control plane.
+  # Default: none.
+  #staticPodPath: /etc/kontiki/static-pods  # example
   # Shows containers their own limits in /proc/meminfo, cpuinfo, stat, uptime, loadavg, swaps, diskstats and slabinfo.
   lxcfs:
-    # off; auto: used if it is mounted when a container starts; required: no container starts without it.
+    # off: disabled. auto: used if it is mounted when a container starts. required: containers do not start without it.
     #mode: off
     # Mount point of lxcfs (Debian's package lxcfs).
     #path: /var/lib/lxcfs
-  # Labels of this machine's Node. Those of kubernetes.io and k8s.io, such as node-role.kubernetes.io/…, are for `kubectl label
-  # node`, but for zone, region, instance type and node.kubernetes.io/….
-  #labels: {disk: ssd}  # an example
+  # Labels for this Node. Set labels in kubernetes.io and k8s.io, such as node-role.kubernetes.io/…, with `kubectl label node`
+  # instead; the exceptions are zone, region, instance type and node.kubernetes.io/….
+  #labels: {disk: ssd}  # example
 
-# Placement of pods. A setting of the cluster.
+# Pod scheduling. Cluster setting.
 scheduler:
-  # Default topologySpreadConstraints of pods. Each spreads the pods of one controller. Empty: over zones and machines, as far
-  # as possible.
-  #defaultSpread: [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}]  # an example
-  # When a machine has joined or come back, pods of ReplicaSets move to it if that clearly improves their distribution or the
-  # load. They are evicted one at a time, within their disruption budgets. Pods with their own volumes, and single pods, are
-  # never moved.
+  # Default topologySpreadConstraints, each applied to the pods of one controller. Empty: best-effort spreading across zones
+  # and nodes.
+  #defaultSpread: [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}]  # example
+  # After a node joins or recovers, move ReplicaSet pods to it if that clearly improves their spread or the load (like the
+  # descheduler). Pods are evicted one at a time, respecting PodDisruptionBudgets. Pods with their own volumes, and single
+  # pods, are never moved.
   rebalancing:
-    # Whether pods are moved.
+    # Enables rebalancing.
     #enabled: false
-    # The pause before each move.
+    # Delay before each eviction.
     #pauseSeconds: 30
 
-# Services of type LoadBalancer. A setting of the cluster.
+# Services of type LoadBalancer. Cluster setting.
 loadBalancer:
-  # Free addresses in the machines' network, as ranges or with a prefix length. Each service gets one, and one machine at a
-  # time answers for it. Empty: services use the addresses of the machines.
-  #addresses: [192.168.1.240-192.168.1.250]  # an example
+  # Pool of unused IP addresses in the nodes' subnet, as ranges or CIDRs. Each Service gets one, announced by one node at a
+  # time (like MetalLB in layer 2 mode). Empty: Services use the nodes' IP addresses.
+  #addresses: [192.168.1.240-192.168.1.250]  # example
 
-# Encryption of stored objects. A setting of the cluster.
+# Encryption at rest. Cluster setting.
 encryption:
   # Resources to encrypt, as kubectl api-resources -o name lists them: secrets, configmaps, widgets.example.com.
   #resources: [secrets]
 
-# Scheduled backups of the cluster's state, which one machine at a time makes, and of volumes. They are encrypted for the owner
-# of the recovery key, which kontiki backup key create makes. Until then whoever has one can read all objects but the Secrets,
-# which are encrypted with cluster.key: keep a copy of that file elsewhere. A setting of the cluster; a machine whose file says
-# something else follows its file.
+# Scheduled cluster backups, taken by one node at a time, and volume backups. They are encrypted once you create a recovery key
+# with kontiki backup key create. Until then, anyone with a backup can read all objects except Secrets, which are encrypted
+# with cluster.key: keep a copy of that file elsewhere. Cluster setting; a different backup section in a node's configuration
+# file overrides it on that node.
 backup:
-  # Folder on another disk, such as a mounted NAS, or S3 bucket: s3://BUCKET/PREFIX. Default: no backups.
-  #to: /mnt/nas/kontiki  # an example
-  # Time between two backups, such as 30m, 6h or 1d.
+  # Backup target: a directory on another disk, such as a mounted NAS, or an S3 bucket as s3://BUCKET/PREFIX. Default: no
+  # backups.
+  #to: /mnt/nas/kontiki  # example
+  # Backup interval, such as 30m, 6h or 1d.
   #every: 6h
-  # Number of backups that are kept. Older ones of this cluster are deleted, other files never.
+  # Number of backups to retain. Older backups of this cluster are deleted; other files never are.
   #keep: 28
-  # Allows a folder on the disk of the operating system. By default it is refused, so that backups do not fill this disk when
-  # the NAS is not mounted.
+  # Allow a target directory on the root disk. By default it is rejected, so that backups do not fill that disk when the NAS is
+  # not mounted.
   #onRootDisk: false
-  # Access to the S3 server.
+  # S3 connection settings.
   s3:
-    # URL of the server. Default: AWS_ENDPOINT_URL in the daemon's environment, or Amazon's server.
-    #endpoint: https://s3.example.com:9000  # an example
+    # S3 endpoint URL. Default: AWS_ENDPOINT_URL in the daemon's environment, or Amazon S3.
+    #endpoint: https://s3.example.com:9000  # example
     # Region of the bucket. Default: AWS_REGION in the daemon's environment, or us-east-1.
-    #region: eu-central-1  # an example
-    # Position of the bucket's name in URLs: path or host. auto: host on Amazon's server, path elsewhere.
+    #region: eu-central-1  # example
+    # Bucket addressing style: path, or host (virtual-hosted). auto: host for Amazon S3, path elsewhere.
     #addressing: auto
-    # The account for the S3 server. Default: that in credentialsFile.
-    #accessKeyId: kontiki  # an example
-    # Its secret key. Write it into ClusterSettings, which only administrators can read.
-    #secretAccessKey: the-secret-of-the-account  # an example
-    # File on each machine that has aws_access_key_id and aws_secret_access_key, if the keys are not here. It must not be
-    # readable by everybody. Default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the daemon's environment.
-    #credentialsFile: /etc/kontiki/s3-credentials  # an example
-    # Certificates (PEM) that sign the server's. Default: those that the machine trusts.
-    #caFile: /etc/kontiki/s3-ca.pem  # an example
+    # S3 access key ID. Default: read from credentialsFile.
+    #accessKeyId: kontiki  # example
+    # S3 secret access key. Set it in ClusterSettings, which only administrators can read.
+    #secretAccessKey: your-secret-access-key  # example
+    # File on each node with aws_access_key_id and aws_secret_access_key, used if the keys are not set here. It must not be
+    # world-readable. Default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the daemon's environment.
+    #credentialsFile: /etc/kontiki/s3-credentials  # example
+    # CA bundle (PEM) for verifying the S3 server. Default: the host's trusted CAs.
+    #caFile: /etc/kontiki/s3-ca.pem  # example
 
-# Tells people when the cluster needs them: see docs/user/monitoring.md. A setting of the cluster.
+# Alert notifications: see docs/user/monitoring.md. Cluster setting.
 alerts:
-  # Who is told. `type` is webhook (as Alertmanager calls it), ntfy, slack, discord or telegram. Secrets are in
-  # ClusterSettings, which only administrators can read, or in files that not everybody can read.
-  #receivers: [{type: ntfy, url: https://ntfy.example.com/cluster}, {type: slack, urlFile: /etc/kontiki/slack-url}, {type: telegram, chat: "-1001234", tokenFile: /etc/kontiki/bot-token}]  # an example
+  # Notification receivers. `type` is webhook (Alertmanager's format), ntfy, slack, discord or telegram. Keep secrets in
+  # ClusterSettings, which only administrators can read, or in files that are not world-readable.
+  #receivers: [{type: ntfy, url: https://ntfy.example.com/cluster}, {type: slack, urlFile: /etc/kontiki/slack-url}, {type: telegram, chat: "-1001234", tokenFile: /etc/kontiki/bot-token}]  # example
 
-# Folder with manifests that the cluster applies and follows, if this machine holds its state: see docs/user/manifests.md.
+# Directory of manifests that the cluster applies and keeps in sync. Read on control-plane nodes only. See
+# docs/user/manifests.md.
 #manifestsPath: /etc/kontiki/manifests
 
-# Manifests that the cluster applies by itself: see docs/user/manifests.md. A setting of the cluster.
+# GitOps: manifests that the cluster syncs automatically. See docs/user/manifests.md. Cluster setting.
 manifests:
-  # Puts back what somebody changes or deletes by hand. Otherwise it stays, and kontiki status names it.
+  # Revert manual changes and deletions (self-heal). Otherwise the drift stays, and kontiki status reports it.
   #undoChanges: false
   # The manifests directory (manifestsPath) of all nodes.
   directory:
     # confirm: pruning a Namespace, CRD, PVC or PV, or more than half of a source's objects, waits for kontiki manifests prune.
     # auto: it does not wait.
     #prune: confirm
-  # Git repositories whose manifests are applied and followed. `git` is the URL (https, ssh or file), `branch` its default
-  # branch unless you name another one, `path` a folder in it. `secret` names a Secret as NAMESPACE/NAME: ssh-privatekey, with
-  # known_hosts if you like, or username and password. `prune` is confirm (the default) or auto, as for the directory.
-  #repositories: [{git: ssh://git@git.example.com/ann/home.git, path: cluster, secret: kube-system/deploy-key}]  # an example
+  # Git repositories to sync manifests from. `git` is the URL (https, ssh or file), `branch` defaults to the repository's
+  # default branch, and `path` is a directory in it. `secret` is a Secret, as NAMESPACE/NAME, with ssh-privatekey and
+  # optionally known_hosts, or with username and password. `prune` is confirm (the default) or auto, as for the directory.
+  #repositories: [{git: ssh://git@git.example.com/ann/home.git, path: cluster, secret: kube-system/deploy-key}]  # example
 
-# History of the cluster's state on each machine that holds it (kontiki history). It takes at most a twentieth of the disk and
-# a tenth of the free space, and is dropped first when the disk is full. A setting of the cluster, but each machine follows its
-# own file until ClusterSettings has it.
+# History of the cluster state, kept on each control-plane node (kontiki history). It uses at most 5% of the disk and 10% of
+# the free space, and is dropped first when the disk is full. Cluster setting; each node uses its own configuration file until
+# ClusterSettings has this section.
 history:
-  # How far back it reaches, such as 12h or 30d.
+  # Retention period, such as 12h or 30d.
   #keep: 7d
-  # Its largest size in MiB. 0: no history.
+  # Maximum size in MiB. 0 disables the history.
   #maxSizeMiB: 2048
 
-# Volumes of the classes local and mirrored. A setting of the cluster.
+# Volumes of the StorageClasses local and mirrored. Cluster setting.
 volumes:
   # How long the data of a deleted PVC stays in the trash, such as 12h or 30d. "0" erases it at once. The StorageClass
   # parameter of the same name overrides it.
   #trashRetention: 7d
 
-# A log of the requests to this machine's API, with their users.
+# Audit log of requests to this node's API server.
 audit:
   # Enables the audit log.
   #enabled: false
-  # File with a Policy of audit.k8s.io/v1, as YAML. Default: level Metadata for all requests, without RequestReceived.
-  #policyFile: /etc/kontiki-audit.yaml  # an example
-  # The log file. Default: audit/audit.log below dataDir.
-  #file: /var/log/kontiki/audit.log  # an example
+  # Audit policy file (an audit.k8s.io/v1 Policy, as YAML). Default: level Metadata for all requests, omitting the
+  # RequestReceived stage.
+  #policyFile: /etc/kontiki-audit.yaml  # example
+  # Path of the log file. Default: audit/audit.log in dataDir.
+  #file: /var/log/kontiki/audit.log  # example
   # The log is rotated at this size.
   #maxSizeMiB: 100
-  # Rotated files that are kept; 0: all.
+  # Number of rotated files to keep. 0: all.
   #maxBackups: 10
-  # How long rotated files are kept, in days; 0: for ever.
+  # Days to keep rotated files. 0: forever.
   #maxAgeDays: 30
 
-# The daemon's log, on standard error. Read it with kontiki logs.
+# The daemon's log, written to standard error. Read it with kontiki logs.
 log:
-  # The lowest level that is written: debug, info, warn or error.
+  # Minimum log level: debug, info, warn or error.
   #level: info
-  # json: one object per line; text: for people; auto: text on a terminal, otherwise json.
+  # json: one object per line. text: human-readable. auto: text on a terminal, otherwise json.
   #format: auto

@@ -177,7 +177,7 @@ export class AgentProcess {
       },
       onSilent: () => {
         if (this.#lastAnswer.debugged || child.pid === undefined) return;
-        const fields = { pid: child.pid, state: describeProcess(child.pid) };
+        const fields = { code: 'AgentUnresponsive', silentMs: watch.silentMs, pid: child.pid, state: describeProcess(child.pid) };
         logger.error(
           fields,
           `killing the agent: unresponsive for ${watch.silentMs / 1000} s; the next lines may show where it hung`,

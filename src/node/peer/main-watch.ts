@@ -26,7 +26,10 @@ export function watchMainThread({ ask, look, state, handOver, endProcess, clock,
     // The main thread may have answered meanwhile.
     if (seen?.debugged || watch.silentMs < silenceMsMax) return;
     const where = seen ? { stack: seen.stack } : { state: state() };
-    logger.error(where, `the main thread has been unresponsive for ${watch.silentMs / 1000} s: exiting; containers keep running`);
+    logger.error(
+      { code: 'MainThreadUnresponsive', ...where },
+      `the main thread has been unresponsive for ${watch.silentMs / 1000} s: exiting; containers keep running`,
+    );
     await handOver();
     endProcess();
   };

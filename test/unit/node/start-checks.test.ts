@@ -44,15 +44,15 @@ async function listen(): Promise<{ port: number; close: () => Promise<void> }> {
 const strange = '192.0.2.1';
 
 test('an address that the machine does not have is named, with those that it has', async () => {
-  assert.match(await problem({ nodeIp: strange }), /^nodeIp 192\.0\.2\.1 is not an address of this machine; it has /);
+  assert.match(await problem({ nodeIp: strange }), /^nodeIp 192\.0\.2\.1 is not a local IP address; this host has /);
   assert.match(
     await problem({ apiAddress: strange }, member),
-    /api\.address 192\.0\.2\.1 is not an address of this machine; it has /,
+    /api\.address 192\.0\.2\.1 is not a local IP address; this host has /,
   );
 });
 
 test('no cluster is founded on loopback, but one that lives there goes on', async () => {
-  const told = /^nodeIp 127\.0\.0\.1 is not an address at which others can reach this machine; it has /;
+  const told = /^nodeIp 127\.0\.0\.1 is not reachable from other nodes; this host has /;
   assert.match(await problem({}), told);
   assert.match(await problem({}, member), told, 'its network is not up yet: the others know it by another address');
   writeFileSync(join(dataDir, 'members.json'), JSON.stringify([{ id: 'a', addresses: ['/ip4/127.0.0.1/tcp/7420'] }]));
@@ -62,8 +62,8 @@ test('no cluster is founded on loopback, but one that lives there goes on', asyn
 test('a host name that no Node can have is told before a cluster is founded with it', async () => {
   const config = { ...parseConfig(JSON.stringify({ dataDir }), 'x'), nodeName: 'db_1' };
   const told = (identity?: Identity) => checkStart(config, identity, false).then(String, String);
-  assert.match(await told(), /the host name db_1 cannot name a machine of a cluster: set nodeName/);
-  assert.not.match(await told(member), /host name/);
+  assert.match(await told(), /the hostname db_1 is not a valid node name: set nodeName/);
+  assert.not.match(await told(member), /hostname/);
 });
 
 test('a member waits a moment for the network by which the others know it, and takes a new address when that is gone', async () => {
@@ -103,10 +103,10 @@ test('ranges that overlap each other or the machine are told with their numbers,
   ]);
   assert.equal(told('10.43.128.0/20', '10.43.0.0/16', '10.0.0.1').length, 1);
   assert.equal(told('10.0.0.0/12', '10.43.0.0/16', '10.0.0.1'), [
-    "cluster.podCidr 10.0.0.0/12 holds this machine's nodeIp 10.0.0.1",
+    "cluster.podCidr 10.0.0.0/12 contains this node's nodeIp 10.0.0.1",
   ]);
   assert.equal(told('10.42.0.0/16', '192.168.0.0/16', '192.168.1.5'), [
-    "cluster.serviceCidr 192.168.0.0/16 holds this machine's nodeIp 192.168.1.5",
+    "cluster.serviceCidr 192.168.0.0/16 contains this node's nodeIp 192.168.1.5",
   ]);
   assert.equal(told('fd00:1::/48', 'fd00:1:0:8::/64', 'fd00:2::1').length, 1);
   assert.equal(told('fd00:1::/48', '10.43.0.0/16', '10.0.0.1'), []);

@@ -151,10 +151,10 @@ test('what is open to a machine ends when it is cut off, and not before', async 
   await closed;
   const gone = new AbortController();
   const waiting = relay({}, []).made.open('door-api', gone.signal);
-  gone.abort(new Error('the asker has gone'));
+  gone.abort(new Error('the caller disconnected'));
   await waiting.then(
     () => assert.unreachable(),
-    (error: Error) => assert.is(error.message, 'the asker has gone'),
+    (error: Error) => assert.is(error.message, 'the caller disconnected'),
   );
 });
 

@@ -331,8 +331,8 @@ test('the configuration becomes thresholds; nothing and everything switch one of
   assert.equal(evictionProblems(config), []);
   assert.equal(evictionSettings(config), settings(hard, soft));
   assert.equal(evictionProblems({ ...config, softGracePeriodSeconds: {}, hard: { 'pid.available': '101%' } }), [
-    'agent.eviction.softGracePeriodSeconds.memory.available is needed for the soft threshold',
-    'agent.eviction.hard.pid.available must not be above 100%; it is "101%"',
+    'agent.eviction.softGracePeriodSeconds.memory.available is required for the soft threshold',
+    'agent.eviction.hard.pid.available must not exceed 100%; got "101%"',
   ]);
 });
 

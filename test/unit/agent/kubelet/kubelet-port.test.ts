@@ -154,8 +154,8 @@ test('a port that another program has is told of, and taken when it is free', as
   await changed.promise;
   assert.is(kubelet.port, 0);
   const [finding] = await examineKubeletPort(configOf(port));
-  assert.equal([finding?.state, finding?.message.includes(`another program uses port ${port}`)], ['warning', true]);
   assert.match(warnings.join(), new RegExp(`port ${port} is in use by another process`));
+  assert.equal([finding?.state, finding?.message.includes(`port ${port} is in use by another process`)], ['warning', true]);
   await new Promise((resolve) => other.close(resolve));
   changed = Promise.withResolvers();
   await clock.advance(10_000);

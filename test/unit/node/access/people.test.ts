@@ -79,7 +79,7 @@ test('a person may do what was given until it is taken back, with the role', asy
         ['revoked', []],
       ],
     );
-    assert.match(await problemOf(people.renew({ name: wanted.name, server }, signal)), 'to give them one: kontiki access add');
+    assert.match(await problemOf(people.renew({ name: wanted.name, server }, signal)), 'issue one with: kontiki access add');
   } finally {
     await close();
   }
@@ -89,17 +89,17 @@ test('what cannot be given is refused before anything is made', async () => {
   const { people, api, close } = await setUp();
   const good = { name: 'ann', role: 'view', server: 'https://a:1' };
   const cases: [object, string | RegExp][] = [
-    [{ name: 'system:admin' }, 'belongs to the system'],
-    [{ name: 'kubernetes-admin' }, 'is the user of: kontiki kubeconfig'],
-    [{ name: 'a b' }, 'is no name'],
-    [{ groups: ['system:masters'] }, 'belongs to the system'],
-    [{ role: 'edti' }, /there is no role edti; there are .*cluster-admin, .*edit/],
-    [{ role: 'edti', namespace: 'default' }, 'there is no role edti in default'],
+    [{ name: 'system:admin' }, 'is reserved for the system'],
+    [{ name: 'kubernetes-admin' }, 'is reserved for kontiki kubeconfig'],
+    [{ name: 'a b' }, 'is not a valid name'],
+    [{ groups: ['system:masters'] }, 'is reserved for the system'],
+    [{ role: 'edti' }, /role edti not found; available roles: .*cluster-admin, .*edit/],
+    [{ role: 'edti', namespace: 'default' }, 'role edti in default not found'],
     [{ namespace: 'nowhere' }, 'namespaces "nowhere" not found'],
-    [{ role: undefined }, 'a role or a group is missing'],
-    [{ forMs: 366 * 86_400_000 }, 'a minute to 365 days'],
-    [{ server: 'http://a' }, 'is no URL of the API'],
-    [{ server: 'https://a:1\nusers: []' }, 'is no URL of the API'],
+    [{ role: undefined }, 'a role or a group is required'],
+    [{ forMs: 366 * 86_400_000 }, 'between 1 minute and 365 days'],
+    [{ server: 'http://a' }, 'is not a valid API server URL'],
+    [{ server: 'https://a:1\nusers: []' }, 'is not a valid API server URL'],
   ];
   try {
     const before = api.certificates.list().length;

@@ -24,9 +24,9 @@ test('an agent that hangs is told of with its stack, killed, and started anew', 
     const code = await new Promise((resolve) => child.once('close', resolve));
     assert.is(code, 0, text);
     // A busy process may just wait for the disk, such as for a page of its program.
-    assert.match(text, /"level":"error".*"pid":\d+,"state":"(is busy|waits[^"]*)","msg":"the agent has not answered for 30 s/);
+    assert.match(text, /"level":"error".*"code":"AgentUnresponsive","silentMs":30000,"pid":\d+,"state":"(is busy|waits[^"]*)"/);
     assert.match(text, /at spinForEver \(.*hanging-agent\.ts:\d+:\d+\)/);
-    assert.match(text, /the agent exited and will be restarted/);
+    assert.match(text, /"code":"AgentExited"/);
   } finally {
     rmSync(place, { recursive: true });
   }

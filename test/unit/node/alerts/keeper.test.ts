@@ -201,9 +201,9 @@ test('a webhook gets what Alertmanager sends, with the secret from a file', asyn
   assert.equal([version, status, commonLabels.alertname], ['4', 'firing', 'MachineLost']);
   assert.equal(alerts[0].annotations, { summary: 'b does not answer', description: 'switch it on' });
   assert.equal([alerts[0].startsAt, alerts[0].endsAt], ['2030-01-01T00:00:00.000Z', '0001-01-01T00:00:00Z']);
-  assert.is(await problemOf(), `webhook ${new URL(url).host}: the server answered 500`);
+  assert.is(await problemOf(), `webhook ${new URL(url).host}: the server returned 500`);
   chmodSync(tokenFile, 0o644);
-  assert.match(await problemOf(), /everybody on this machine can read the secret in .*: chmod 600/);
+  assert.match(await problemOf(), /the secret in .* is world-readable: chmod 600/);
   server.close();
   await once(server, 'close');
   chmodSync(tokenFile, 0o600);
@@ -259,13 +259,13 @@ test('a receiver gets the credentials in its URL, may have moved, and says why i
       .send([alert], new AbortController().signal)
       .then(
         () => '',
-        ({ message }: Error) => message.replace(`webhook ${host}: the server answered `, ''),
+        ({ message }: Error) => message.replace(`webhook ${host}: the server returned `, ''),
       );
   assert.is(await problemOf('/moved'), '');
   const basic = `Basic ${Buffer.from('ann:se same').toString('base64')}`;
   assert.equal(asked, [`POST /moved ${basic}`, `POST /topic ${basic}`]);
   assert.equal(await Promise.all(['/gone', '/telegram', '/slack', '/page', '/long'].map(problemOf)), [
-    '301: this address has moved to https://new.example.com; change the URL',
+    '301: the endpoint has moved to https://new.example.com; update the URL',
     '400: Bad Request: chat not found',
     '403: invalid_token for …',
     '502',
@@ -282,7 +282,7 @@ test('people get text: what is wrong, what mends it, and that it is over', () =>
   assert.is(bodyOf({ type: 'ntfy', url }, [alert]), 'b does not answer\n→ switch it on');
   assert.is(messageOf({ type: 'ntfy', url }, [over]).headers.priority, 'default');
   const textIn = (type: 'slack' | 'telegram', news: Alert[]): string => JSON.parse(bodyOf({ type, url }, news)).text;
-  assert.is(textIn('slack', [over]), 'Over: machine b (b does not answer)');
+  assert.is(textIn('slack', [over]), 'Resolved: machine b (b does not answer)');
   const crafty = { ...alert, cause: '<!channel> a && b', cure: '[x](http://example.com)' };
   assert.is(textIn('slack', [crafty]), '&lt;!channel&gt; a &amp;&amp; b\n→ [x](http://example.com)');
   assert.match(JSON.parse(bodyOf({ type: 'discord', url }, [crafty])).content, '→ \\[x\\](http://example.com)');
@@ -303,9 +303,9 @@ test('a receiver that lacks something is refused, with its place', () => {
     { type: 'webhook', url: 'https://a/b' },
   ]);
   assert.equal(problems.map(problemText), [
-    'alerts.receivers[0] needs url, or urlFile with a file that holds it',
-    'alerts.receivers[1] has both url and urlFile: give one',
-    'alerts.receivers[2].token is needed, or tokenFile: that of the bot',
+    'alerts.receivers[0] requires url or urlFile',
+    'alerts.receivers[1] sets both url and urlFile: set only one',
+    'alerts.receivers[2].token is required, or tokenFile: the Telegram bot token',
   ]);
 });
 

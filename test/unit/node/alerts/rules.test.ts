@@ -27,7 +27,7 @@ test('a dead machine is lost; one that is being removed is not', () => {
     ['machines/b'],
   );
   const [witness] = rules.lostMachines([{ ...member('w', 'dead'), witness: true }]);
-  assert.match(witness?.cause ?? '', /the witness w does not answer/, 'it has no pods that could move');
+  assert.match(witness?.cause ?? '', /witness w is unreachable/, 'it has no pods that could move');
 });
 
 test('the quorum is at risk when one more failure would stop the cluster', () => {
@@ -55,7 +55,7 @@ test('a workload fails with fewer ready pods than wanted, or with one that crash
     found.map(({ name, cause }) => `${name} ${cause}`),
     [
       'WorkloadNotReady Deployment shop/few: 1 of 2 pods are ready',
-      'WorkloadCrashes StatefulSet shop/crashing crashes again and again; 1 of 1 pods are ready',
+      'WorkloadCrashes StatefulSet shop/crashing is crash-looping; 1 of 1 pods are ready',
       'WorkloadNotReady DaemonSet shop/none: 0 of 3 pods are ready',
     ],
   );
@@ -74,9 +74,9 @@ test('manifests that are refused or cannot be read; what somebody has set aside 
     of('home', { kind: 'git', trouble: 'no answer' }),
   ]);
   assert.equal(causes(found), [
-    'the manifests of bad.yaml are not applied: bad.yaml:3: no',
-    'the manifests of away.yaml are not applied: its file cannot be read, or is missing',
-    'the manifests of home are not applied: no answer',
+    'failed to apply the manifests of bad.yaml: bad.yaml:3: no',
+    'failed to apply the manifests of away.yaml: its file is unreadable or missing',
+    'failed to apply the manifests of home: no answer',
   ]);
 });
 
@@ -89,9 +89,9 @@ test('a mirrored volume with a single copy that can be used', () => {
   const volumes = [volume('good', 3, 'a', 'b'), volume('one', 2, 'a'), volume('half', 2, 'a', 'dead'), volume('none', 2, 'dead')];
   const found = loneCopies([...volumes, volume('local', 1, 'a')], (name) => name !== 'dead');
   assert.equal(causes(found), [
-    'the mirrored volume shop/one has only the copy on a',
-    'the mirrored volume shop/half has only the copy on a',
-    'the mirrored volume shop/none has no copy that can be used',
+    'replicated volume shop/one has only one usable replica, on a',
+    'replicated volume shop/half has only one usable replica, on a',
+    'replicated volume shop/none has no usable replica',
   ]);
   assert.is(found[0]?.cure, 'kontiki why pvc/one -n shop');
 });
@@ -102,7 +102,7 @@ test('a disk that is full within a day', () => {
   assert.equal(causes(found), [
     'the disk of m7 is nearly full',
     'the disk of m0 will be full in about 20 hours',
-    'claim shop/db: the volume will be full in about 60 minutes',
+    'PVC shop/db: the volume will be full in about 60 minutes',
   ]);
 });
 
@@ -141,7 +141,7 @@ test('who still uses a certificate that ends within a month is told of; machines
   );
   assert.equal(
     found.map(({ about, cure }) => [about, cure]),
-    ['soon', 'earlier'].map((name) => [`access of ${name}`, `give them a new kubeconfig: kontiki access renew ${name}`]),
+    ['soon', 'earlier'].map((name) => [`access of ${name}`, `issue a new kubeconfig: kontiki access renew ${name}`]),
   );
 });
 
@@ -157,10 +157,7 @@ test('an overdue backup tells why the last attempt failed', () => {
   const maker = { nodeName: 'a', to: '/nas', everyMs: hour, sinceMs: 0, problem: { message: '/nas is full', atMs: 5 } };
   const claim = { claim: 'shop/data', nodeName: 'b', isUnconfigured: true };
   const found = rules.lateBackups({ makers: [maker], isOverdue: true, overdueVolumes: [claim] });
-  assert.equal(causes(found), [
-    "the backup of the cluster's state is overdue: /nas is full",
-    'the backup of the volume shop/data on b is overdue',
-  ]);
+  assert.equal(causes(found), ['the cluster backup is overdue: /nas is full', 'the backup of volume shop/data on b is overdue']);
   assert.equal(rules.lateBackups({ makers: [], isOverdue: false }), []);
 });
 

@@ -16,18 +16,18 @@ function told(machines: string, links: string[], bad = loss): string[] {
 }
 
 test('the machine is named whose connections are bad, or else the connection', () => {
-  const lost = (between: string) => `the network between ${between} loses 5 % of the packets`;
+  const lost = (between: string) => `the network between ${between} has 5 % packet loss`;
   assert.equal(told('abc', []), []);
   assert.equal(told('abc', ['ab']), [lost('a and b')]);
   assert.equal(told('ab', ['ab', 'ba']), [lost('a and b')]);
-  assert.equal(told('abc', ['ab', 'cb']), [lost('b and the other machines')]);
-  assert.equal(told('abcde', ['ab', 'ac', 'da', 'ce']), [lost('a and the other machines'), lost('c and e')]);
-  assert.equal(told('abc', ['ab', 'bc', 'ca']), [lost('the machines')]);
+  assert.equal(told('abc', ['ab', 'cb']), [lost('b and the other nodes')]);
+  assert.equal(told('abcde', ['ab', 'ac', 'da', 'ce']), [lost('a and the other nodes'), lost('c and e')]);
+  assert.equal(told('abc', ['ab', 'bc', 'ca']), [lost('the nodes')]);
 });
 
 test('a long way matters between machines that vote', () => {
   const far: Bad = { trouble: 'delay', amount: 200 };
-  assert.match(told('abc', ['ab'], far).join(), /takes 200 ms there and back/);
+  assert.match(told('abc', ['ab'], far).join(), /round-trip time between .* is 200 ms/);
   assert.equal(told('abw', ['aw', 'wb'], far), []);
 });
 
@@ -35,7 +35,7 @@ test('the disk is named that takes long for writes', () => {
   const views = [{ nodeName: 'a', syncMs: 3 }, { nodeName: 'b', syncMs: 400 }, { nodeName: 'c' }];
   assert.equal(
     slowDisks(views).map(({ cause }) => cause),
-    ['the disk of b takes 400 ms for a write'],
+    ['the disk of b has a write latency of 400 ms'],
   );
 });
 

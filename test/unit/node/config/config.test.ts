@@ -26,7 +26,7 @@ test('an unknown key is refused and the nearest known one is suggested, with its
   );
   assert.throws(
     () => parseConfig('api: {colour: red}', 'x.yaml'),
-    /api\.colour is not a known key; known here: address, port, extraNames/,
+    /api\.colour is not a known key; valid keys: address, port, extraNames/,
   );
 });
 
@@ -38,7 +38,7 @@ test('every wrong value is named, all at once', () => {
     assert.unreachable();
   } catch (error) {
     const { message } = error as Error;
-    assert.match(message, 'api.port must be a whole number from 1 to 65535; it is 70000');
+    assert.match(message, 'api.port must be an integer from 1 to 65535; got 70000');
     for (const path of ['nodeName', 'api.port', 'cluster.podCidr', 'log.level', 'agent.labels.a', 'agent.systemReserved.cpu']) {
       assert.match(message, path);
     }
@@ -62,7 +62,7 @@ audit: {enabled: yes}
   assert.equal([agent.lxcfs.mode, agent.labels, audit.enabled], ['off', { gpu: 'yes', on: '1.10' }, true]);
   assert.throws(
     () => parseConfig('audit: {enabled: maybe}', 'x'),
-    /audit\.enabled must be true or false; it is the text "maybe"/,
+    /audit\.enabled must be true or false; got the string "maybe"/,
   );
   assert.throws(() => parseConfig('nodeName: a\nnodeName: b', 'x'), /line 2: key "nodeName" already set/);
 });
@@ -76,7 +76,7 @@ agent: {labels: {disk: ssd, topology.kubernetes.io/zone: cellar, node-role.kuber
   assert.is(warnings.length, 2);
   assert.match(
     warnings[0]!,
-    /node-role\.kubernetes\.io\/worker is left out, .*: kubectl label node a node-role\.kubernetes\.io\/worker=$/,
+    /ignoring node-role\.kubernetes\.io\/worker, .*: kubectl label node a node-role\.kubernetes\.io\/worker=$/,
   );
 });
 
@@ -86,16 +86,16 @@ test('a file is read however it was saved; what is left out of it is told', () =
     const { nodeName, api, warnings } = parseConfig(bytes, 'x');
     assert.equal([nodeName, api.port, warnings], ['a', 1, []]);
   }
-  assert.match(parseConfig('nodeName: a\n---\nnodeName: b\n', 'x').warnings.join(), /only the first document counts/);
+  assert.match(parseConfig('nodeName: a\n---\nnodeName: b\n', 'x').warnings.join(), /only the first YAML document is used/);
   assert.throws(() => parseConfig(Buffer.from('# Gerät\n', 'latin1'), 'x.yaml'), /x\.yaml: yaml: line 1: invalid UTF-8/);
 });
 
 test('tabs and no-break spaces, which nobody sees, are named where something is wrong', () => {
   assert.throws(
     () => parseConfig('agent:\r\n\tpodsMax: 3\r\n', 'x'),
-    /cannot start any token; line 2 has a tab, where YAML wants/,
+    /cannot start any token; line 2 has a tab, but YAML requires/,
   );
-  assert.throws(() => parseConfig('agent:\n\u00a0 podsMax: 3\n', 'x'), /not a known key.*; line 2 has a no-break space/);
+  assert.throws(() => parseConfig('agent:\n\u00a0 podsMax: 3\n', 'x'), /not a known key.*; line 2 has a non-breaking space/);
   assert.is(parseConfig('nodeName:\tone # with\u00a0one', 'x').nodeName, 'one');
 });
 
@@ -105,20 +105,20 @@ test('what says when images are collected must make sense together', () => {
   assert.equal([agent.imageMinimumGCAgeSeconds, agent.imageMaximumGCAgeSeconds], [120, 0]);
   assert.throws(
     () => parseConfig('agent: {imageGCHighThresholdPercent: 80}', 'x.yaml'),
-    /agent\.imageGCLowThresholdPercent must be below agent\.imageGCHighThresholdPercent/,
+    /agent\.imageGCLowThresholdPercent must be less than agent\.imageGCHighThresholdPercent/,
   );
   assert.throws(
     () => parseConfig('agent: {imageMaximumGCAgeSeconds: 120}', 'x.yaml'),
-    /agent\.imageMaximumGCAgeSeconds must be 0 or above agent\.imageMinimumGCAgeSeconds/,
+    /agent\.imageMaximumGCAgeSeconds must be 0 or greater than agent\.imageMinimumGCAgeSeconds/,
   );
   parseConfig('agent: {imageGCHighThresholdPercent: 81, imageMaximumGCAgeSeconds: 121}', 'x.yaml');
 });
 
 test('what is not YAML, not a file, or not a group of keys is refused with the reason', () => {
   assert.throws(() => parseConfig('a: [', 'x.yaml'), /x\.yaml: yaml: line 1: did not find expected/);
-  assert.throws(() => parseConfig('- 1', 'x.yaml'), /must be a group of keys/);
+  assert.throws(() => parseConfig('- 1', 'x.yaml'), /must be a map/);
   assert.throws(() => loadConfig('/nowhere/x.yaml'), /cannot read the configuration/);
-  assert.throws(() => parseConfig('cluster: {nodePorts: {from: 10, to: 5}}', 'x'), /nodePorts\.from must not be above/);
+  assert.throws(() => parseConfig('cluster: {nodePorts: {from: 10, to: 5}}', 'x'), /nodePorts\.from must not be greater than/);
   assert.throws(() => parseConfig(`dataDir: /${'a'.repeat(90)}`, 'x'), /dataDir must be at most 80 bytes/);
 });
 
@@ -141,7 +141,10 @@ test("the data folder has its real name, as in the kernel's list of mounts, also
 test('what the agent is told of the network must exist or be possible', () => {
   const { agent } = parseConfig('', 'x');
   assert.equal([agent.resolvConf, agent.underlayMtu], ['/etc/resolv.conf', 0]);
-  assert.throws(() => parseConfig('agent: {resolvConf: /nowhere/resolv.conf}', 'x'), /agent\.resolvConf: there is no file/);
+  assert.throws(
+    () => parseConfig('agent: {resolvConf: /nowhere/resolv.conf}', 'x'),
+    /agent\.resolvConf: file \S+ does not exist/,
+  );
   assert.throws(() => parseConfig('agent: {underlayMtu: 150}', 'x'), /agent\.underlayMtu must be 0 or at least 1280/);
 });
 
@@ -150,12 +153,15 @@ test('devices need a name of their own and files of the machine, each once', () 
   const stick = { name: 'home.example/zigbee', paths: ['/dev/serial/by-path/pci-0000:00:14.0:/dev/zigbee'] };
   assert.equal(devicesOf([stick]), [{ ...stick, count: 1 }]);
   const wrong = (devices: unknown, problem: RegExp) => assert.throws(() => devicesOf(devices), problem);
-  wrong([{ ...stick, name: 'zigbee' }], /agent\.devices\[0\]\.name must be a resource with a domain .*; it is "zigbee"/);
+  wrong(
+    [{ ...stick, name: 'zigbee' }],
+    /agent\.devices\[0\]\.name must be an extended resource name in your own domain.*; got "zigbee"/,
+  );
   wrong([{ ...stick, name: 'kubernetes.io/zigbee' }], /devices\[0\]\.name/);
-  wrong([{ name: stick.name }], /agent\.devices\[0\]\.paths is needed/);
-  wrong([{ ...stick, paths: ['ttyUSB0'] }], /devices\[0\]\.paths\[0\] must be below \/dev.*; it is "ttyUSB0"/);
+  wrong([{ name: stick.name }], /agent\.devices\[0\]\.paths is required/);
+  wrong([{ ...stick, paths: ['ttyUSB0'] }], /devices\[0\]\.paths\[0\] must be a path under \/dev.*; got "ttyUSB0"/);
   wrong([stick, { ...stick, name: 'home.example/other' }], /devices\[1\]\.paths\[0\] is the same device as agent\.devices\[0\]/);
-  wrong([{ ...stick, count: 0 }], /devices\[0\]\.count must be a whole number from 1/);
+  wrong([{ ...stick, count: 0 }], /devices\[0\]\.count must be an integer from 1/);
 });
 
 test('every example in cluster-config is accepted', () => {

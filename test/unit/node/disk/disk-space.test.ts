@@ -45,10 +45,10 @@ test('the reserve is made where there is room for it, kept while it gets low, gi
 test('nothing new is taken when half of the voters are low; one full disk of three stops nothing', () => {
   const voters = (...low: boolean[]) => diskPressure(low.map((each, n) => ({ nodeName: `peer-${n + 1}`, low: each })));
   assert.is(voters(), undefined);
-  assert.is(voters(true), 'too little room on the disk of peer-1');
+  assert.is(voters(true), 'not enough free space on the disk of peer-1');
   assert.is(voters(true, false, false), undefined);
-  assert.is(voters(true, false, true), 'too little room on the disks of peer-1, peer-3');
-  assert.is(voters(true, false), 'too little room on the disk of peer-1');
+  assert.is(voters(true, false, true), 'not enough free space on the disks of peer-1, peer-3');
+  assert.is(voters(true, false), 'not enough free space on the disk of peer-1');
   assert.is(voters(true, true, false, false, false), undefined);
 });
 
@@ -139,7 +139,7 @@ asRoot(test)('a disk that something else has filled is named with what helps', a
       () => 'it runs',
       errorMessage,
     );
-    assert.match(message, new RegExp(`^the disk of ${dir} is full: delete or move`));
+    assert.match(message, new RegExp(`^the disk of ${dir} is full: free up space`));
   } finally {
     // Lazily: this process still holds the lock of the daemon that could not start.
     execFileSync('umount', ['--lazy', dir]);

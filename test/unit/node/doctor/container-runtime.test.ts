@@ -49,7 +49,7 @@ test('what keeps all pods of a runtime from starting is told before the first on
   mkdirSync(join(folder, 'bin'));
   writeFileSync(join(folder, 'bin/loopback'), '');
   const well = { cni: { binDir: join(folder, 'bin') }, containerd: { runtimes }, sandboxImage: 'pause:1' };
-  const good = ['good', 'containerd v1 answers; RuntimeClasses can name runc, runsc', ''];
+  const good = ['good', 'containerd v1 is ready; RuntimeClass handlers: runc, runsc', ''];
   assert.equal(await examined(well, ['pause:1']), [good]);
   const systemd = { runc: { options: { SystemdCgroup: true } } };
   const [, plugin, cgroups, image] = await examined({
@@ -57,9 +57,9 @@ test('what keeps all pods of a runtime from starting is told before the first on
     cni: { binDir: join(folder, 'none') },
     containerd: { runtimes: systemd },
   });
-  assert.equal(plugin?.slice(0, 2), ['problem', 'it needs the CNI plugin loopback in /none, so no pod can start']);
+  assert.equal(plugin?.slice(0, 2), ['problem', 'the loopback CNI plugin is missing from /none, so no pod can start']);
   assert.match(cgroups?.[2] ?? '', 'set SystemdCgroup = false');
-  assert.equal(image?.slice(0, 2), ['good', 'it pulls pause:1 for the first pod']);
+  assert.equal(image?.slice(0, 2), ['good', 'the sandbox image pause:1 will be pulled for the first pod']);
   assert.match(image?.[2] ?? '', 'ctr -n k8s.io images import');
 });
 

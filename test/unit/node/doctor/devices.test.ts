@@ -22,10 +22,10 @@ test('the devices of a machine come with the lines for them, and missing ones ar
   assert.equal(
     findings.map(({ state, message }) => [state, message.replaceAll(root, '/dev')]),
     [
-      ['warning', 'home.example/tuner: /dev/dvb/adapter0 is not there'],
+      ['warning', 'home.example/tuner: /dev/dvb/adapter0 does not exist'],
       ['good', 'serial device /dev/serial/by-id/usb-stick'],
       ['good', 'camera or capture card /dev/video0'],
-      ['good', 'GPU /dev/dri/renderD128, which pods can use'],
+      ['good', 'GPU /dev/dri/renderD128, available to pods'],
       ['good', 'GPU /dev/nvidia0'],
     ],
   );

@@ -39,7 +39,7 @@ test('a missing program comes with the package to install; only what pods cannot
     assert.equal([without.state, without.cure], ['problem', 'apt install haproxy crun']);
     writeFileSync(join(folder, 'crun'), '');
     const served = examine();
-    assert.equal([served.state, served.message], ['warning', 'without haproxy this machine does not serve Ingresses']);
+    assert.equal([served.state, served.message], ['warning', 'without haproxy this node cannot serve Ingresses']);
     writeFileSync(join(folder, 'haproxy'), '');
     assert.is(examine().state, 'good');
     const unconfined = examine(true);
@@ -88,7 +88,7 @@ test('a search domain with a record for all names gets a hint', async () => {
     const found = await examineSearches([`127.0.0.1:${server.address().port}`], file);
     assert.equal(
       found.map(({ state, message }) => [state, message.split(',')[0]]),
-      [['warning', 'every name in wild.example leads to 192.0.2.6']],
+      [['warning', 'every name in wild.example resolves to 192.0.2.6']],
     );
   } finally {
     server.close();
@@ -117,9 +117,9 @@ test('a place for backups that cannot be used is a problem, and a backup that is
         .join();
     };
     assert.is(await examine(undefined), '');
-    assert.is(await examine(folder), `good: ${folder} can be used`);
+    assert.is(await examine(folder), `good: backup target ${folder} is writable`);
     assert.match(await examine(join(folder, 'nas')), /^problem: there is no folder .*nas: mount its disk/);
-    assert.is(await examine('s3://backups/of-us'), 'good: s3://backups/of-us can be used');
+    assert.is(await examine('s3://backups/of-us'), 'good: backup target s3://backups/of-us is writable');
     assert.match(await examine('s3://backups', 'wrong'), /^problem: .* answered 403: .*is the secret access key right\?/);
     assert.match(await examine('s3://others'), /^problem: .* has no bucket others/);
   } finally {
@@ -130,8 +130,8 @@ test('a place for backups that cannot be used is a problem, and a backup that is
   const told = (status: object) => examineBackups({ makers: [], isOverdue: false, ...status }).map(({ message }) => message);
   assert.equal(told({}), []);
   assert.equal(told({ isOverdue: true, overdueVolumes: [volume] }), [
-    "the backup of the cluster's state is overdue; there is none yet",
-    'backups of the volumes of default/data are overdue',
+    'the cluster backup is overdue; none has been taken yet',
+    'volume backups of default/data are overdue',
   ]);
 });
 
@@ -144,8 +144,8 @@ test('a peer that nobody listens for is a problem with a cure below its line', a
   // Port 1 of this machine's own loopback: nothing listens there.
   const findings = await examinePeer({ ...member, addresses: ['/ip4/127.0.0.1/tcp/1'] }, { ca: '', apiPort: 1 });
   const [line, cure] = findingsText(findings).split('\n');
-  assert.match(line ?? '', /^problem {3}way to machine-2 {3}127\.0\.0\.1:1 does not answer: .*ECONNREFUSED/);
-  assert.match(cure ?? '', /^ {10}→ check that machine-2 runs/);
+  assert.match(line ?? '', /^problem {3}way to machine-2 {3}127\.0\.0\.1:1 is unreachable: .*ECONNREFUSED/);
+  assert.match(cure ?? '', /^ {10}→ check that machine-2 is running/);
 });
 
 test('a clock that is days ahead is told as such, though the certificate of that machine is not good yet', async () => {
@@ -167,10 +167,10 @@ test('a clock that is days ahead is told as such, though the certificate of that
   };
   const { state, message } = await clockOf(new ManualClock(systemClock.wallMs() + 3 * 86_400_000), authority);
   assert.is(state, 'warning');
-  assert.match(message, /^it differs from this machine's by 2[56]\d{4} s$/);
+  assert.match(message, /^differs from this node's clock by 2[56]\d{4} s$/);
   const stranger = await clockOf(systemClock, await createAuthority(systemClock, 'another'));
   assert.is(stranger.state, 'problem');
-  assert.match(stranger.message, /^at 127\.0\.0\.1:\d+ there is a machine of another cluster$/);
+  assert.match(stranger.message, /^the node at 127\.0\.0\.1:\d+ belongs to another cluster$/);
 });
 
 test.run();

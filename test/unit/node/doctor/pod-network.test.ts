@@ -13,7 +13,7 @@ test('a network that plugins shall make: no configuration, a broken one, a missi
     return found.map(({ state, message }) => `${state}: ${message.replaceAll(folder, '')}`);
   };
   assert.equal(await examine('builtin'), []);
-  assert.equal(await examine(), ['problem: there is no network configuration in /net.d, so pods wait']);
+  assert.equal(await examine(), ['problem: no CNI configuration in /net.d, so pods cannot start']);
   for (const path of [confDir, bin]) mkdirSync(path);
   const write = (text: string) => writeFileSync(join(confDir, '10-flannel.conflist'), text);
   write('{"name": "cbr0",');
@@ -22,7 +22,7 @@ test('a network that plugins shall make: no configuration, a broken one, a missi
   writeFileSync(join(bin, 'portmap'), '', { mode: 0o755 });
   assert.match((await examine())[0]!, /^problem: this machine has no CNI plugin flannel in \/bin; /);
   writeFileSync(join(bin, 'flannel'), '', { mode: 0o755 });
-  assert.equal(await examine(), ['good: CNI plugins make it: cbr0 by flannel, portmap']);
+  assert.equal(await examine(), ['good: CNI network cbr0, with plugins flannel, portmap']);
   rmSync(folder, { recursive: true });
 });
 

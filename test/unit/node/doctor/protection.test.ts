@@ -69,13 +69,13 @@ test('a kubeconfig of an administrator that several machines use is a hint, and 
     { ...one, name: 'dan', rights: all, copiedMs: 0, state: 'revoked' },
   ]);
   assert.is(found.length, 1);
-  assert.match(`${found[0]?.message} ${found[0]?.cure}`, /kubeconfig of ada.*1970.*access revoke abcdef012345$/);
+  assert.match(`${found[0]?.message} ${found[0]?.cure}`, /kubeconfig of administrator ada.*1970.*access revoke abcdef012345$/);
 });
 
 test('containers without AppArmor are a hint, unless SELinux is there', () => {
   assert.equal(examineAppArmor({ apparmor: true, selinux: false }), []);
   assert.equal(examineAppArmor({ apparmor: false, selinux: true }), []);
-  assert.match(examineAppArmor({ apparmor: false, selinux: false }, true)[0]?.message ?? '', /^AppArmor is off/);
+  assert.match(examineAppArmor({ apparmor: false, selinux: false }, true)[0]?.message ?? '', /^AppArmor is disabled/);
   assert.match(examineAppArmor({ apparmor: false, selinux: false }, false)[0]?.message ?? '', /has no AppArmor/);
 });
 

@@ -62,7 +62,7 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
 
     machines.a.write('one.yaml', `${map('d')}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: e: f\n`);
     await settle();
-    assert.match(lines().join('\n'), /one\.yaml is wrong; what was there before stays\n {2}one\.yaml: yaml: line 10: /);
+    assert.match(lines().join('\n'), /one\.yaml is wrong; previously applied objects are kept\n {2}one\.yaml: yaml: line 10: /);
     machines.a.write(
       'one.yaml',
       `${map('d')}apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  ports:\n    - port: 99999\n`,

@@ -79,7 +79,7 @@ test('tokens are listed, revoked, and cleaned up well after they have expired', 
   );
   await revokeToken(store, 'fresh').then(
     () => assert.unreachable(),
-    (error: Error) => assert.match(error.message, /there is no join token fresh; see: kontiki token list/),
+    (error: Error) => assert.match(error.message, /join token fresh not found; see: kontiki token list/),
   );
 });
 

@@ -19,7 +19,7 @@ if (isMainThread) {
     ask: () => rpc.call('alive', null),
     look: () => mainThreadStack(clock),
     state: () => 'never asked for',
-    handOver: async () => logger.info({}, 'handed over'),
+    handOver: async () => logger.info({ code: 'LeadershipTransferred' }, 'transferred leadership'),
     endProcess: () => process.kill(process.pid, 'SIGKILL'),
     clock,
     logger,

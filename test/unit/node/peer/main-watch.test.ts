@@ -29,11 +29,11 @@ test('a main thread that hangs is told of with its stack, the office is handed o
   const signal = await new Promise((resolve) => child.once('close', (_, by) => resolve(by)));
   assert.is(signal, 'SIGKILL');
   const lines = text.trim().split('\n');
-  const [told, after] = lines.map((line) => JSON.parse(line) as { level: string; msg: string; stack?: string[] });
+  const [told, after] = lines.map((line) => JSON.parse(line) as { level: string; code?: string; stack?: string[] });
   assert.is(told?.level, 'error', text);
-  assert.match(told?.msg ?? '', /^the main thread has not answered for \d+ s: the daemon exits/);
+  assert.is(told?.code, 'MainThreadUnresponsive');
   assert.match(told?.stack?.[0] ?? '', /^spinForEver .*hanging-main\.ts:\d+$/);
-  assert.is(after?.msg, 'handed over');
+  assert.is(after?.code, 'LeadershipTransferred');
 });
 
 /** What follows when the main thread does not answer and is seen so. */
@@ -93,7 +93,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
     await peer.call('addresses', null);
     await hang();
     await clock.advance(silenceMsMax + 2_000);
-    assert.is(await ended.promise, 'the peer thread ended with code 1');
+    assert.is(await ended.promise, 'the peer thread exited with code 1');
   } finally {
     rmSync(folder, { recursive: true });
   }

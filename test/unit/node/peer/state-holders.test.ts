@@ -45,7 +45,7 @@ test('a machine that holds the state since the list was made is let in, and aske
 
 test('machines of the first release do not know the question, and trust every member', () => {
   const answer = (value: object) => holdsAnswer(Buffer.from(JSON.stringify(value)));
-  assert.ok(answer({ type: 'refused', message: 'the request cannot be read' }));
+  assert.ok(answer({ type: 'refused', message: 'malformed request' }));
   assert.ok(answer({ type: 'holds', holds: true }));
   assert.not(answer({ type: 'holds', holds: false }));
   assert.equal(JSON.parse(Buffer.from(holdsQuestion('x')).toString()), { type: 'holds', peer: 'x' });

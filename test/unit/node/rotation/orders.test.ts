@@ -72,11 +72,8 @@ const refusal = (attempt: Promise<unknown>) =>
 
 test('while a machine cannot follow, nothing is replaced nor removed; the stolen one need not', async () => {
   const { store, orders, removed } = await cluster({ followsKeys: true }, {}, {});
-  assert.match(await refusal(orders.replaceAll(signal)), /while m1, m2 run an earlier release/);
-  assert.match(
-    await refusal(orders.removeStolen('m1', undefined, signal)),
-    /while m2 runs an earlier .*kontiki member remove m1;/,
-  );
+  assert.match(await refusal(orders.replaceAll(signal)), /while m1, m2 run an older release/);
+  assert.match(await refusal(orders.removeStolen('m1', undefined, signal)), /while m2 runs an older .*kontiki member remove m1;/);
   assert.equal([removed, store.get(rotationKey)], [[], undefined]);
   const { orders: others } = await cluster({ followsKeys: true }, {});
   assert.match((await others.removeStolen('m1', undefined, signal)).message, 'm1 is gone');
@@ -93,14 +90,14 @@ test('a worker knew the Secrets of its pods and of Ingresses, a machine that hel
   assert.is(rotationIn(store)?.record.lost?.sinceMs, 1_000, 'the same keys were lost before');
 });
 
-test('a machine that was removed before needs the time at which it was lost', async () => {
+test('a machine that was already removed needs the time at which it was lost', async () => {
   const { store, orders } = await cluster({ followsKeys: true });
   assert.match(
     await refusal(orders.removeStolen('old', undefined, signal)),
-    /no member is named old; there are: m0\. .*--since TIME/,
+    /member old not found; members: m0\. .*--since TIME/,
   );
   assert.is(rotationIn(store), undefined);
-  assert.match((await orders.removeStolen('old', 7, signal)).message, 'was removed before');
+  assert.match((await orders.removeStolen('old', 7, signal)).message, 'was already removed');
   assert.equal(rotationIn(store)?.record.lost, { nodeName: 'old', sinceMs: 7 });
 });
 

@@ -48,7 +48,7 @@ test('the leader takes over what its file says, once; the next leader adds only 
   assert.equal(await spec(), { scheduler: { defaultSpread: spread('rack') }, loadBalancer: { addresses: ['192.0.2.1'] } });
   const from = (name: string, what: string) => [
     'SettingsTakenOver',
-    `Settings of the cluster were taken over from the configuration of ${name}: ${what}. They count on all machines now. To change them: kubectl edit clustersettings`,
+    `Imported cluster settings from the configuration file of ${name}: ${what}. They now apply to all nodes. To change them: kubectl edit clustersettings`,
   ];
   assert.equal(await told(), [from('a', 'scheduler'), from('b', 'loadBalancer')]);
 });
@@ -143,7 +143,7 @@ test('an address for the API that the network refuses is left out and told, and 
   assert.equal(await spec(), { loadBalancer: { addresses: ['192.0.2.1'] } });
   assert.match(
     (await told())[0]?.[1] ?? '',
-    /^api\.sharedAddress in the configuration of a has no effect: .*192\.0\.2\.9 is in use$/,
+    /^api\.sharedAddress in the configuration of a is ignored: .*192\.0\.2\.9 is in use$/,
   );
   const a = follow(store, text);
   const shared: (string | undefined)[] = [];

@@ -330,7 +330,7 @@ test('while it is suspended everything is refused with the reason, and entries a
   const { clusterStore } = await replicated(() => 'commit');
   await clusterStore.write(put('/a', 0));
   clusterStore.suspend('its state is odd');
-  const refused = /does not serve: its state is odd/;
+  const refused = /is not serving requests: its state is odd/;
   for (const ask of [() => clusterStore.get('/a'), () => clusterStore.list('/')]) assert.throws(ask, refused);
   const listener = { onEvents: () => undefined, onEnd: () => undefined };
   assert.throws(() => clusterStore.watch('/', 0, listener), refused);
@@ -356,7 +356,7 @@ test('while this peer does not serve, it refuses what is asked; what follows the
   await other.clusterStore.write({ conditions: [], operations: [{ type: 'put', key, value }] });
 
   clusterStore.suspend('its state is wrong');
-  assert.throws(() => clusterStore.list('/'), /this peer does not serve: its state is wrong/);
+  assert.throws(() => clusterStore.list('/'), /this node is not serving requests: its state is wrong/);
   const { index: at, term, chunks } = other.store.snapshot();
   await store.restore({ index: at, term }, chunks);
   assert.equal(index.rulesOf({ kind: 'ClusterRole', name: 'reader' }, undefined), []);

@@ -129,9 +129,9 @@ test('a version on trial is confirmed when its turn is over, or there is another
 
 test('what is damaged, or does not run here, is refused, and the daemon runs on', async () => {
   for (const [content, told, why] of [
-    [programOf('2'), { sha256: 'f'.repeat(64) }, /damaged/],
+    [programOf('2'), { sha256: 'f'.repeat(64) }, /checksum mismatch/],
     [programOf('2', 'echo this machine has no room >&2; exit 1'), {}, /no room/],
-    [programOf('2', 'echo 3'), {}, /calls itself 3/],
+    [programOf('2', 'echo 3'), {}, /the binary reports 3/],
   ] as const) {
     const { part, seen, place } = await machine(content, told);
     await part.look(signal);
@@ -158,11 +158,11 @@ test('another file is no program of Kontiki, and a damaged one is refused', asyn
       () => '',
       ({ message }: Error) => message,
     );
-  assert.match(await refused(sha256), /not the one file/);
+  assert.match(await refused(sha256), /not a Kontiki release binary/);
   const name = 'a'.repeat(64);
   await files.add({ sha256: name, from: 0, data: 'AAAA' });
-  assert.match(await refused(name), /damaged/);
-  assert.match(await refused(name), /did not arrive/);
+  assert.match(await refused(name), /checksum mismatch/);
+  assert.match(await refused(name), /was not uploaded/);
   assert.match(await refused('../../etc/passwd'), /SHA-256/);
   const script = readFileSync('scripts/package/unpack.sh', 'utf8');
   const values: Record<string, string> = { VERSION: '1', ARCHITECTURE: 'arm64', NAME: '1-abc' };

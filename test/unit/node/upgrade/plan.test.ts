@@ -74,7 +74,7 @@ test('machines with the state come first, the leader last of these; what belongs
       ['old', 'old', 'old', 'old', undefined],
     ],
   );
-  assert.throws(() => changed(back.record, { undo: true }), /undone already/);
+  assert.throws(() => changed(back.record, { undo: true }), /already rolled back/);
 });
 
 test('when a machine went back by itself, those before it go back, too, and nobody else changes', () => {

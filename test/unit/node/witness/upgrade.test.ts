@@ -94,8 +94,8 @@ test('a call brings what the other machine answers, bytes as they are, or its co
   for await (const chunk of await ask('POST /upgrade/file', { sha256, from: 7 })) got.push(chunk);
   assert.is(Buffer.compare(Buffer.concat(got), content.subarray(7)), 0);
   for (const [call, why] of [
-    ['POST /tokens', /does not answer POST \/tokens/],
-    ['POST /cluster/record', /does not answer/],
+    ['POST /tokens', /does not serve POST \/tokens/],
+    ['POST /cluster/record', /does not serve/],
   ] as const)
     await ask(call, { sha256: '../x' }).then(
       () => assert.unreachable(),

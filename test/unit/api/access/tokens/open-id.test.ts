@@ -97,7 +97,7 @@ test('a renewed file with the certificates that sign the provider’s is followe
   const openId = { issuerUrl: 'https://localhost', clientId: 'kubernetes', caFile };
   writeFileSync(caFile, 'text');
   const settings = () => openIdSettings({ openId } as NodeConfig)!;
-  assert.throws(settings, /cannot read openId\.caFile .*: there is no certificate/);
+  assert.throws(settings, /cannot read openId\.caFile .*: no PEM certificate found/);
   writeFileSync(caFile, `\ufeff${(await testAuthority()).ca}`);
   const { ca } = settings();
   const { provider, clock, whoIs, close } = await world({ ca: ca!, usernamePrefix: '' });

@@ -144,14 +144,14 @@ test('what cannot be read is told, without the password', async () => {
   const configs: RepositoryConfig[] = [{ git: 'http://127.0.0.1/a.git', path: '', secret: 'default/word' }];
   await withRepositories(configs, async (root, next) => {
     mkdirSync(join(root, 'own'));
-    assert.equal(await next(), [{ id: 'git/a', mode: 'confirm', trouble: 'a password is only sent to https' }]);
+    assert.equal(await next(), [{ id: 'git/a', mode: 'confirm', trouble: 'password authentication requires an https URL' }]);
     repositoryAt(join(root, 'empty'));
     const git = `file://${join(root, 'empty')}`;
     assert.equal(await next(() => configs.splice(0, 1, { git, path: '' })), [
       { id: 'git/empty', mode: 'confirm', trouble: 'the repository is empty' },
     ]);
     const branch = await next(() => configs.splice(0, 1, { git, path: '', branch: 'none' }));
-    assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', trouble: 'there is no branch none' }]);
+    assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', trouble: 'branch none not found' }]);
   });
 });
 

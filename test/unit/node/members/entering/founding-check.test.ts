@@ -47,7 +47,7 @@ test('a first machine founds its cluster; one that was alone when its data were 
   assert.is(await foundOrReturn(config, undefined), 'found');
   assert.match(
     await refusal(foundOrReturn(config, readNote(config))),
-    /was one, alone in its cluster.*restore FILE; .*--new-cluster/,
+    /was one, the only node of its cluster.*restore FILE; .*--new-cluster/,
   );
 });
 
@@ -60,7 +60,7 @@ test('a member whose data folder was wiped returns as who it was, with a log tha
   returnBy(note, config.dataDir);
   assert.equal(readIdentity(pathsOf(config.dataDir)), { ...identity, founder: false, logged: true });
   const renamed = await refusal(foundOrReturn({ ...config, nodeName: 'copy' }, note));
-  assert.match(renamed, /is one of the cluster of two, not copy; to return, set nodeName: one; .*--new-cluster/);
+  assert.match(renamed, /is node one, not copy, in a cluster with two; to rejoin, set nodeName: one; .*--new-cluster/);
 });
 
 test('after a reset a machine founds no cluster while a member of the former one answers, and has no key any more', async () => {
@@ -72,7 +72,7 @@ test('after a reset a machine founds no cluster while a member of the former one
   assert.is(note?.identity, undefined);
   assert.match(
     await refusal(foundOrReturn(config, note)),
-    /two answers; to go back: kontiki up --join 127\.0\.0\.1:\d+ --token-file/,
+    /two is still reachable; to rejoin: kontiki up --join 127\.0\.0\.1:\d+ --token-file/,
   );
 });
 

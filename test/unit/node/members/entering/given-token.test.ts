@@ -21,8 +21,8 @@ test('a token is read however an editor has ended its line', async () => {
 
 test('a file that is gone or empty is a refusal, after which a machine that has lost its data may still return', async () => {
   writeFileSync(file, ' \n');
-  assert.match(await refusal(file), /^JoinRefused: \S+ holds no join token.*kontiki token create/);
-  assert.match(await refusal(join(folder, 'none')), /^JoinRefused: the join token cannot be read: .*none/);
+  assert.match(await refusal(file), /^JoinRefused: \S+ contains no join token.*kontiki token create/);
+  assert.match(await refusal(join(folder, 'none')), /^JoinRefused: cannot read the join token: .*none/);
 });
 
 test.run();

@@ -113,7 +113,7 @@ test('a witness is admitted once, and only where all know what it is', async () 
   const { store, service } = await cluster();
   const token = await service.issueToken(60_000);
   const witness = (id: string): MemberRecord => ({ ...member(id, id), log: 'witness', knowsWitness: true });
-  assert.match(await refusal(join(service, token, witness('w'))), /machine-1: a witness needs release .* on all machines/);
+  assert.match(await refusal(join(service, token, witness('w'))), /machine-1: a witness requires release .* on all nodes/);
   const founder = { ...member('founder', 'machine-1'), knowsWitness: true as const };
   await store.write({ conditions: [], operations: [{ type: 'put', key: memberKey('founder'), value: encodeRecord(founder) }] });
   const recorded = (id: string) => decodeJson<MemberRecord>(store.get(memberKey(id))!.value);
@@ -123,7 +123,7 @@ test('a witness is admitted once, and only where all know what it is', async () 
   assert.is((await join(service, token, witness('w'))).length, 2, 'it may not have heard the answer');
   assert.match(await refusal(join(service, token, witness('v'))), /has a witness, w, and needs only one.*member remove w/);
 
-  assert.match(await refusal(join(service, token, member('old', 'old'))), /earlier release, which knows no witness/);
+  assert.match(await refusal(join(service, token, member('old', 'old'))), /older release without witness support/);
   for (const id of ['two', 'three']) await join(service, token, { ...member(id, id), knowsWitness: true });
   assert.equal([recorded('two').log, recorded('three').log], ['held', 'held'], 'it takes the place of no machine');
 });
@@ -160,10 +160,10 @@ test('a token for one machine admits one, even if two ask at once, and the same 
   assert.equal([admitted?.length, refused?.length, left()], [1, 1, 0]);
   const [lucky, late] = [admitted?.[0], refused?.[0]] as [MemberRecord, MemberRecord];
   assert.is(store.get(memberKey(late.id)), undefined);
-  assert.match(await refusal(join(service, token, late)), /kontiki member add.*kontiki token create --machines N/);
+  assert.match(await refusal(join(service, token, late)), /kontiki member add.*kontiki token create --nodes N/);
   assert.is((await join(service, token, lucky)).length, 2, 'it may not have heard the answer');
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey(lucky.id) }] });
-  assert.match(await refusal(join(service, token, lucky)), /has admitted all machines/, 'removed, it is a newcomer');
+  assert.match(await refusal(join(service, token, lucky)), /has no uses left/, 'removed, it is a newcomer');
 });
 
 test('a token for several machines counts them, and one without their number, as earlier releases made, admits any', async () => {
@@ -192,7 +192,7 @@ test('a token that is revoked while a machine joins admits nobody', async () => 
     refusal(join(service, token, member('two', 'two'))),
     revokeToken(store, listTokens(store, 0)[0]?.id ?? ''),
   ]);
-  assert.match(joining, /token is wrong/);
+  assert.match(joining, /token is invalid/);
   assert.is(store.get(memberKey('two')), undefined);
 });
 
@@ -200,19 +200,19 @@ test('a wrong secret, an expired token and a malformed one are refused and say w
   const { store, service } = await cluster();
   const token = await service.issueToken(60_000);
   const wrong = token.slice(0, -4) + (token.endsWith('0000') ? '1111' : '0000');
-  assert.match(await refusal(join(service, wrong, member('newcomer', 'machine-2'))), /token is wrong.*kontiki token create/);
+  assert.match(await refusal(join(service, wrong, member('newcomer', 'machine-2'))), /token is invalid.*kontiki token create/);
   assert.match(
     await refusal(join(service, await service.issueToken(-1), member('n', 'machine-2'))),
     /expired.*kontiki token create/,
   );
-  assert.match(await refusal(join(service, 'secret', member('n', 'machine-2'))), /not a join token/);
+  assert.match(await refusal(join(service, 'secret', member('n', 'machine-2'))), /malformed join token/);
   assert.is(store.get(memberKey('newcomer')), undefined);
 });
 
 test('a name that is taken is refused', async () => {
   const { service } = await cluster();
   const message = await refusal(join(service, await service.issueToken(60_000), member('newcomer', 'machine-1')));
-  assert.match(message, /machine named machine-1 is already a member/);
+  assert.match(message, /node named machine-1 is already a member/);
 });
 
 test('a machine within the ranges of pods and services is refused, unless the cluster lives like that already', async () => {
@@ -226,13 +226,13 @@ test('a machine within the ranges of pods and services is refused, unless the cl
   const newcomer = { ...member('newcomer', 'machine-2'), apiAddress: '10.42.7.7' };
   await put('10.42.0.0/16');
   const refused = await refusal(join(service, await service.issueToken(60_000), newcomer));
-  assert.match(refused, /cluster\.podCidr 10\.42\.0\.0\/16 holds this machine's nodeIp 10\.42\.7\.7/);
+  assert.match(refused, /cluster\.podCidr 10\.42\.0\.0\/16 contains this node's nodeIp 10\.42\.7\.7/);
   const nearby = member('newcomer', 'machine-2');
   const token = await service.issueToken(60_000);
   const overlapping = await refusal(join(service, token, nearby, 'founder', [{ device: 'docker0', range: '10.43.8.1/20' }]));
-  assert.match(overlapping, "cluster.serviceCidr 10.43.0.0/16 overlaps this machine's network 10.43.8.1/20 (docker0)");
+  assert.match(overlapping, "cluster.serviceCidr 10.43.0.0/16 overlaps this host's subnet 10.43.8.1/20 (docker0)");
   const unreadable = await refusal(join(service, token, nearby, 'founder', [{ device: 'eth0', range: '10.43.8.1/99' }]));
-  assert.match(unreadable, 'cannot be read');
+  assert.match(unreadable, 'malformed request');
   assert.is(store.get(memberKey('newcomer')), undefined);
   await put('10.0.0.0/8');
   assert.is((await join(service, await service.issueToken(60_000), newcomer)).length, 2);
@@ -244,7 +244,7 @@ test('whoever asks the port of the API is told where peers listen', async () => 
   const asked = { token: await service.issueToken(60_000), self: member('newcomer', 'machine-2'), ask };
   assert.match(
     await refusal(joinCluster({ ...asked, address: '10.0.0.1:6443' })),
-    /6443 is the port of its API; use the peer port: 7420/,
+    /6443 is the API server port; use the peer port: 7420/,
   );
   assert.match(await refusal(joinCluster({ ...asked, address: '10.0.0.1:7420' })), /10\.0\.0\.1:7420: read ECONNRESET/);
 });
@@ -256,7 +256,7 @@ test('an address may come from a file with line ends of Windows, as the token ma
 test('a proof made for one member is worthless to another', async () => {
   const { service } = await cluster();
   const message = await refusal(join(service, await service.issueToken(60_000), member('newcomer', 'machine-2'), 'impostor'));
-  assert.match(message, /token is wrong/);
+  assert.match(message, /token is invalid/);
 });
 
 test('a member of another cluster is found out by the newcomer', async () => {
@@ -264,7 +264,7 @@ test('a member of another cluster is found out by the newcomer', async () => {
   const token = (await service.issueToken(60_000)).replace(/^kontiki\.[0-9a-f]{32}/, `kontiki.${'0'.repeat(32)}`);
   assert.match(
     await refusal(join(service, token, member('newcomer', 'machine-2'))),
-    /not a member of the cluster that made this token/,
+    /not a member of the cluster that issued this token/,
   );
 });
 

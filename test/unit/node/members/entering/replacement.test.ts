@@ -129,7 +129,7 @@ test('without a quorum it gives up, keeps everything where it is, and says what 
   const { paths, replace } = await machine();
   const { code, message } = await refusal(replace(0, async () => Buffer.from('{"type":"replace","outcome":"no quorum"}')));
   assert.is(code, 'LogDamaged');
-  assert.match(message, /^rot; no member could readmit this machine \(two: no quorum\).*kontiki recover/);
+  assert.match(message, /^rot; no member could readmit this node \(two: no quorum\).*kontiki quorum recover/);
   assert.ok(existsSync(join(paths.raft, 'content')));
 });
 
@@ -139,7 +139,7 @@ test('a machine alone says that only a snapshot helps', async () => {
   const ask = async () => assert.unreachable() as never;
   const { code, message } = await refusal(askForReplacement({ ...alone, ask, clock: systemClock, logger }));
   assert.is(code, 'LogDamaged');
-  assert.match(message, 'kontiki snapshot restore');
+  assert.match(message, 'kontiki backup restore');
   assert.is(readIdentity(paths)?.replacement, undefined);
 });
 
@@ -166,7 +166,7 @@ test('nobody can give away the place of another, nor with a record that is none'
   };
   assert.is(await outcome('stranger', record('new', 'one')), 'unknown');
   for (const bad of [undefined, {}, record('old', 'one'), { ...record('n/w', 'one') }]) {
-    assert.is(await outcome('old', bad), 'the request cannot be read');
+    assert.is(await outcome('old', bad), 'malformed request');
   }
   assert.is(recordIn(store, 'old')?.wanted, 'voter');
   // Whatever name it asks for, it gets its own.

@@ -37,12 +37,12 @@ test('the ranges of a cluster are one of each family at most, and what they over
   };
   assert.is(problem('10.42.0.0/16,fd42::/56'), '');
   assert.is(problem('fd42::/56'), '');
-  assert.match(problem('10.42.0.0/16,10.44.0.0/16'), /one of IPv4 and one of IPv6/);
+  assert.match(problem('10.42.0.0/16,10.44.0.0/16'), /one IPv4 and one IPv6 CIDR/);
   assert.match(problem('fd42::/80'), /\/48 to \/64/);
   const ranges = { podCidr: '10.42.0.0/16,fd42::/56', serviceCidr: '10.43.0.0/16,fd42::/112' };
   assert.equal(rangeProblems(ranges, '10.0.0.1', [{ device: 'eth1', range: '10.42.7.9/24' }]), [
     'cluster.podCidr fd42::/56 overlaps cluster.serviceCidr fd42::/112',
-    "cluster.podCidr 10.42.0.0/16 overlaps this machine's network 10.42.7.9/24 (eth1)",
+    "cluster.podCidr 10.42.0.0/16 overlaps this host's subnet 10.42.7.9/24 (eth1)",
   ]);
 });
 

@@ -37,7 +37,10 @@ for (const command of ['up', 'restore', 'recover']) {
       await once(holder.stdout!, 'data');
       writeFileSync(lock, String(holder.pid));
       const refusal = await resetMachine(config).catch((error: Error) => error.message);
-      assert.is(refusal, `kontiki ${command} already runs here (process ${holder.pid}); stop it first: kill ${holder.pid}`);
+      assert.is(
+        refusal,
+        `kontiki ${command} is already running on this host (PID ${holder.pid}); stop it first: kill ${holder.pid}`,
+      );
       assert.ok(existsSync(lock));
       const ended = once(holder, 'exit');
       holder.stdin!.end('\n');

@@ -67,12 +67,15 @@ test('a worker speaks for itself only, and takes only its own steps', async () =
   await call('POST /cluster/backups', { name: 'setMaker', argument: { nodeName: 'w-name' } });
   await call('POST /snapshot', { encrypted: true });
   assert.is(made.length, 6);
-  await fails(call('POST /snapshot', undefined), /may only speak for itself/);
-  await fails(call('POST /cluster/record', { record: record('v', '10.0.0.9') }), /may only speak for itself/);
-  await fails(call('POST /cluster/log', { id: 'w', from: 'none', to: 'held' }), /may only speak for itself/);
-  await fails(call('POST /cluster/log', { id: 'w', from: 'none', to: 'called' }), /may only speak for itself/);
-  await fails(call('POST /cluster/away', { nodeName: 'v-name' }), /may only speak for itself/);
-  await fails(call('POST /cluster/backups', { name: 'moveTurn', argument: { to: { nodeName: 'v-name' } } }), /may only speak/);
+  await fails(call('POST /snapshot', undefined), /may only make requests about itself/);
+  await fails(call('POST /cluster/record', { record: record('v', '10.0.0.9') }), /may only make requests about itself/);
+  await fails(call('POST /cluster/log', { id: 'w', from: 'none', to: 'held' }), /may only make requests about itself/);
+  await fails(call('POST /cluster/log', { id: 'w', from: 'none', to: 'called' }), /may only make requests about itself/);
+  await fails(call('POST /cluster/away', { nodeName: 'v-name' }), /may only make requests about itself/);
+  await fails(
+    call('POST /cluster/backups', { name: 'moveTurn', argument: { to: { nodeName: 'v-name' } } }),
+    /may only make requests about itself/,
+  );
   assert.is(made.length, 6);
 });
 
@@ -104,7 +107,10 @@ test('its certificate is for its own name and addresses, whatever it asks for', 
     ['w-name', '10.0.0.9', undefined],
   );
   for (const address of ['10.0.0.1', 'kubernetes.default']) {
-    await fails(call('POST /cluster/certificate', (await askedCertificate('w-name', [address])).question), /not its own address/);
+    await fails(
+      call('POST /cluster/certificate', (await askedCertificate('w-name', [address])).question),
+      /the address does not belong to that node/,
+    );
   }
 });
 
