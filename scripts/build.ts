@@ -5,6 +5,7 @@ import { basename } from 'node:path';
 import { bundle, bundlePrograms } from './bundle.ts';
 import { bundlePage } from './bundle-page.ts';
 import { generateSchemas } from './generate-schemas.ts';
+import { SourceLineTable } from './source-lines.ts';
 
 /** The texts about fields of Kubernetes' types are from here (generate-schemas.ts). */
 const descriptions = ['node_modules/@kubernetes/client-node/package.json'];
@@ -12,6 +13,7 @@ const descriptions = ['node_modules/@kubernetes/client-node/package.json'];
 /** `out` is relative to the project's root, which must be the working directory. Returns the files of which something went in. */
 export async function buildProgram(out: string): Promise<string[]> {
   generateSchemas(out);
+  const lines = new SourceLineTable();
   const { late, files } = await bundlePrograms(
     {
       machine: 'src/node/machine.ts',
@@ -24,6 +26,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     },
     out,
     ['machine-commands', 'member-commands', 'reset-command', 'dev-commands', 'dev-up', 'lab', 'identity', 'enter'],
+    lines,
   );
   const others = await bundle(
     {
@@ -36,7 +39,9 @@ export async function buildProgram(out: string): Promise<string[]> {
       main: 'src/cli/main.ts',
     },
     out,
+    lines,
   );
+  lines.write(out);
   const page = await bundlePage(`${out}/ui`);
   for (const program of [
     'agent/cri/cni-plugin.pl',

@@ -1,10 +1,11 @@
 /** Bundles the daemon's code. Each entry point has its own file, so that a process loads only what it needs and starts fast. */
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { basename, join, resolve } from 'node:path';
-import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild';
+import { type BuildOptions, build, type Metafile, type OutputFile, type Plugin } from 'esbuild';
 import manifest from '../package.json' with { type: 'json' };
 import { buildVersion } from './build-version.ts';
+import type { SourceLineTable } from './source-lines.ts';
 
 /**
  * A module of Node.js gives only what is used of it. An import of names would read all of its exports, and one of node:http loads the client
@@ -77,6 +78,9 @@ const ownVersion: Plugin = {
 const common = {
   bundle: true,
   metafile: true,
+  write: false,
+  sourcemap: 'external',
+  sourcesContent: false,
   format: 'esm',
   platform: 'node',
   target: 'node26',
@@ -97,6 +101,14 @@ const programsApart: Plugin = {
   },
 };
 
+/** The scripts among esbuild's outputs, each with its source map. */
+function scriptsOf(outputs: OutputFile[]): { script: OutputFile; sourceMap: string }[] {
+  return outputs.flatMap((script) => {
+    const sourceMap = outputs.find(({ path }) => path === `${script.path}.map`);
+    return sourceMap ? [{ script, sourceMap: sourceMap.text }] : [];
+  });
+}
+
 /** The files, relative to the project's root, of which something is in the bundles. */
 export function filesIn({ outputs }: Metafile): string[] {
   const inputs = Object.values(outputs).flatMap((output) => Object.entries(output.inputs));
@@ -105,14 +117,16 @@ export function filesIn({ outputs }: Metafile): string[] {
 
 /**
  * `entryPoints` maps names of bundles to files, relative to the project's root. Removes the chunks of earlier builds from
- * `outdir`. Returns the files that went in.
+ * `outdir`. Returns the files that went in. With `lines`, which the caller writes to `outdir`, stack traces name source lines.
  */
-export async function bundle(entryPoints: Record<string, string>, outdir: string): Promise<string[]> {
-  const { metafile } = await build({
+export async function bundle(entryPoints: Record<string, string>, outdir: string, lines?: SourceLineTable): Promise<string[]> {
+  const { outputFiles, metafile } = await build({
     ...common,
     entryPoints,
     outdir,
     splitting: true,
+    // The programs of bundlePrograms get it through run-program.js.
+    inject: lines ? ['src/lib/source-lines-setup.ts'] : [],
     // Chunks are next to the entry points, because modules find other files by import.meta.url.
     chunkNames: 'chunk-[hash]',
     plugins: [programsApart, ...plugins],
@@ -120,6 +134,11 @@ export async function bundle(entryPoints: Record<string, string>, outdir: string
       js: "import { createRequire as createRequireOfBundle } from 'node:module'; const require = createRequireOfBundle(import.meta.url);",
     },
   });
+  mkdirSync(outdir, { recursive: true });
+  for (const { script, sourceMap } of scriptsOf(outputFiles)) {
+    writeFileSync(script.path, script.contents);
+    lines?.add(script.path, sourceMap);
+  }
   for (const file of readdirSync(outdir)) {
     if (file.startsWith('chunk-') && !(`${outdir}/${file}` in metafile.outputs)) rmSync(`${outdir}/${file}`);
   }
@@ -134,7 +153,8 @@ export async function bundle(entryPoints: Record<string, string>, outdir: string
 export async function bundlePrograms(
   entryPoints: Record<string, string>,
   outdir: string,
-  parts: readonly string[] = [],
+  parts: readonly string[],
+  lines: SourceLineTable,
 ): Promise<{ late: Record<string, string>; files: string[] }> {
   const late: Record<string, string> = { 'run-program': 'src/lib/run-program.ts' };
   const lateImports: Plugin = {
@@ -158,11 +178,11 @@ export async function bundlePrograms(
     ...common,
     entryPoints,
     outdir,
-    write: false,
     define,
     plugins: [lateImports, ...plugins],
   });
-  for (const { path, text, hash } of outputFiles) {
+  for (const { script, sourceMap } of scriptsOf(outputFiles)) {
+    const { path, text, hash } = script;
     const names: string[] = [];
     // At the end, before the licenses.
     const body = text.replace(/\bexport\{([^{}]*)\};(?=\s*(\/\*!?[^*]*Bundled license|$))/, (_, exported: string) => {
@@ -170,7 +190,10 @@ export async function bundlePrograms(
       names.push(...pairs.map(([own, name = own]) => name as string));
       return `return{${pairs.map(([own, name = own]) => `${name}:${own}`).join()}};`;
     });
-    writeFileSync(path.replace(/\.js$/, '.program.js'), `(async(require,importMetaUrl)=>{"use strict";${body}})`);
+    const program = path.replace(/\.js$/, '.program.js');
+    const opening = '(async(require,importMetaUrl)=>{"use strict";';
+    writeFileSync(program, `${opening}${body}})`);
+    lines.add(program, sourceMap, opening.length);
     const given = names.length > 0 ? `export const{${names.join()}}=` : '';
     // With another program this file is another one, too: by that an agent knows that its DNS process is outdated.
     writeFileSync(path, `import{runProgram}from"./run-program.js";${given}await runProgram(import.meta.url);// ${hash}\n`);

@@ -5,6 +5,7 @@
 import { Session } from 'node:inspector';
 import type { Clock } from './clock.ts';
 import { deferred } from './deferred.ts';
+import { sourceLine } from './source-lines.ts';
 
 export interface ThreadStack {
   /** Somebody has stopped the thread with a debugger. Then it does not hang, and the other fields are unknown. */
@@ -23,7 +24,7 @@ interface Message {
 }
 interface CallFrame {
   functionName: string;
-  location: { scriptId: string; lineNumber: number };
+  location: { scriptId: string; lineNumber: number; columnNumber?: number };
 }
 interface Line {
   send(id: number, method: string, params?: object): void;
@@ -93,8 +94,9 @@ async function look(clock: Clock, connect: (receive: (message: Message) => void)
     if (method === 'Debugger.scriptParsed') files.set(params.scriptId ?? '', params.url ?? '');
     else if (method === 'Debugger.paused' && !found) {
       const frames = (params.callFrames ?? []).slice(0, framesMax);
-      const stack = frames.map(({ functionName, location: { scriptId, lineNumber } }) => {
-        return `${functionName || '(anonymous)'} ${files.get(scriptId) ?? ''}:${lineNumber + 1}`;
+      const stack = frames.map(({ functionName, location: { scriptId, lineNumber, columnNumber = 0 } }) => {
+        const file = files.get(scriptId) ?? '';
+        return `${functionName || '(anonymous)'} ${sourceLine(file, lineNumber + 1, columnNumber + 1) ?? `${file}:${lineNumber + 1}`}`;
       });
       found = { debugged: !asked, stack, note: undefined };
       if (found.debugged) return done.resolve();
