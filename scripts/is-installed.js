@@ -11,8 +11,8 @@ const wanted = packagesIn('package-lock.json');
 /** What npm has installed, as it wrote it down. */
 const installed = packagesIn('node_modules/.package-lock.json');
 const same = Object.entries(wanted).every(
-  ([path, { integrity, cpu, os }]) =>
+  ([path, { integrity, cpu, os, libc }]) =>
     path === '' ||
-    (installed[path] ? installed[path].integrity === integrity : !fits(cpu, process.arch) || !fits(os, process.platform)),
+    (installed[path] ? installed[path].integrity === integrity : !fits(cpu, process.arch) || !fits(os, process.platform) || !fits(libc, 'glibc')),
 );
 process.exit(same && Object.keys(installed).every((path) => path in wanted) ? 0 : 1);

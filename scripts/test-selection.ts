@@ -14,7 +14,9 @@ Without a selection, runs tier 1: static checks, unit tests and, as root, the sm
   all           both tiers (needs root)
   SUITE         a check or a directory of test/unit or test/system: lint, consensus, system/agent
   PATH          a test file or directory: test/unit/lib/turns.test.ts
-  -t PATTERN    only tests whose name matches this regular expression`;
+  -t PATTERN    only tests whose name matches this regular expression
+
+npm run coverage takes the same arguments.`;
 
 export class UsageError extends Error {}
 
@@ -24,6 +26,7 @@ export interface Selection {
   /** The smoke test is only implied, so a host that cannot run it skips it. What was selected by name must run. */
   maySkipCluster: boolean;
   namePattern: string | undefined;
+  coverage: boolean;
   help: boolean;
 }
 
@@ -38,6 +41,7 @@ const groups = new Map<string, Kind[]>([
 const options = {
   'test-name': { type: 'string', short: 't' },
   system: { type: 'boolean' },
+  coverage: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
 
@@ -80,6 +84,8 @@ function unknown(word: string, suites: readonly Suite[]): UsageError {
 export function select(args: string[], all: readonly Suite[]): Selection {
   const { values, positionals: words } = parse(args);
   const namePattern = values['test-name'];
+  const coverage = values.coverage === true;
+  const withChecks = namePattern === undefined && !coverage;
   const known = values.system ? all.filter(({ kind }) => kind === 'system') : all;
   const found = words.flatMap((word) => {
     const suites = suitesNamed(word, known);
@@ -89,9 +95,10 @@ export function select(args: string[], all: readonly Suite[]): Selection {
   const wanted = words.length > 0 ? found : known.filter(({ kind }) => values.system || tier1.includes(kind));
   const ordered = new Set([...known.filter((suite) => wanted.includes(suite)), ...wanted]);
   return {
-    suites: [...ordered].filter(({ kind }) => kind !== 'build' && (kind !== 'check' || namePattern === undefined)),
+    suites: [...ordered].filter(({ kind }) => kind !== 'build' && (kind !== 'check' || withChecks)),
     maySkipCluster: words.length === 0 && !values.system,
     namePattern,
+    coverage,
     help: values.help === true,
   };
 }

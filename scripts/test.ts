@@ -2,6 +2,7 @@
 import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
+import { reportCoverage, startCoverage } from './coverage.ts';
 import { hasRoom, ProcessorWatch } from './processors.ts';
 import { build, type Suite, suites } from './suites.ts';
 import { missingPrivilege, prepareHost, systemTestPackages } from './test-host.ts';
@@ -27,6 +28,7 @@ if (selection.help) {
   process.exit();
 }
 
+const testEnv = { TEST_NAME: selection.namePattern, ...(selection.coverage ? startCoverage() : {}) };
 const needsCluster = ({ kind }: Suite) => kind === 'smoke' || kind === 'system';
 
 function isBuildCurrent(): boolean {
@@ -74,7 +76,7 @@ function isPrepared(suite: Suite): boolean {
 
 async function runAndReport(suite: Suite): Promise<void> {
   const startedMs = performance.now();
-  const outcome = await runSuite(suite, { TEST_NAME: selection.namePattern });
+  const outcome = await runSuite(suite, suite === build ? {} : testEnv);
   const seconds = (performance.now() - startedMs) / 1000;
   results.push({ ...outcome, suite, seconds });
   if (suite === build) isBuilt = true;
@@ -124,6 +126,7 @@ const wholeRun = new ProcessorWatch();
 await runAll();
 const idleCpus = wholeRun.after(0)?.idle ?? 0;
 
+if (selection.coverage) reportCoverage();
 // Failures are repeated at the end, for readers of the last lines.
 for (const { suite, failures } of results) for (const text of failures) console.log(`\n${suite.name}: ${text}`);
 if (total('skipped') > 0) skipNotes.push(`skipped tests that need root or a program that is not installed: ${total('skipped')}`);
