@@ -13,6 +13,8 @@ const installed = packagesIn('node_modules/.package-lock.json');
 const same = Object.entries(wanted).every(
   ([path, { integrity, cpu, os, libc }]) =>
     path === '' ||
-    (installed[path] ? installed[path].integrity === integrity : !fits(cpu, process.arch) || !fits(os, process.platform) || !fits(libc, 'glibc')),
+    (installed[path]
+      ? installed[path].integrity === integrity
+      : !fits(cpu, process.arch) || !fits(os, process.platform) || !fits(libc, 'glibc')),
 );
 process.exit(same && Object.keys(installed).every((path) => path in wanted) ? 0 : 1);

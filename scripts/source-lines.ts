@@ -8,8 +8,15 @@ for (const [value, digit] of [...'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrst
   digits[digit.charCodeAt(0)] = value;
 
 /** Decodes the `mappings` of a source map (ECMA-426). All positions count from 0. */
-function forEachMapping(mappings: string, visit: (line: number, column: number, source: number, sourceLine: number) => void): void {
-  for (let at = 0, line = 0, field = 0, value = 0, shift = 0, column = 0, source = 0, sourceLine = 0; at <= mappings.length; at++) {
+function forEachMapping(
+  mappings: string,
+  visit: (line: number, column: number, source: number, sourceLine: number) => void,
+): void {
+  for (
+    let at = 0, line = 0, field = 0, value = 0, shift = 0, column = 0, source = 0, sourceLine = 0;
+    at <= mappings.length;
+    at++
+  ) {
     const character = mappings[at] ?? ';';
     if (character === ',' || character === ';') {
       if (field >= 4) visit(line, column, source, sourceLine);

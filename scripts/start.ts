@@ -31,7 +31,7 @@ function fail(what: string, advice: string): never {
 }
 
 process.once('uncaughtException', (error) =>
-  fail(error.message, `when that is fixed: npm start; to start again: ./kontiki dev down && npm start`),
+  fail(error.message, `fix that and run npm start again, or start over with: ./kontiki dev down && npm start`),
 );
 
 function kontiki(...args: string[]): void {
@@ -39,7 +39,7 @@ function kontiki(...args: string[]): void {
   if (status !== 0)
     fail(
       `./kontiki ${args.join(' ')} failed`,
-      `see above, and ${dir}/peer-*/log; to start again: ./kontiki dev down && npm start`,
+      `see the output above and ${dir}/peer-*/log; start over with: ./kontiki dev down && npm start`,
     );
 }
 
@@ -49,14 +49,15 @@ async function apply(client: Client, file: string): Promise<void> {
   for (const document of readFileSync(file, 'utf8').split(/^---$/m)) {
     const object = readYaml(document).value as KubeObject;
     const resource = resources[object.kind];
-    if (!resource) fail(`${file} holds a ${object.kind}`, 'this script applies Deployments, Services and Ingresses');
+    if (!resource)
+      fail(`unsupported kind ${object.kind} in ${file}`, 'this script applies only Deployments, Services and Ingresses');
     const name = `${object.kind.toLowerCase()}/${object.metadata.name}`;
     try {
       await client.create(resource, object, { namespace: 'default' });
       console.log(`${name} created`);
     } catch (error) {
       if (!isReason(error, 'AlreadyExists')) throw error;
-      console.log(`${name} is there`);
+      console.log(`${name} already exists`);
     }
   }
 }
@@ -89,7 +90,7 @@ async function openPort(port: number | undefined): Promise<OpenPort> {
   for (;;) {
     const open = readPorts(state)?.ports.find((one) => one.port === port);
     if (open) return open;
-    if (patience.aborted) fail(`port ${port} of the machines is not open here`, `see ${dir}/balancer.log`);
+    if (patience.aborted) fail(`port ${port} of the nodes is not forwarded to 127.0.0.1`, `see ${dir}/balancer.log`);
     await delay(systemClock, 50);
   }
 }
@@ -108,7 +109,7 @@ async function browse(host: string, port: number): Promise<string> {
       });
     } catch (error) {
       if (patience.aborted)
-        fail(`http://${host}:${port}/ does not answer: ${error}`, './kontiki dev shell 1, then: kontiki why ingress/hello');
+        fail(`http://${host}:${port}/ is unreachable: ${error}`, './kontiki dev shell 1, then: kontiki why ingress/hello');
       await delay(systemClock, 100);
     }
   }
@@ -125,10 +126,10 @@ function table(rows: string[][]): void {
     );
 }
 
-step('starting a local cluster of three peers, or repairing the existing one');
+step('starting a local three-node cluster, or repairing the existing one');
 kontiki('dev', 'up');
 
-step('building an image from busybox-static and importing it into every peer');
+step('building an image from busybox-static and importing it into every node');
 const archive = `${dir}/hello.tar`;
 mkdirSync(dir, { recursive: true });
 // Debian's static busybox cannot resolve names itself, so the C library's getent does.
@@ -159,7 +160,7 @@ const client = labClient(state);
 let address = '';
 let nodePort = 0;
 try {
-  step('applying examples/hello.yaml: a Deployment of three, a Service, and an Ingress');
+  step('applying examples/hello.yaml: a Deployment with three replicas, a Service, and an Ingress');
   await apply(client, 'examples/hello.yaml');
   const ready = await readyPods(client);
 
@@ -168,7 +169,7 @@ try {
   const nodeReady = (conditions: { type: string; status: string }[] = []) =>
     conditions.some((one) => one.type === 'Ready' && one.status === 'True') ? 'Ready' : 'NotReady';
   table([
-    ['NAME', 'STATUS', 'PODS FROM', 'KERNEL'],
+    ['NAME', 'STATUS', 'POD CIDR', 'KERNEL'],
     ...items.map((node) => [
       node.metadata.name,
       nodeReady(node.status?.conditions),
@@ -182,26 +183,26 @@ try {
   const pod = ready[0];
   if (!pod) fail('the Deployment hello has no pods', './kontiki dev shell 1, then: kubectl scale deployment hello --replicas=3');
   const asker = state.peers.find((peer) => peer.name !== pod.spec?.nodeName);
-  step(`what pod ${pod.metadata.name} gets from http://hello/, by the service's name`);
+  step(`requesting http://hello/ from pod ${pod.metadata.name}, through cluster DNS and the Service`);
   const byName = `http://${pod.status?.podIP}:8080/cgi-bin/ask-by-name`;
   kontiki('dev', 'shell', String(asker?.number), '--', 'busybox', 'wget', '-q', '-O', '-', byName);
 
   const { spec } = await client.get(services, 'hello', { namespace: 'default' });
   const { localPort } = await openPort(80);
   address = `http://hello.localhost:${localPort}/`;
-  step(`what your browser gets from ${address}`);
+  step(`requesting ${address} from this host, through the Ingress`);
   process.stdout.write(await browse('hello.localhost', localPort));
   nodePort = (await openPort(spec?.ports?.[0]?.nodePort)).localPort;
 } finally {
   client.close();
 }
 
-console.log(`\nOpen ${address} in a browser, or go on with:`);
+console.log(`\nOpen ${address} in a browser, or try:`);
 table([
-  [`  curl ${address}`, 'by host name; ./kontiki dev ports lists all addresses'],
-  [`  curl http://127.0.0.1:${nodePort}/`, "by the service's node port"],
+  [`  curl ${address}`, 'through the Ingress; ./kontiki dev ports lists all forwarded ports'],
+  [`  curl http://127.0.0.1:${nodePort}/`, "through the Service's NodePort"],
   [`  export KUBECONFIG=$PWD/${dir}/kubeconfig`, 'for kubectl 1.27 to 1.33'],
   ['  kubectl get pods -o wide'],
-  ['  ./kontiki dev kill 1', 'and see the others carry on; npm start brings it back'],
-  ['  ./kontiki dev down', 'remove everything'],
+  ['  ./kontiki dev kill 1', 'kill a node and watch the failover; npm start restarts it'],
+  ['  ./kontiki dev down', 'delete the cluster'],
 ]);

@@ -36,6 +36,8 @@ export async function prepareHost(extraPackages: readonly string[]): Promise<str
   const installer = spawn('bash', ['scripts/install.sh', '--debian', ...extraPackages], { stdio: ['ignore', 2, 2] });
   const [status] = await once(installer, 'exit');
   if (status !== 0) return 'failed to install the required Debian packages (see above)';
-  const failure = probe('ip link add name one type veth peer name two; ip link add name three type bridge; nft add table inet probe');
+  const failure = probe(
+    'ip link add name one type veth peer name two; ip link add name three type bridge; nft add table inet probe',
+  );
   return failure === undefined ? undefined : `cannot use veth, bridges or nftables (${failure})`;
 }

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 command -v micromamba >/dev/null || {
-  echo 'kontiki: micromamba is missing, which installs the S3 servers' >&2
+  echo 'kontiki: micromamba is required to install the S3 servers' >&2
   exit 1
 }
 bash scripts/install.sh

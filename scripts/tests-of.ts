@@ -34,11 +34,11 @@ function testsOf(file: string): string[] {
 
 const file = normalize(process.argv[2] ?? '');
 if (!file.startsWith('src/') || !existsSync(file)) {
-  console.error('name a file of src, such as: npm run tests-of src/lib/turns.ts');
+  console.error('usage: npm run tests-of FILE, such as src/lib/turns.ts');
   process.exit(2);
 }
 const own = file.replace('src/', 'test/unit/').replace(/\.ts$/, '.test.ts');
 const tests = new Set([...(existsSync(own) ? [own] : []), ...testsOf(file).sort()]);
 for (const test of [...tests].slice(0, shownMax)) console.log(test);
 if (tests.size > shownMax) console.log(`and ${tests.size - shownMax} more`);
-if (tests.size === 0) console.log('no test imports it; search test/system for what it does');
+if (tests.size === 0) console.log('no test imports this file; search test/system for its feature');

@@ -144,18 +144,18 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   const lines = text.split('\n').length;
   const name = basename(file).replace(/\.tsx?$/, '');
   if (!rooms[file.split('/')[1] as string])
-    problems.push(`${file}: this room is not in docs/contributing/architecture.md nor in scripts/tidy.ts`);
-  if (lines > linesMax) problems.push(`${file}: ${lines} lines; a file is read in one sitting (at most ${linesMax})`);
-  if (!/^[a-z0-9]+(-[a-z0-9]+)*$/.test(name)) problems.push(`${file}: file names are in kebab-case`);
-  if (bannedNames.has(name)) problems.push(`${file}: a name that says what it holds, not "${name}"`);
+    problems.push(`${file}: unknown module; add it to scripts/tidy.ts and docs/contributing/architecture.md`);
+  if (lines > linesMax) problems.push(`${file}: ${lines} lines exceed the limit of ${linesMax}; split the file`);
+  if (!/^[a-z0-9]+(-[a-z0-9]+)*$/.test(name)) problems.push(`${file}: the file name must be kebab-case`);
+  if (bannedNames.has(name)) problems.push(`${file}: "${name}" is too generic; name the file after its content`);
   if (text.includes('...{'))
-    problems.push(`${file}: a literal spread into another one, where no misspelt name is noticed; write its fields there`);
+    problems.push(`${file}: spreading an object literal hides misspelled keys from the type checker; inline its fields`);
   checkImports(file, text);
   const reads = linesReadingSentences(text);
   if (reads.length === 0 && edges[file])
-    problems.push(`${file} reads no words any more: take it off the list in scripts/sentences.ts`);
+    problems.push(`${file} no longer parses message text; remove it from the list in scripts/sentences.ts`);
   for (const line of edges[file] ? [] : reads) {
-    problems.push(`${file}:${line}: reads a sentence; let the fact travel as a value (scripts/sentences.ts says how)`);
+    problems.push(`${file}:${line}: parses message text; use an error code or a field (see scripts/sentences.ts)`);
   }
   for (const [view, writer] of text.matchAll(/\b(?:RecordOf|RunOf)<'([^']+)'>/g))
     if (file !== `src/agent/${writer}`) problems.push(`${file}: ${view} belongs to ${writer} (src/agent/pod-facts/record.ts)`);
@@ -165,16 +165,16 @@ const listedRemovals = readFileSync(removalPage, 'utf8');
 for (const file of filesBelow('src').filter((path) => /\.(tsx?|pl|sh|lua)$/.test(path) && path !== removalModule)) {
   const text = readFileSync(file, 'utf8');
   for (const line of linesRemovingTrees(text))
-    problems.push(`${file}:${line}: only ${removalModule} removes recursively; call it`);
+    problems.push(`${file}:${line}: only ${removalModule} may delete recursively; call it`);
   if (destroysData(text) && !listedRemovals.includes(`\`${file}\``))
-    problems.push(`${file} destroys data: add it to ${removalPage}, with what authorizes that`);
+    problems.push(`${file} destroys data: add it to ${removalPage}, with the condition that authorizes it`);
 }
 for (const [, file = ''] of listedRemovals.matchAll(/`(src\/[\w./-]+)`/g)) {
   if (!statSync(file, { throwIfNoEntry: false })) problems.push(`${removalPage} lists ${file}, which does not exist`);
 }
 
 for (const circle of circles()) {
-  problems.push(`${circle.join(', ')}: a circle of imports; move what they share to a place below both`);
+  problems.push(`${circle.join(', ')}: import cycle; move the shared code to a file that both import`);
 }
 
 for (const file of ['src', 'test', 'bench', 'scripts']
@@ -183,10 +183,10 @@ for (const file of ['src', 'test', 'bench', 'scripts']
   const text = readFileSync(file, 'utf8');
   for (const { index, 1: word } of text.matchAll(withoutSubject)) {
     const line = text.slice(0, index).split('\n').length;
-    problems.push(`${file}:${line}: a comment begins with "${word}"; begin with what it is about`);
+    problems.push(`${file}:${line}: doc comment starts with "${word}"; start with its subject`);
   }
   text.split('\n').forEach((line, index) => {
-    if (leftovers.test(line)) problems.push(`${file}:${index + 1}: something unfinished or switched off: ${line.trim()}`);
+    if (leftovers.test(line)) problems.push(`${file}:${index + 1}: unfinished work, or a disabled test or check: ${line.trim()}`);
   });
 }
 
@@ -196,7 +196,7 @@ const otherTests = ['test/unit/simulation', 'test/unit/scripts'];
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {
   const tested = dirname(file).replace('test/unit', 'src');
   if (otherTests.some((folder) => file.startsWith(`${folder}/`)) || statSync(tested, { throwIfNoEntry: false })) continue;
-  problems.push(`${file}: the test of src/ROOM/x.ts is test/unit/ROOM/x.test.ts, but there is no ${tested}`);
+  problems.push(`${file}: test/unit mirrors src, but ${tested} does not exist`);
 }
 
 for (const room of Object.keys(rooms)) {
@@ -212,7 +212,7 @@ const dependencies = JSON.parse(readFileSync('package.json', 'utf8')) as Record<
 >;
 const documented = readFileSync('docs/contributing/dependencies.md', 'utf8');
 for (const name of [...Object.keys(dependencies.dependencies), ...Object.keys(dependencies.devDependencies)]) {
-  if (!documented.includes(`\`${name}\``)) problems.push(`docs/contributing/dependencies.md says nothing about ${name}`);
+  if (!documented.includes(`\`${name}\``)) problems.push(`docs/contributing/dependencies.md does not list ${name}`);
 }
 
 for (const problem of problems) console.error(problem);

@@ -1,16 +1,16 @@
-# Kontiki on this machine. What is left out has its default; /usr/share/doc/kontiki/examples/reference.yaml shows and explains every key.
-# After a change: systemctl restart kontiki (containers run on).
+# Configuration of this node. Omitted keys have their defaults; /usr/share/doc/kontiki/examples/reference.yaml shows and explains every key.
+# After a change: systemctl restart kontiki (containers keep running).
 
-# Name of this machine in the cluster, a lower-case DNS name. Default: the host name. It stays as it was at the first start.
-#nodeName: machine-1
+# Node name, a lower-case DNS name. Default: the hostname. It cannot change after the first start.
+#nodeName: node-1
 
-# Address by which the other machines reach this one. Default: the first address that is not loopback.
+# IP address at which the other nodes reach this one. Default: the first address that is not loopback.
 #nodeIp: 10.0.0.1
 
-# What the API's clients may call this machine besides its name and address.
+# Additional names (SANs) in the API server's certificate, besides the node's name and IP address.
 #api:
 #  extraNames: [kontiki.example.org]
 
-# Labels of this machine's Node, for nodeSelector and affinity.
+# Labels of this Node, for nodeSelector and affinity.
 #agent:
 #  labels: {disk: ssd}

@@ -35,7 +35,7 @@ export function debianFiles(folder: string, names: readonly string[], architectu
   for (const path of ['lists/partial', 'cache/archives/partial', 'preferences.d', 'packages', 'root'])
     mkdirSync(place(path), { recursive: true });
   const [mirror] = say('apt-get', 'indextargets', '--format', '$(SITE)', 'Created-By: Packages', 'Origin: Debian').split('\n');
-  if (!mirror) throw new Error("this machine's apt knows no server with Debian's packages: /etc/apt/sources.list names one");
+  if (!mirror) throw new Error('apt has no Debian mirror configured; add one to /etc/apt/sources.list');
   writeFileSync(place('status'), '');
   writeFileSync(
     place('sources.list'),

@@ -39,8 +39,8 @@ Recommends: apparmor, ca-certificates, kmod, runc
 Suggests: bash-completion, criu, git, lxcfs, openssh-client
 Section: admin
 Priority: optional
-Description: Kubernetes-compatible orchestrator in one daemon for each machine
- Turns Linux machines into one cluster that is driven by kubectl. Needs no
+Description: Kubernetes-compatible orchestrator with one daemon per node
+ Turns Linux hosts into a cluster that you manage with kubectl. Needs no
  etcd, no containerd and no kubelet.
 `;
 
