@@ -40,9 +40,7 @@ export function Machines() {
 
 function JoinCommand({ address, token, onClose }: JoinOffer & { onClose(): void }) {
   const [isCopied, setCopied] = useState(false);
-  const settings = `KONTIKI_OPTIONS="--join ${address}"\\nKONTIKI_TOKEN=${token}`;
-  const file = `install -m 600 /dev/stdin /etc/default/kontiki <<< $'${settings}'`;
-  const command = `${file} && systemctl enable --now kontiki`;
+  const command = `echo ${token} | kontiki install --join ${address} --token-file -`;
   return (
     <section class="card" aria-label="Add node">
       <p>
