@@ -17,7 +17,7 @@ test('somebody signs in with the account of their organization, and out again', 
   try {
     const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage();
     await page.goto(`https://127.0.0.1:${api.port}/`);
-    await page.getByRole('link', { name: 'Sign in with your organization’s account' }).click();
+    await page.getByRole('link', { name: 'Sign in with OIDC (single sign-on)' }).click();
     await page.getByText(`${issuerUrl}#ann`).first().click();
     assert.is(new URL(page.url()).pathname, '/ui/');
     await page.getByRole('button', { name: 'Sign out', exact: true }).click();

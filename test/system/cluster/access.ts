@@ -79,7 +79,7 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
       assert.is(await kubelet(), '200');
       assert.match(await access('list'), /^guest +good .* cluster-admin$/m);
 
-      assert.match(await access('revoke', 'guest', '--yes'), 'certificates revoked: 1; bindings of roles removed: 1');
+      assert.match(await access('revoke', 'guest', '--yes'), 'certificates revoked: 1; role bindings removed: 1');
       await Promise.all(ended);
       assert.equal(await ask(), [401, 401, 401]);
       assert.is.not((await shell).code, 0);

@@ -13,7 +13,7 @@ export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
     const [disk, mounted] = [join(lab.dir, 'nas.disk'), join(lab.dir, 'nas')];
     const place = join(mounted, 'kontiki');
     const { configFile } = lab.state.peers[(await lab.leader()) - 1]!;
-    const save = () => execute(resolve('kontiki'), ['snapshot', 'save', '--config', configFile], { env: process.env });
+    const save = () => execute(resolve('kontiki'), ['backup', 'create', '--config', configFile], { env: process.env });
     /** The daemon hears of another place a moment later, and its own backup may be under way. */
     const saves = () => lab.eventually('a backup', async () => ((await save()).code === 0 ? true : undefined));
     const isRefused = (why: string) =>
@@ -33,7 +33,7 @@ export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
       await saves();
 
       run('sh', '-c', `! dd if=/dev/zero of=${mounted}/others bs=64k 2>/dev/null`);
-      await isRefused('there is no room left');
+      await isRefused('no space left in');
       rmSync(join(mounted, 'others'));
       run('mount', '-o', 'remount,ro', mounted);
       await isRefused('read-only');

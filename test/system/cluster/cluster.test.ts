@@ -28,6 +28,7 @@ import { addSharedImageTests, sharedHosts } from './shared-images.ts';
 import { addStorageTests } from './storage.ts';
 import { addStorageDriverTests } from './storage-drivers.ts';
 import { addStreamTests } from './streams.ts';
+import { addSupportBundleTests } from './support-bundle.ts';
 import { addLaterWhyTests, addWhyTests } from './why.ts';
 import { addTaintTests, addWorkloadTests } from './workloads.ts';
 
@@ -73,8 +74,8 @@ test('every peer serves the API, and a write through one is read through another
 
 test('an administrator on another computer sees members, alerts and versions', async () => {
   for (const [command, wanted] of [
-    [['members'], /peer-3 +(voter|leader)/],
-    [['alerts'], /nobody is told|has looked yet/],
+    [['member', 'list'], /peer-3 +(voter|leader)/],
+    [['alert', 'list'], /no receivers are configured|has not evaluated the alert rules yet/],
     [['upgrade', 'status'], /peer-3/],
   ] as const) {
     const { stdout, stderr } = await execute('./kontiki', [...command], { env: lab.asAdministrator });
@@ -102,7 +103,7 @@ test('kontiki doctor finds nothing wrong on a peer, nor on its ways to the other
   });
   await lab.ok(['delete', 'namespace', 'shared', '--wait=false']);
   const hints = findings.filter(({ state }) => state === 'hint').map(({ message }) => message);
-  assert.match(hints.join('\n'), /create pods in shared .*\n.*administrators, ada may use/);
+  assert.match(hints.join('\n'), /create privileged pods in shared .*\n.*administrators, ada can access/);
   const ways = findings.map(({ about }) => about).filter((about) => about.startsWith('way to'));
   assert.equal(ways, ['way to peer-2', 'way to peer-3']);
 });
@@ -115,7 +116,7 @@ test('a network of a member that overlaps the addresses of pods is told with the
     const found = (await examine()).filter(({ about }) => about === 'addresses');
     assert.equal(
       found.map(({ state, message }) => [state, message]),
-      [['warning', "cluster.podCidr 10.77.64.0/18 overlaps this machine's network 10.77.100.0/24 (docker0)"]],
+      [['warning', "cluster.podCidr 10.77.64.0/18 overlaps this host's subnet 10.77.100.0/24 (docker0)"]],
     );
   } finally {
     await ip('link', 'delete', 'docker0');
@@ -194,6 +195,7 @@ addSettingsTests(test, lab);
 addSharedAddressTests(test, lab);
 addMachineLabelTests(test, lab);
 addLocalNameTests(test, lab);
+addSupportBundleTests(test, lab);
 
 test('dev down leaves nothing behind', () => lab.vanish());
 

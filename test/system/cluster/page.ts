@@ -84,18 +84,18 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     const namespaces = page.getByLabel('Namespace');
     await namespaces.selectOption('page-changes');
     await page
-      .getByRole('region', { name: 'What changed lately' })
+      .getByRole('region', { name: 'Recent changes' })
       .getByText(/created.*page-note/)
       .waitFor();
     await namespaces.selectOption('');
-    await see(/broken$/);
+    await see(/(is|are) unhealthy$/);
     const card = page.locator('article', { hasText: 'page-broken' });
     await card.getByText('exit code 3').first().waitFor();
     await card.getByText('<img src=x onerror=').waitFor();
     assert.is(await page.title(), 'Kontiki');
     assert.not.match(page.url(), 'code');
     await page
-      .getByRole('region', { name: 'If a machine failed now' })
+      .getByRole('region', { name: 'If a node failed now' })
       .getByText(/default\/page-talks.* would be down/)
       .waitFor();
     const upgrade = {
@@ -108,8 +108,8 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     };
     assert.equal(JSON.parse(await lab.ok(['get', '--raw', upgradePath])), { upgrade: null });
     await page.route(`**${upgradePath}`, (route) => route.fulfill({ json: { upgrade } }));
-    const machines = page.getByRole('region', { name: 'Machines' });
-    await machines.getByText('upgrade to 0.3.0: 1 of 3 machines run it; peer-2 changes now').waitFor();
+    const machines = page.getByRole('region', { name: 'Nodes', exact: true });
+    await machines.getByText('upgrade to 0.3.0: 1 of 3 nodes upgraded; in progress on peer-2').waitFor();
     await page.unroute(`**${upgradePath}`);
     await isAccessible('the first page');
     // It follows the cluster without being loaded again.
@@ -134,7 +134,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     const card = page.locator('section', { hasText: 'page-talks' });
     await card.getByText('1 of 1 ready').waitFor();
     await card.getByText(/talks\.example.* to no ready pods/).waitFor();
-    await card.getByText(/service page-talks has no port/).waitFor();
+    await card.getByText(/Service page-talks has no port/).waitFor();
     await isAccessible('the applications');
     await card.getByRole('link', { name: 'page-talks' }).first().click();
     await see('complete, 1 of 1 available');
@@ -148,19 +148,19 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     const text = page.getByRole('textbox', { name: /YAML/ });
     const before = await text.inputValue();
     await text.fill(before.replace('replicas: 1', 'replicas: -1'));
-    await page.getByRole('button', { name: 'Show the change' }).click();
+    await page.getByRole('button', { name: 'Preview changes' }).click();
     await see(/must be greater than or equal to 0/);
     await text.fill(before.replace('replicas: 1', 'replicas: 2'));
-    await page.getByRole('button', { name: 'Show the change' }).click();
+    await page.getByRole('button', { name: 'Preview changes' }).click();
     await see('+   replicas: 2');
     await isAccessible('an edited object');
     assert.is(await lab.ok(['get', 'deployment', 'page-talks', '-o', 'jsonpath={.spec.replicas}']), '1');
     // Somebody else is faster.
     await lab.ok(['annotate', 'deployment', 'page-talks', 'note=theirs']);
     await page.getByRole('button', { name: 'Save' }).click();
-    await page.getByRole('button', { name: 'Take over the changes of others' }).click();
-    await see(/on top of those of others/);
-    await page.getByRole('button', { name: 'Show the change' }).click();
+    await page.getByRole('button', { name: 'Merge latest version' }).click();
+    await see(/merged with the latest version/);
+    await page.getByRole('button', { name: 'Preview changes' }).click();
     await see('+   replicas: 2');
     await page.getByRole('button', { name: 'Save' }).click();
     await lab.prints('2', ['get', 'deployment', 'page-talks', '-o', 'jsonpath={.spec.replicas}']);
@@ -169,57 +169,61 @@ export function addPageTests(test: AddTest, lab: Lab): void {
 
   test('a change is taken back from the history, and a deleted object comes back', async () => {
     await page.getByRole('tab', { name: 'History' }).click();
-    await page.locator('li', { hasText: 'spec.replicas' }).getByRole('button', { name: 'Back to before this' }).first().click();
-    const plan = page.getByRole('region', { name: 'Way back' });
+    await page
+      .locator('li', { hasText: 'spec.replicas' })
+      .getByRole('button', { name: 'Revert to before this change' })
+      .first()
+      .click();
+    const plan = page.getByRole('region', { name: 'Restore preview' });
     await plan.getByText('spec.replicas').waitFor();
     await isAccessible('a way back');
-    await plan.getByRole('button', { name: 'Bring back' }).click();
-    await see('It is as it was.');
+    await plan.getByRole('button', { name: 'Restore', exact: true }).click();
+    await see(/\bRestored\./);
     await lab.prints('1', ['get', 'deployment', 'page-talks', '-o', 'jsonpath={.spec.replicas}']);
     const dialog = page.getByRole('dialog');
     await page.getByRole('button', { name: 'Restart', exact: true }).click();
     await dialog.getByRole('button', { name: 'Restart', exact: true }).click();
     await see('Done: 1 pod is ready.');
     await page.getByRole('button', { name: 'Delete' }).click();
-    await dialog.getByText('Its pods end.').waitFor();
+    await dialog.getByText('Its pods are terminated.').waitFor();
     // This is no, whatever the answer to the question before was.
     await page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'hidden' });
     await lab.ok(['get', 'deployment', 'page-talks']);
     await page.getByRole('button', { name: 'Delete' }).click();
     await dialog.getByRole('button', { name: 'Delete' }).click();
-    await see('It does not exist.');
+    await see('Not found.');
     await page.getByRole('link', { name: 'Deleted' }).click();
     await page.locator('li', { hasText: 'page-talks' }).getByRole('button').click();
     await plan.getByText('deployments.apps/page-talks').waitFor();
     await isAccessible('what was deleted');
-    await plan.getByRole('button', { name: 'Bring back' }).click();
-    await see('It is as it was.');
+    await plan.getByRole('button', { name: 'Restore', exact: true }).click();
+    await see(/\bRestored\./);
     await rolledOut(lab, 'page-talks');
   });
 
   test('the command for another machine, and a snapshot that is whole', async () => {
-    await page.getByRole('link', { name: 'Machines' }).click();
-    await page.getByRole('button', { name: 'Add a machine' }).click();
-    await see(/--join \S+:\d+"\\nKONTIKI_TOKEN=kontiki\.\S+/);
-    await page.getByRole('button', { name: 'Save a snapshot' }).click();
+    await page.getByRole('link', { name: 'Nodes', exact: true }).click();
+    await page.getByRole('button', { name: 'Add node' }).click();
+    await see(/^echo kontiki\.\S+ \| kontiki install --join \S+:\d+ --token-file -$/);
+    await page.getByRole('button', { name: 'Download backup' }).click();
     const [file] = await Promise.all([
       page.waitForEvent('download'),
-      page.getByRole('dialog').getByRole('button', { name: 'Save a snapshot' }).click(),
+      page.getByRole('dialog').getByRole('button', { name: 'Download backup' }).click(),
     ]);
     await file.saveAs(`${lab.dir}/page.snapshot`);
-    const { code, stdout } = await execute('./kontiki', ['snapshot', 'verify', `${lab.dir}/page.snapshot`, '-o', 'json']);
+    const { code, stdout } = await execute('./kontiki', ['backup', 'verify', `${lab.dir}/page.snapshot`, '-o', 'json']);
     assert.is(code, 0, stdout);
   });
 
   test('a person gets a kubeconfig, and loses it again', async () => {
-    await page.getByRole('link', { name: 'People' }).click();
-    await page.getByText('Add a person').click();
+    await page.getByRole('link', { name: 'Users' }).click();
+    await page.getByText('Add user').click();
     await page.getByLabel('Name', { exact: true }).fill('visitor');
     await page.getByLabel('Role').selectOption('view');
     const [file] = await Promise.all([
       page.waitForEvent('download'),
-      page.getByRole('button', { name: /save the kubeconfig/ }).click(),
+      page.getByRole('button', { name: /download kubeconfig/ }).click(),
     ]);
     const kubeconfig = `${lab.dir}/${file.suggestedFilename()}`;
     await file.saveAs(kubeconfig);
@@ -232,7 +236,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await isAccessible('the people');
     await row.getByRole('button', { name: 'Revoke' }).click();
     await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click();
-    await see('visitor has no certificate any more.');
+    await see('Revoked all certificates of visitor.');
     assert.match((await read()).stderr, 'the certificate of visitor was revoked');
   });
 
@@ -264,9 +268,9 @@ export function addPageTests(test: AddTest, lab: Lab): void {
       .first()
       .waitFor();
     assert.is(await other.getByRole('button', { name: 'Delete' }).count(), 0);
-    await other.getByRole('link', { name: 'Machines' }).click();
+    await other.getByRole('link', { name: 'Nodes', exact: true }).click();
     await other.getByRole('heading', { name: 'Node' }).waitFor();
-    assert.is(await other.getByRole('button', { name: /Add a machine|snapshot/ }).count(), 0);
+    assert.is(await other.getByRole('button', { name: /Add node|Download backup/ }).count(), 0);
     await other.goBack();
     // Whoever was signed out elsewhere signs in again, and sees the same view.
     await other.evaluate(`fetch('/ui/session?all', { method: 'DELETE', headers: { 'kontiki-page': '1' } })`);
@@ -287,7 +291,7 @@ export function addLaterPageTests(test: AddTest, lab: Lab): void {
     // By the one that leads, so that later tests need not kill another.
     const leader = await lab.leader();
     await page.goto(await signInLink(lab, leader));
-    await page.getByRole('link', { name: 'Machines' }).waitFor();
+    await page.getByRole('link', { name: 'Nodes', exact: true }).waitFor();
     const origin = new URL(page.url()).origin;
     await page.goto(`${origin}/ui/nodes`);
     await page.getByRole('link', { name: `peer-${leader}` }).waitFor();

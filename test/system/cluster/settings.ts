@@ -52,20 +52,20 @@ export function addSettingsTests(test: AddTest, lab: Lab): void {
 
   test('backups are made where the cluster says, without a restart, and found while the daemon is down', async () => {
     const to = mkdtempSync(join(lab.dir, 'backups-'));
-    const change = (backup: object | null) =>
-      lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup } })]);
-    const snapshot = async (...words: string[]) => {
+    const change = (settings: object | null) =>
+      lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup: settings } })]);
+    const backup = async (...words: string[]) => {
       const { configFile } = lab.state.peers[1]!;
-      return JSON.parse(await lab.on('2', resolve('kontiki'), 'snapshot', ...words, '--config', configFile, '-o', 'json'));
+      return JSON.parse(await lab.on('2', resolve('kontiki'), 'backup', ...words, '--config', configFile, '-o', 'json'));
     };
     await change({ to, every: '1d', onRootDisk: true });
     // Another machine may be making the first one.
-    const saved = await lab.eventually<{ name: string; to: string }>('a backup', () => snapshot('save'));
+    const saved = await lab.eventually<{ name: string; to: string }>('a backup', () => backup('create'));
     assert.is(saved.to, to);
     const origin = (await shown(2)).find(({ key }) => key === 'backup.to');
     assert.equal([origin?.value, origin?.from], [to, 'clustersettings/cluster']);
     await lab.dev('stop', '2');
-    const listed: { name: string }[] = await snapshot('list');
+    const listed: { name: string }[] = await backup('list');
     assert.ok(listed.some(({ name }) => name === saved.name));
     await lab.startPeer('2');
     await change(null);
@@ -75,7 +75,7 @@ export function addSettingsTests(test: AddTest, lab: Lab): void {
     const wrong = await lab.kubectl(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', '{"spec":{"alert":{}}}']);
     assert.is(wrong.code, 1);
     assert.match(wrong.stderr, 'spec.alert: Invalid value: is not a known key; did you mean alerts?');
-    assert.match(await lab.ok(['explain', 'clustersettings.spec.scheduler.rebalancing.enabled']), 'Whether pods are moved.');
+    assert.match(await lab.ok(['explain', 'clustersettings.spec.scheduler.rebalancing.enabled']), 'Enables rebalancing');
   });
 }
 

@@ -61,9 +61,9 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
 
   test('an address that is a machine’s, or in no network of the machines, is refused with the cure, and nothing follows', async () => {
     for (const [wrong, why] of [
-      ['10.77.0.2', '10.77.0.2 is the address of peer-2: choose one that nobody has'],
-      ['10.77.0.254', /10\.77\.0\.254 is in use: the device with the MAC address [0-9a-f:]{17} answers for it/],
-      ['192.0.2.9', /192\.0\.2\.9 is in no network of peer-\d: choose a free address of 10\.77\.0\.0\/24/],
+      ['10.77.0.2', '10.77.0.2 is the IP address of node peer-2: choose an unused IP address'],
+      ['10.77.0.254', /10\.77\.0\.254 is in use by the device with MAC address [0-9a-f:]{17}: choose an unused IP address/],
+      ['192.0.2.9', /192\.0\.2\.9 is not in a subnet of node peer-\d: choose an unused IP address in 10\.77\.0\.0\/24/],
     ] as const) {
       const { code, stderr } = await set({ sharedAddress: wrong });
       assert.is(code, 1);

@@ -128,8 +128,8 @@ export function addStorageTests(test: AddTest, lab: Lab): void {
     assert.match(await volumes('list'), new RegExp(`^default/data-db-0 +${other} +32Mi `, 'm'));
 
     const file = `${lab.dir}/volume.zst`;
-    await volumes('backup', 'data-db-0', file);
-    await volumes('restore', 'copy', file, '--to', 'peer-3');
+    await volumes('backup', 'create', 'data-db-0', file);
+    await volumes('backup', 'restore', 'copy', file, '--to', 'peer-3');
     await lab.ok(['apply', '-f', '-'], { input: reader });
     await succeeds('reader');
     assert.is(await lab.ok(['logs', 'reader']), 'kept\n');
@@ -155,12 +155,12 @@ export function addStorageTests(test: AddTest, lab: Lab): void {
     });
     await lab.ok(['apply', '-f', '-'], { input: rawClaim });
     await succeeds('writer');
-    await volumes('backup', 'raw', file);
+    await volumes('backup', 'create', 'raw', file);
     assert.match(
-      (await command('restore', 'raw-copy', file, '--to', 'peer-3')).stderr,
-      'if it is the file of a raw device, add --block',
+      (await command('backup', 'restore', 'raw-copy', file, '--to', 'peer-3')).stderr,
+      'for a raw block volume, add --block',
     );
-    await volumes('restore', 'raw-copy', file, '--block', '--to', 'peer-3');
+    await volumes('backup', 'restore', 'raw-copy', file, '--block', '--to', 'peer-3');
     const read = 'dd if=/dev/raw skip=999 count=1 2> /dev/null | head -c 5; wc -c < /dev/raw';
     await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(rawUser('reader', 'raw-copy', read)) });
     await succeeds('reader');

@@ -68,7 +68,7 @@ export function addStreamTests(test: AddTest, lab: Lab): void {
     const path = `/api/v1/nodes/${(await getPod(lab, 'streams')).spec?.nodeName}/proxy/checkpoint/default/streams/main`;
     const { code, stderr } = await lab.kubectl(['create', '--raw', path, '-f', '/dev/null']);
     assert.is(code, 1);
-    assert.match(stderr, /checkpointing of default\/streams\/.* failed \(only runc can write a container to the disk/);
+    assert.match(stderr, /checkpointing of default\/streams\/.* failed \(only runc can checkpoint a container/);
   });
 
   test('twenty commands at once keep their input, output and exit codes apart', async () => {

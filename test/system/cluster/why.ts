@@ -58,10 +58,10 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
     const template = { spec: { containers: [{ name: 'c', image: '127.0.0.1:1/nothing:1' }] } };
     const patch = JSON.stringify({ spec: { progressDeadlineSeconds: 1, template } });
     await lab.ok(['patch', 'deployment', 'rolling', '-p', patch]);
-    await told(lab, /Pending\n {2}3 machines looked at: all lack memory \(it needs 3.9 TiB, the largest has/, () =>
+    await told(lab, /Pending\n {2}3 nodes checked: all lack memory \(it requests 3.9 TiB, the largest has/, () =>
       text(lab, 'pod/vast'),
     );
-    await told(lab, /CrashLoopBackOff\n.*exit code 3[\s\S]*Decisions:[\s\S]*placed on peer-\d[\s\S]*\(restart 1\)/, () =>
+    await told(lab, /CrashLoopBackOff\n.*exit code 3[\s\S]*Decisions:[\s\S]*scheduled on peer-\d[\s\S]*\(restart 1\)/, () =>
       text(lab, 'po/crashing'),
     );
     // On a busy computer the deadline is over before the machine has tried the image.
@@ -70,7 +70,7 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
       /rollout stuck, 2 of 2 available[\s\S]*the image 127.0.0.1:1\/nothing:1 of container c is not available[\s\S]*the rollout of revision 2 is stuck/,
       () => text(lab, 'deploy/rolling'),
     );
-    assert.match(rollout, 'to have 2 pods instead of 1');
+    assert.match(rollout, 'scaled from 1 to 2 pods');
     assert.match(await why('pod/vast'), 'Pod default/vast: Pending');
     const { state, decisions } = JSON.parse(await why('pod/vast', '-o', 'json')) as Answer;
     assert.equal([state, decisions[0]?.decision.type], ['Pending', 'unplaced']);
@@ -86,7 +86,7 @@ export function addLaterWhyTests(test: AddTest, lab: Lab): void {
     const alive = lab.state.peers.filter(isAlive);
     assert.is(alive.length, 2);
     for (const { number } of alive) {
-      await told(lab, /to have 2 pods instead of 1[\s\S]*the rollout of revision 2 is stuck/, () =>
+      await told(lab, /scaled from 1 to 2 pods[\s\S]*the rollout of revision 2 is stuck/, () =>
         text(lab, 'deployment/rolling', number),
       );
     }
