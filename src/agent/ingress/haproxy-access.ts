@@ -35,7 +35,7 @@ export function keyLines({ list, names, places, hides, exceptOptions }: KeyDeman
   ];
   return [
     ...names.flatMap((name) => places.map((place) => look(name, place))),
-    `http-request return status 401 content-type text/plain string "A valid key is needed." hdr WWW-Authenticate Key if !{ ${owner} -m found }${exceptOptions ? ' !METH_OPTIONS' : ''}`,
+    `http-request return status 401 content-type text/plain string "A valid API key is required." hdr WWW-Authenticate Key if !{ ${owner} -m found }${exceptOptions ? ' !METH_OPTIONS' : ''}`,
     ...clearLines,
     `http-request set-header X-Consumer-Username %[${owner}] if { ${owner} -m found }`,
     ...(hides ? names.flatMap(hide) : []),

@@ -101,8 +101,8 @@ const sourceTests = (name: string, sources: readonly string[]) =>
 /** A connection that was made for another host may have shown a certificate of other authorities, or none. */
 const checkLines = [
   'http-request set-var(txn.shown) ssl_fc_sni,lower',
-  'http-request return status 421 content-type text/plain string "This connection is for another host." if { ssl_fc_has_sni } !{ var(txn.shown),strcmp(txn.name) eq 0 }',
-  'http-request return status 403 content-type text/plain string "A certificate of the client is needed." unless { ssl_c_used } { ssl_c_verify 0 }',
+  'http-request return status 421 content-type text/plain string "The Host header does not match the TLS server name (SNI)." if { ssl_fc_has_sni } !{ var(txn.shown),strcmp(txn.name) eq 0 }',
+  'http-request return status 403 content-type text/plain string "A valid client certificate is required." unless { ssl_c_used } { ssl_c_verify 0 }',
 ];
 
 /** Pods believe these headers, so nobody else may send them. */
@@ -166,7 +166,7 @@ function answerLine(answer: { status: number } | Redirect | Proof): string {
     return `http-request redirect location ${format(answer.location)}${answer.keepsPath ? '%[pathq]' : ''} code ${answer.status}`;
   }
   if (!('scheme' in answer || 'host' in answer || 'port' in answer) && answer.status >= 400) {
-    return `http-request return status ${answer.status} content-type text/plain string "No service can answer this."`;
+    return `http-request return status ${answer.status} content-type text/plain string "No backend is available for this route."`;
   }
   const { status, scheme, host, port } = answer as Redirect;
   const start = `${scheme ?? '%[ssl_fc,iif(https,http)]'}://${host ?? '%[var(txn.name)]'}${port ? `:${port}` : ''}`;

@@ -79,7 +79,7 @@ ${ruleLines([...sourceLines(here), ...(accessLog ? [nameRule] : []), ...quick])}
   http-request set-var(txn.host) so_id,mod(${ipv6Id}),concat(|,txn.name)
   http-request set-var(txn.path) path
   http-request set-var(txn.path) path,regsub(//+,/,g) if { path -m sub // }
-${ruleLines(rules)}  http-request return status 404 content-type text/plain string "No Ingress or route has this host and path.\\n" ${'if !{ var(txn.route) -m found } || { var(txn.route) -m str none }'}
+${ruleLines(rules)}  http-request return status 404 content-type text/plain string "No Ingress or route matches this host and path.\\n" ${'if !{ var(txn.route) -m found } || { var(txn.route) -m str none }'}
   http-request redirect scheme https code 308 if { var(txn.route) -m str tls }
   use_backend %[var(txn.route)]
 `;

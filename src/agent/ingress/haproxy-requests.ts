@@ -6,7 +6,7 @@ import { bounded, word } from './haproxy-text.ts';
 export const tooLargeFile = 'too-large.http';
 export const tooLargeText = [
   'HTTP/1.1 413 Content Too Large',
-  ...['Content-Type: text/plain', 'Content-Length: 23', '', 'The body is too large.\n'],
+  ...['Content-Type: text/plain', 'Content-Length: 31', '', 'The request body is too large.\n'],
 ].join('\r\n');
 
 /** Bodies that tell their length are refused at once. */

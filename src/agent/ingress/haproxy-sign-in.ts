@@ -42,7 +42,7 @@ export function signInLines(signIn: SignIn, sockets: Sockets): string[] {
     ...set('returns_to', returnsTo),
     ...set('sign_in_page', page),
     `http-request lua.sign-in ${settingsName(signIn)} ${askedPath(sockets)}`,
-    'http-request return status 503 content-type text/plain string "The server that signs people in does not answer." unless { var(txn.admitted) -m bool }',
+    'http-request return status 503 content-type text/plain string "The authentication service is unavailable." unless { var(txn.admitted) -m bool }',
     ...(cookies ? [`http-response lua.sign-in-cookies if { var(txn.cookies) -m found }${statuses}`] : []),
   ];
 }

@@ -300,8 +300,8 @@ test('hosts, wildcards and paths lead to their services, by every version of HTT
   assert.is(await toldPorts(servedPortsAnnotation), '80,443');
   const nowhere = await ask({ host: 'two.one.example.com' }, { host: 'example.org' }, { host: 'example.com', upgrade: true });
   assert.equal(nowhere, [
-    '404 No Ingress or route has this host and path.',
-    '404 No Ingress or route has this host and path.',
+    '404 No Ingress or route matches this host and path.',
+    '404 No Ingress or route matches this host and path.',
     '101 hello',
   ]);
 });
@@ -331,7 +331,7 @@ test('each host shows its own certificate, a changed one at once, others the def
     { spec: { tls: [...tls, { hosts: ['*.safe.test'], secretName: 'late' }] } } as never,
     { namespace: 'default' },
   );
-  await askUntil('404 No Ingress or route has this host and path. by third', { host: 'a.safe.test', tls: true });
+  await askUntil('404 No Ingress or route matches this host and path. by third', { host: 'a.safe.test', tls: true });
   assert.equal(
     complaints.filter(({ code }) => code === 'HaproxyRejectedUpdate'),
     [],

@@ -120,7 +120,10 @@ const cases: [Request, string][] = [
   // There the service answers only after the whole body. One that answers earlier may be heard before haproxy has found it too large.
   [{ host: 'small.test', path: '/mirror', method: 'POST', body: small, chunked: true }, '200 web /mirror'],
   [{ host: 'small.test', method: 'POST', body: small.repeat(3) }, '413'],
-  [{ host: 'small.test', path: '/mirror', method: 'POST', body: small.repeat(300), chunked: true }, '413 The body is too large.'],
+  [
+    { host: 'small.test', path: '/mirror', method: 'POST', body: small.repeat(300), chunked: true },
+    '413 The request body is too large.',
+  ],
   [{ host: 'slow.test' }, '200 web /'],
   [{ host: 'slow.test' }, '200 web /'],
   [{ host: 'slow.test' }, '200 web /'],
@@ -139,9 +142,9 @@ const cases: [Request, string][] = [
   [{ host: 'routes.test', path: '/x?b=yes' }, '200 other /x?b=yes'],
   [{ host: 'routes.test', path: '/far' }, '200 web /far'],
   [{ host: 'one.any.test', path: '/a.png' }, '200 other /a.png'],
-  [{ host: 'one.any.test', path: '/a.jpg' }, '404 No Ingress or route has this host and path.'],
+  [{ host: 'one.any.test', path: '/a.jpg' }, '404 No Ingress or route matches this host and path.'],
   [{ host: 'odd.test' }, closed],
-  [{ host: 'other.test' }, '503 No service can answer this.'],
+  [{ host: 'other.test' }, '503 No backend is available for this route.'],
   [{ host: 'mixed.test', path: '/api/x' }, '200 web /api/x'],
   [{ host: 'mixed.test', path: '/api/admin/x' }, '401'],
   [{ host: 'mixed.test', path: '/x' }, '200 web /x'],
