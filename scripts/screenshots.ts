@@ -133,7 +133,7 @@ const pictures: readonly Picture[] = [
       await page.getByRole('button', { name: 'Edit' }).click();
       const text = page.getByRole('textbox', { name: /YAML/ });
       await text.fill((await text.inputValue()).replace('replicas: 3', 'replicas: 5'));
-      await page.getByRole('button', { name: 'Show the change' }).click();
+      await page.getByRole('button', { name: 'Preview changes' }).click();
       await see(page, '+   replicas: 5');
       await page.evaluate('scrollTo(0, document.documentElement.scrollHeight)');
     },

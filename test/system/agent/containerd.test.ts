@@ -190,7 +190,7 @@ test('what cannot start says why', async () => {
   assert.match(pod.status?.containerStatuses?.[0]?.lastState?.terminated?.message ?? '', /\/missing.*no such file/);
   await lab.createPod('own-users', { hostUsers: false, containers: [shell('exit')] });
   const refused = await lab.podUntil('own-users', 'is refused', ({ phase }) => phase === 'Failed');
-  assert.match(refused.status?.message ?? '', /spec.hostUsers=false is not supported by the container runtime of this machine/);
+  assert.match(refused.status?.message ?? '', /spec.hostUsers=false is not supported by this node's container runtime/);
 });
 
 test('containers share processes where the pod says so, and get the signal to stop', async () => {

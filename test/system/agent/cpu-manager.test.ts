@@ -30,7 +30,7 @@ test('a container keeps its processor to itself, over restarts of the agent and 
   assert.is(own.length, 1);
   assert.equal(await processorsOf('shared'), others, 'also one that ran before');
   const told = lab.events.find(({ reason }) => reason === 'ExclusiveCPUs');
-  assert.is(told?.message, `Containers with CPUs of their own: main has ${own}`);
+  assert.is(told?.message, `Exclusive CPUs assigned: main has ${own}`);
 
   await lab.stopAgent();
   await lab.startAgent();

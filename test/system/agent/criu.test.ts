@@ -55,7 +55,7 @@ test('a checkpoint that takes too long is not killed: it ends when its folder ha
   await executor.check('mkfifo', [gate]);
   const { runc, calls } = fakeRunc(place, `cat ${gate} && mkdir checkpoint && touch ${place}/written`);
   const options = { id: 'c', pid: process.pid, folder, writableLayer: place, timeoutMs: 2_000 };
-  assert.is(await writeContainer(executor, runc, options), 'it did not end within 2 s');
+  assert.is(await writeContainer(executor, runc, options), 'timed out after 2 s');
   rmSync(folder, { recursive: true });
   await writeFile(gate, 'go on');
   await until('it is set free', () => calls() === 'pause checkpoint resume ');

@@ -126,9 +126,9 @@ test('images are imported, listed with their users, exported, pinned and removed
     code: 1,
     complaint: `kontiki: image ${image} is in use by pod default/web\n`,
   });
-  assert.is(await refused('remove', 'smal:1'), 'image smal:1 is not on this machine; did you mean small:1?');
+  assert.is(await refused('remove', 'smal:1'), 'image smal:1 not found on this node; did you mean small:1?');
   assert.match(await refused('remove', 'Small'), "couldn't parse image name");
-  assert.match(await refused('export', 'absent', join(folder, 'x.tar')), 'image absent is not on this machine');
+  assert.match(await refused('export', 'absent', join(folder, 'x.tar')), 'image absent not found on this node');
   assert.not(existsSync(join(folder, 'x.tar')));
 
   await kontikiImage('pin', 'small:2');
@@ -170,9 +170,9 @@ test('an archive comes from standard input and from pipes, and is named on the w
     assert.equal(await shell(way), { stdout: imported, stderr: '' }, way);
     await kontikiImage('remove', 'piped:1');
   }
-  const cutOff = `kontiki: - was not imported: not a usable image archive: it is cut off\n`;
+  const cutOff = `kontiki: - was not imported: invalid image archive: it is truncated\n`;
   assert.is((await shell(`head -c 100000 '${archive}' | ${command} -`)).stderr, cutOff);
-  assert.is((await shell(`${command} - </dev/null`)).stderr, cutOff.replace('it is cut off', 'the file is empty'));
+  assert.is((await shell(`${command} - </dev/null`)).stderr, cutOff.replace('it is truncated', 'the file is empty'));
   assert.match(await kontikiImage('import', archive, '--name', 'team/app'), /^imported docker\.io\/team\/app:1 /);
   await kontikiImage('remove', 'team/app:1');
   assert.is(await refused('import', join(folder, 'absent')), `there is no file ${join(folder, 'absent')}`);
@@ -211,7 +211,7 @@ test('a full disk costs unused images, not those of pods, and the Node hears of 
 
 test('without an agent the command says so', async () => {
   await lab.stopAgent();
-  assert.match(await refused('list'), 'no daemon listens on');
+  assert.match(await refused('list'), 'no daemon is listening on');
 });
 
 test.run();

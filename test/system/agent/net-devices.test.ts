@@ -48,7 +48,7 @@ const told = (pod: string, what: string) =>
 
 test('a pod waits for its interface, keeps it while containers and agents restart, and gives it back', async () => {
   await start('early');
-  await told('early', 'cdi/nic.json: the machine has no network interface wan: plug it in');
+  await told('early', 'cdi/nic.json: network interface wan not found on this node: plug it in');
   await lab.deletePod('early');
 
   one.run('ip', 'link', 'add', 'wan', 'type', 'veth', 'peer', 'name', 'town');
@@ -58,7 +58,7 @@ test('a pod waits for its interface, keeps it while containers and agents restar
   const look = () => lab.shell('a', 'ip address show dev net1 | grep -o "inet [^ ]*"');
   assert.is(await look(), 'inet 10.93.0.9/24\n');
   await start('b');
-  await told('b', 'pod default/a has the network interface wan until it ends');
+  await told('b', 'network interface wan is in use by pod default/a until that pod terminates');
   await lab.deletePod('b');
 
   await lab.stopAgent();

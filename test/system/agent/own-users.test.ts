@@ -168,7 +168,7 @@ test('a machine that cannot do it says why, and what was tried is taken down', a
   const pod = { spec: { hostUsers: false } } as Pod;
   const refusal = await new UserNamespaceCheck(poor, lab.dataDir).refusal(pod);
   assert.is(refusal?.reason, 'UnsupportedOption');
-  assert.match(refusal?.message ?? '', /^spec.hostUsers=false is not supported on this machine: /);
+  assert.match(refusal?.message ?? '', /^spec.hostUsers=false is not supported on this node: /);
   assert.is(await new UserNamespaceCheck(poor, lab.dataDir).refusal({ spec: {} } as Pod), undefined);
   assert.is(await new UserNamespaceCheck(executor, lab.dataDir).refusal(pod), undefined);
   assert.equal(

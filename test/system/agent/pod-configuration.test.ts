@@ -67,7 +67,7 @@ test('a variable has the bytes of its Secret, for commands that come later, too;
   );
   const { reason, message } = waiting.status!.containerStatuses![0]!.state!.waiting!;
   assert.is(reason, 'CreateContainerConfigError');
-  assert.match(message ?? '', /^key broken of Secret default\/binary holds a NUL byte/);
+  assert.match(message ?? '', /^key broken of Secret default\/binary contains a NUL byte/);
   assert.ok(lab.events.some((event) => event.pod === 'broken' && event.message === `Error: ${message}`));
 });
 

@@ -74,12 +74,18 @@ test('a profile that cannot be had is refused, never left out', async () => {
       () => '',
       (error: Error) => error.message,
     );
-  assert.match(await refusal({ type: 'Localhost', localhostProfile: 'mine.json' }), '/nowhere/mine.json is not there');
-  assert.match(await refusal({ type: 'Localhost', localhostProfile: '../mine.json' }), 'is not a path below the folder');
-  assert.match(await refusal({ type: 'Localhost', localhostProfile: '/etc/passwd' }), 'is not a path below the folder');
+  assert.match(await refusal({ type: 'Localhost', localhostProfile: 'mine.json' }), '/nowhere/mine.json does not exist');
+  assert.match(
+    await refusal({ type: 'Localhost', localhostProfile: '../mine.json' }),
+    'is not a path inside the seccomp profile directory',
+  );
+  assert.match(
+    await refusal({ type: 'Localhost', localhostProfile: '/etc/passwd' }),
+    'is not a path inside the seccomp profile directory',
+  );
   assert.match(await refusal({ type: 'Other' }), 'unknown type "Other"');
-  assert.match(await refusal({ type: 'RuntimeDefault' }, { defaultFile: '/nowhere/default' }), '/nowhere/default is not there');
-  assert.match(await refusal({ type: 'RuntimeDefault' }, { supported: false }), 'this kernel has no system call filters');
+  assert.match(await refusal({ type: 'RuntimeDefault' }, { defaultFile: '/nowhere/default' }), '/nowhere/default does not exist');
+  assert.match(await refusal({ type: 'RuntimeDefault' }, { supported: false }), 'this kernel has no seccomp support');
   const unconfined = new SeccompProfiles({ folder, supported: false });
   assert.is(await unconfined.filter({ type: 'Unconfined' }, none), undefined);
 });
@@ -147,7 +153,7 @@ test('containers run under RuntimeDefault unless they say otherwise', async () =
     const waiting = of('missing')?.state?.waiting;
     return (
       waiting?.reason === 'CreateContainerConfigError' &&
-      /missing\.json is not there/.test(waiting.message ?? '') &&
+      /missing\.json does not exist/.test(waiting.message ?? '') &&
       ['default', 'unconfined', 'privileged', 'local'].every((name) => of(name)?.ready)
     );
   });

@@ -179,7 +179,7 @@ kind: Service
 
 const spec = '{containers: [{name: a, image: b}]';
 const refusals: [text: string, why: RegExp][] = [
-  ['kind: Deployment', /does not hold a Pod of v1/],
+  ['kind: Deployment', /does not contain a v1 Pod/],
   ['[', /./],
   ['{apiVersion: v1, kind: Pod, metadata: {name: a}}', /spec: Required value/],
   ['{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: []}}', /spec.containers: Required value/],
@@ -214,7 +214,7 @@ test('a folder keeps the last good form of a file, and leaves out what is none',
       ['own-n', 'own-n-n'],
     );
     assert.match(first[0]!.spec!.containers[0]!.command![2]!, 'echo one;');
-    assert.match(folder.problems[0]!, /c\.yaml: another file holds a Pod default\/own-n, too/);
+    assert.match(folder.problems[0]!, /c\.yaml: Pod default\/own-n is already defined in another file/);
     assert.match(folder.problems[1]!, /large: it is larger than/);
     writeFileSync(join(path, 'a.yaml'), 'kind: {');
     const second = await folder.read();

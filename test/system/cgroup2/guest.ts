@@ -304,7 +304,7 @@ const checks: Record<string, () => Promise<void>> = {
     const orphaned = checkpoint();
     await until('its network is stopped', async () => (await tables()).includes('CRIU'));
     process.kill(lab.executor.pid!, 'SIGKILL');
-    await fails(orphaned, /failed \(the executor process ended/);
+    await fails(orphaned, /failed \(the executor process exited/);
 
     await exec('written', 'dd if=/dev/zero of=/new bs=1048576 count=2 2> /dev/null; mv /new /large');
     await until('it holds a deleted file', () => !existsSync(join(lab.images.writableLayer(idOf(pod)), 'large')));

@@ -89,7 +89,7 @@ test('a time-out ends the whole process group, also one that ignores SIGTERM', a
     for (let timeoutMs = 300; pid === 0; timeoutMs *= 2) {
       const error = await failure(executor.run('sh', ['-c', script], { timeoutMs }));
       assert.is(error.code, 'CommandFailed');
-      assert.match(error.message, `did not end within ${timeoutMs} ms`);
+      assert.match(error.message, `timed out after ${timeoutMs} ms`);
       pid = Number(await readFile(`${folder}/pid`, 'utf8').catch(() => ''));
     }
     await until(() => ended(pid));

@@ -79,7 +79,7 @@ test('archives of every compression that docker load reads', async () => {
   assert.is((await store.importArchive(archive(), never))[0]?.id, built.id);
   dockerArchive(archive(), [{ image: other, tags: ['app:1'] }], ['--xz']);
   writeFileSync(archive(), readFileSync(archive()).subarray(0, -40));
-  assert.match(await refusal(), /^not a usable image archive: it cannot be decompressed: xz: .*Unexpected end of input/);
+  assert.match(await refusal(), /^invalid image archive: decompression failed: xz: .*Unexpected end of input/);
 });
 
 test('layers whose zstd begins with a frame to skip, and images without a layer', async () => {
@@ -102,20 +102,20 @@ test('a layer in a folder whose name is cut after its slash, and an error that n
   const whole = layer(entry('first', 'x'), entry('second', 'y'));
   whole.fill(7, 1024, 1536);
   dockerArchive(archive(), [{ image: image([whole]), tags: ['broken:1'] }]);
-  assert.match(await refusal(), /cannot be unpacked: after first: a header has a malformed number/);
+  assert.match(await refusal(), /failed to unpack layer \S+: after first: a header has a malformed number/);
 });
 
 test('an image for another processor is told of, with those that there are', async () => {
   // One that no emulator takes, wherever this runs.
   const foreign = image([layer(entry('app', 'a'))], {}, { architecture: 'wasm', variant: 'v8' });
   dockerArchive(archive(), [{ image: foreign, tags: ['app:1'] }]);
-  assert.match(await refusal(), /no match for platform linux\/amd64; there is linux\/wasm\/v8$/);
+  assert.match(await refusal(), /no match for platform linux\/amd64; available: linux\/wasm\/v8$/);
   ociArchive((add) => [
     { ...add.image(foreign), ...named('app:1'), platform: { os: 'windows', architecture: 'amd64' } },
     { ...add.image(foreign), ...named('app:1'), platform: { os: 'linux', architecture: 'wasm' } },
     { ...add.image(built), ...named('fine:1'), platform: amd64 },
   ]);
-  assert.match(await refusal(), /app:1: no match for platform linux\/amd64; there is windows\/amd64, linux\/wasm$/);
+  assert.match(await refusal(), /app:1: no match for platform linux\/amd64; available: windows\/amd64, linux\/wasm$/);
   assert.equal(await store.list(), [], 'nothing is half done');
 });
 
@@ -133,7 +133,7 @@ test('the image for this machine is found by its variant, in indexes within inde
     [[built.id, ['docker.io/library/app:1']]],
   );
   ociArchive((add) => [add.index([add.index([add.index([add.index([add.index([add.image(built)])])])])])]);
-  assert.match(await refusal(), /more than 4 deep/);
+  assert.match(await refusal(), /more than 4 levels deep/);
 });
 
 test('platforms by their names, and what machines run, best first', () => {
@@ -163,12 +163,12 @@ test('an archive that gives only a tag wants a name; a name that is given counts
   const names = async (name?: string) =>
     (await store.importArchive(archive(), never, name)).flatMap(({ references }) => references);
   write('1.0');
-  assert.match(await refusal(), /it names an image only by the tag 1\.0: add --name REPOSITORY$/);
+  assert.match(await refusal(), /an image has the tag 1\.0 but no repository: add --name REPOSITORY$/);
   assert.equal(await names('registry.example:5000/app'), ['registry.example:5000/app:1.0']);
   assert.equal(await names('app:2'), ['registry.example:5000/app:1.0', 'docker.io/library/app:2']);
-  assert.match(await refusal(`app@sha256:${'0'.repeat(64)}`), 'has a digest');
+  assert.match(await refusal(`app@sha256:${'0'.repeat(64)}`), 'contains a digest');
   write('1.0', 'team/web:2.0');
-  assert.match(await refusal('app:2'), 'it holds 2 images, and more than one would be named docker.io/library/app:2');
+  assert.match(await refusal('app:2'), 'it contains 2 images, and more than one would be named docker.io/library/app:2');
   assert.ok((await names('both')).includes('docker.io/library/both:2.0'));
 });
 

@@ -107,7 +107,7 @@ test('the error tells what each one said', async () => {
   };
   assert.is(
     await messageOf(pull()),
-    `${origin.host}/team/app:1: http://${first.host} answered with status 500; http://${second.host}: not found; http://${origin.host}: not found`,
+    `${origin.host}/team/app:1: http://${first.host} returned status 500; http://${second.host}: not found; http://${origin.host}: not found`,
   );
 });
 

@@ -179,16 +179,16 @@ test('by its id an image goes out under all its names', async () => {
 
 test('what is not there, or is no longer what it was, is not given out', async () => {
   await importImage(single, ['demo/odd:1']);
-  assert.match(await refusal(exportTo('x', 'demo/odb:1'), 'ImageNotFound'), 'not on this machine; did you mean demo/odd:1?');
+  assert.match(await refusal(exportTo('x', 'demo/odb:1'), 'ImageNotFound'), 'not found on this node; did you mean demo/odd:1?');
   const images = join(folder, 'store/images');
   const oddFolder = join(images, 'layers', sha256(odd));
   writeFileSync(join(oddFolder, 'big'), noise(700_000).replace('0', '1'));
-  assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'its files have been changed');
+  assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'its files were modified');
   truncateSync(join(oddFolder, 'big'), 10);
-  assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'the file big of a layer has changed');
+  assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'layer file big was modified');
   const recipe = join(images, 'recipes', sha256(odd));
   truncateSync(recipe, 1_000);
-  assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'the record of a layer is damaged');
+  assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'layer metadata is corrupt');
   rmSync(recipe);
   assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'pull or import it again');
   await store.remove('demo/odd:1');
@@ -200,7 +200,7 @@ test('an image that is being exported is not removed', async () => {
   await store.exportArchive('demo/odd:1', never, async ({ content }) => {
     await store.remove('demo/odd:1').then(
       () => assert.unreachable(),
-      (error) => assert.match(error.message, 'in use by a pull, an export or a start'),
+      (error) => assert.match(error.message, 'in use by a pull, export or container start'),
     );
     for await (const _ of content) {
       // To the end.

@@ -110,7 +110,7 @@ test('a pin goes with its name, outlives a restart, and gives way to force only'
   await fails('ImagePinned', store.remove('web:1'));
   await store.setPinned(newer, false);
   await store.remove('web:1');
-  assert.match(await fails('ImageNotFound', store.setPinned('web:1', true)), 'image web:1 is not on this machine');
+  assert.match(await fails('ImageNotFound', store.setPinned('web:1', true)), 'image web:1 not found on this node');
   await fails('ImageNotFound', store.setPinned('web:1', false));
   await fails('InvalidImageName', store.setPinned('Web', true));
 });
@@ -134,9 +134,9 @@ test('who misspells a name is told what there is', async () => {
     ['ngix', 'nginx:1.25'],
     ['registry.example.com/team/api:v3', 'registry.example.com/team/api:v2'],
   ]) {
-    assert.is(store.missing(written!).message, `image ${written} is not on this machine; did you mean ${meant}?`);
+    assert.is(store.missing(written!).message, `image ${written} not found on this node; did you mean ${meant}?`);
   }
-  assert.is(store.missing('something-else').message, 'image something-else is not on this machine');
+  assert.is(store.missing('something-else').message, 'image something-else not found on this node');
 });
 
 test('two images that share a layer: it goes with the last', async () => {

@@ -245,7 +245,7 @@ test('what is no archive, a damaged one, or one with a hostile path is refused',
   damaged[damaged.length - 5_000]! ^= 1;
   assert.match(
     await fails('ImageImport', store.importArchive(pack(archive(), { ...files, [blob]: damaged }), never)),
-    /other content|cannot be unpacked/,
+    /digest mismatch|failed to unpack layer/,
   );
   writeFileSync(archive(), readFileSync(pack(join(folder, 'whole.tar'), files)).subarray(0, 200_000));
   assert.match(await fails('ImageImport', store.importArchive(archive(), never)), 'cut off');

@@ -243,11 +243,11 @@ test('a folder that turns into a link after its whiteout does not lead outside e
 });
 
 test('hostile and broken layers are refused and leave nothing', async () => {
-  assert.match(await refused(layer(entry('etc/.wh...', ''))), 'not the name of a whiteout');
+  assert.match(await refused(layer(entry('etc/.wh...', ''))), 'invalid whiteout name');
   assert.match(await refused(layer(symbolicLink('a', 'b'), symbolicLink('b', 'a'), entry('a/x', ''))), 'too many symbolic links');
   assert.match(await refused(layer(entry('file', 'x'.repeat(2000))).subarray(0, 1500)), 'ends in the middle');
   assert.match(await refused(layer(entry('odd', '', { type: 'M' }))), 'not supported');
-  assert.match(await refused(layer(entry('odd', 'x', { type: 'S' }))), 'not as long as its map says');
+  assert.match(await refused(layer(entry('odd', 'x', { type: 'S' }))), 'the size of a sparse file does not match its map');
   assert.match(await refused(Buffer.from('no tar at all'.repeat(100))), /a header has a/);
   assert.match(await refused(layer(hardLink('h', '../../etc/hostname'))), 'hostname');
   const fine = layer(entry('x', 'y'));
@@ -269,7 +269,7 @@ test('attributes that overlayfs would obey are dropped', async () => {
 
 test('content with another digest than promised is not taken', async () => {
   const content = layer(entry('x', 'good'));
-  assert.match(await refused(content, layer(entry('x', 'evil'))), 'has other content');
+  assert.match(await refused(content, layer(entry('x', 'evil'))), 'digest mismatch for layer');
 });
 
 test('many who want one layer unpack it once; a pinned layer is kept, an unpinned one is collected', async () => {

@@ -176,12 +176,12 @@ test('of an index the image for this machine is taken, and the digest is the ind
   assert.is(pulled.id, built.id);
   assert.equal(pulled.digests, [`${registry.host}/team/app@sha256:${sha256(bytes)}`]);
   registry.tags.set('none', { bytes: index([foreign]), type: 'application/vnd.oci.image.index.v1+json' });
-  assert.match(await fails('ImagePull', pull(':none')), 'there is linux/s390x');
+  assert.match(await fails('ImagePull', pull(':none')), 'available: linux/s390x');
 });
 
 test('an image for another processor is told of before its layers are fetched', async () => {
   registry.add('1', image([shared], {}, { architecture: 'wasm' }));
-  assert.match(await fails('ImagePull', pull(':1')), /app:1: no match for platform linux\/amd64; there is linux\/wasm$/);
+  assert.match(await fails('ImagePull', pull(':1')), /app:1: no match for platform linux\/amd64; available: linux\/wasm$/);
   assert.is(registry.requests.length, 2, 'the manifest and the config');
 });
 
@@ -219,7 +219,7 @@ test('a registry that stays broken is given up with its reason', async () => {
     response.writeHead(500).end();
     return true;
   };
-  assert.match(await fails('ImagePull', pull(':1')), 'answered with status 500');
+  assert.match(await fails('ImagePull', pull(':1')), 'returned status 500');
   assert.is(registry.requests.length, 5);
 });
 
@@ -269,7 +269,7 @@ test('a registry is told of in its own words, and waited for as it asks', async 
   registry.before = (_, response) => refuse(response, 429, { 'retry-after': '3600' });
   const limited = await store.pull(`${registry.host}/team/app:2`, undefined, never).catch((error: AgentError) => error);
   assert.instance(limited, AgentError);
-  const said = `http://${registry.host} answered with status 429 (You have reached your pull rate limit.)`;
+  const said = `http://${registry.host} returned status 429 (You have reached your pull rate limit.)`;
   assert.equal([(limited as AgentError).message, (limited as AgentError).fields.retryAfterMs], [said, 3_600_000]);
   assert.is(registry.requests.length, 1, 'nobody is asked again before');
   registry.before = (_, response) => refuse(response, 404);
@@ -329,9 +329,9 @@ test('Basic and token authentication: with credentials it works, without it says
     const header = `Bearer realm="http://${registry.host}/token",service="s, with comma",scope="repository:team/app:pull"`;
     return headers.authorization !== 'Bearer tok' && challenge(response, header);
   };
-  assert.match(await fails('ImagePull', pull(':1')), 'wants credentials');
+  assert.match(await fails('ImagePull', pull(':1')), 'requires credentials');
   const wrong = { username: 'user', password: 'wrong' };
-  assert.match(await fails('ImagePull', pull(':1', wrong)), 'refused the credentials');
+  assert.match(await fails('ImagePull', pull(':1', wrong)), 'rejected the credentials');
   assert.is((await pull(':1', credentials)).id, built.id);
   assert.is(registry.count('/token'), 3, 'one token serves the whole pull');
   assert.is((await pull(':1', wrong, credentials)).id, built.id, 'one after the other is tried');

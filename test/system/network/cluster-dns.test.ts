@@ -81,8 +81,8 @@ test('people are told why the process does not start', async () => {
   const { start, end, told } = world();
   try {
     const { problem = '' } = await start('bind EADDRNOTAVAIL 10.43.0.10');
-    assert.match(problem, 'did not get ready: bind EADDRNOTAVAIL 10.43.0.10');
-    assert.equal(told.slice(1), [`Pods of this machine cannot resolve names: ${problem}`]);
+    assert.match(problem, 'did not become ready: bind EADDRNOTAVAIL 10.43.0.10');
+    assert.equal(told.slice(1), [`Pods on this node cannot resolve DNS names: ${problem}`]);
   } finally {
     await end();
   }

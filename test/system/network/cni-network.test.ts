@@ -42,7 +42,7 @@ const messageOf = (call: Promise<unknown>) => call.then(String, (error: Error) =
 test('pods wait for the configuration; then plugins connect them, and services, host ports and policies work', async () => {
   await network.start(one!.podCidr, one!.nodeIp);
   const [a, b] = [machines.pod('a'), machines.pod('b')];
-  const missing = /^the CNI plugins are not installed yet: there is no network configuration in .*net\.d$/;
+  const missing = /^the CNI plugins are not installed yet: no network configuration found in .*net\.d$/;
   assert.match(errorMessage(await network.problem?.()), missing);
   assert.match(await messageOf(network.attach('a', a, podOf('a'))), missing);
   const ipam = {
@@ -102,13 +102,13 @@ test('a container runtime gets the network for the sandbox that it makes, and th
 });
 
 test('the network changes only when no pod uses the former one', async () => {
-  const words = '1 pods of this machine run in the network of CNI plugins, but agent.network is builtin';
+  const words = '1 pods on this node use CNI networking, but agent.network is builtin';
   assert.match(await messageOf(open('builtin').start(one!.podCidr, one!.nodeIp)), words);
   await network.detach('b');
   const builtin = open('builtin');
   await builtin.start(one!.podCidr, one!.nodeIp);
   await builtin.attach('c', machines.pod('c'), podOf('c'));
-  const back = /^1 pods of this machine run in Kontiki's own network, but agent\.network is cni: restart the machine/;
+  const back = /^1 pods on this node use the built-in network, but agent\.network is cni: reboot the node/;
   assert.match(await messageOf(network.start(one!.podCidr, one!.nodeIp)), back);
   await builtin.stop();
 });

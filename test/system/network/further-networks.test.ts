@@ -166,9 +166,9 @@ test('what is missing is named, and other pods do not wait', async () => {
       () => 'attached',
       (error: Error) => error.message,
     );
-  assert.is(await attach(), 'there is no NetworkAttachmentDefinition default/nowhere, which the pod names');
+  assert.is(await attach(), 'NetworkAttachmentDefinition default/nowhere, which the pod references, was not found');
   await define('nowhere', { cniVersion: '1.0.0', type: 'warp' });
-  assert.match(await attach(), /^this machine has no CNI plugin warp in \/usr\/lib\/cni; /);
+  assert.match(await attach(), /^CNI plugin warp not found in \/usr\/lib\/cni on this node; /);
   assert.ok((await network.attach('other', machines.pod('other'))).ip);
 });
 

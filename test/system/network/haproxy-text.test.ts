@@ -138,7 +138,10 @@ test('clients need a certificate at the hosts of an Ingress that names authoriti
       [false, undefined],
     ],
   );
-  assert.match(routing.problems.map(({ message }) => message).join(), /only at hosts that its tls names, unlike z\.b\.test/);
+  assert.match(
+    routing.problems.map(({ message }) => message).join(),
+    /only for hosts listed in spec\.tls, and z\.b\.test is not listed/,
+  );
   assert.is(await complaint(routing), undefined);
 });
 

@@ -103,19 +103,16 @@ test('it is told why a pod cannot have an interface, and what helps', async () =
   for (const uid of ['a', 'b']) await connect(uid);
   const start = 'CDI device a/b=wan: /etc/cdi/a.json: ';
   const missing = await told(lend('a', { ...wan, hostInterfaceName: 'wan#2' }));
-  const cure = 'plug it in, or write a name there that "ip link" shows';
-  assert.is(missing, `${start}the machine has no network interface wan#2: ${cure}`);
-  assert.match(
-    await told(lend('a', { ...wan, hostInterfaceName: 'eth0' })),
-    'the machine itself needs the network interface eth0',
-  );
-  assert.match(await told(lend('a', { ...wan, name: 'eth0' })), 'the pod has another network interface eth0 already');
-  assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'lo' })), 'the kernel does not move lo into a pod');
+  const cure = 'plug it in, or use a name that "ip link" shows';
+  assert.is(missing, `${start}network interface wan#2 not found on this node: ${cure}`);
+  assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'eth0' })), 'network interface eth0 carries the node IP');
+  assert.match(await told(lend('a', { ...wan, name: 'eth0' })), 'the pod already has a network interface named eth0');
+  assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'lo' })), "cannot move lo into the pod's network namespace");
   const atHost = network.lend(podOf('c', { containers: [], hostNetwork: true }), '/none', [wan]);
-  assert.match(await told(atHost), `${start}a pod with hostNetwork: true cannot have a network interface of its own`);
+  assert.match(await told(atHost), `${start}a pod with hostNetwork: true cannot have a dedicated network interface`);
   await lend('a', { ...wan, name: 'net%d' });
-  assert.match(await told(lend('b')), 'pod shop/a has the network interface wan until it ends');
-  assert.match(await told(lend('a')), 'has the network interface wan as net%d already');
+  assert.match(await told(lend('b')), 'network interface wan is in use by pod shop/a until that pod terminates');
+  assert.match(await told(lend('a')), 'network interface wan is already in the pod as net%d');
   await network.detach('a');
   await lend('b');
   await network.detach('b');

@@ -171,7 +171,7 @@ test('a full range refuses the next pod and says so', async () => {
     assert.unreachable();
   } catch (error) {
     assert.instance(error, AgentError);
-    assert.match((error as AgentError).message, 'all addresses of 10.98.200.0/30 are taken by 1 pods');
+    assert.match((error as AgentError).message, 'no free IP address in pod CIDR 10.98.200.0/30: all are allocated to 1 pods');
   }
   assert.not.match(two!.run('ip', 'address', 'show', bridgeName), '10.98.2.1/24', 'the former range is gone');
 });

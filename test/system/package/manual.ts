@@ -74,7 +74,7 @@ await countChecks(30, async (folder, signal, say) => {
       const machine = await newMachine(name);
       untouched = await machine.run(traces);
       await check(`${name} joins by a token`, async () => {
-        const token = (await first.run('kontiki token create --machines 1')).trim();
+        const token = (await first.run('kontiki token create --nodes 1')).trim();
         await machine.run(block('Join with a token').replace('kontiki.…', token));
       });
     }
@@ -97,7 +97,7 @@ await countChecks(30, async (folder, signal, say) => {
         old=$(systemctl show -P MainPID kontiki)
         apt-get install -y --reinstall ./kontiki_*.deb
         until [ "$(systemctl show -P MainPID kontiki)" != "$old" ] && systemctl is-active kontiki; do sleep 0.2; done
-        kontiki members`);
+        kontiki member list`);
       assert.is(await containers(), before);
     });
     await check('zsh completes commands, options and files', async () => {

@@ -72,7 +72,7 @@ export class Owner {
   }
 
   async begin(diskMiB: number): Promise<void> {
-    const words = ['dev', 'up', '--no-ports', '--peers', String(this.machines.length), '--disk', String(diskMiB)];
+    const words = ['dev', 'up', '--no-ports', '--nodes', String(this.machines.length), '--disk', String(diskMiB)];
     const { code, stderr } = await execute(this.#program, [...words, '--dir', this.lab.dir], { timeoutMs: healingMs });
     if (code !== 0) throw new Error(`no cluster: ${stderr}`);
   }
@@ -120,7 +120,7 @@ export class Owner {
 
   /** Saves the cluster's state, its key and all volumes of the applications. */
   async save(on: Machine): Promise<{ saved: string; volumes: number }> {
-    const [saved = ''] = (await on.kontiki(['snapshot', 'save', this.snapshot])).split('\n');
+    const [saved = ''] = (await on.kontiki(['backup', 'create', this.snapshot])).split('\n');
     copyFileSync(pathsOf(on.config.dataDir).clusterKey, this.clusterKey);
     this.backups = [];
     for (const { site, application } of this.users) {
@@ -128,7 +128,7 @@ export class Owner {
       for (const { claim, holdsNumbers } of volumes) {
         const count = ledger.acknowledged.length;
         const file = `${this.safe}/${site.namespace}-${claim}.zst`;
-        await on.kontiki(['volume', 'backup', claim, file, '--namespace', site.namespace]);
+        await on.kontiki(['volume', 'backup', 'create', claim, file, '--namespace', site.namespace]);
         this.backups.push({ namespace: site.namespace, claim, file, count, isReplica, ...(holdsNumbers ? { ledger } : {}) });
       }
     }
@@ -225,7 +225,7 @@ export class Owner {
   #lost: string | undefined;
 
   async #health(): Promise<true> {
-    const members = JSON.parse(await (this.machines[0] as Machine).kontiki(['members', '-o', 'json'])) as MemberView[];
+    const members = JSON.parse(await (this.machines[0] as Machine).kontiki(['member', 'list', '-o', 'json'])) as MemberView[];
     const names = members.map(({ name }) => name).sort();
     const expected = this.machines.map(({ name }) => name).sort();
     if (names.join() !== expected.join()) throw new Error(`the members are ${names.join(', ')}`);

@@ -11,7 +11,7 @@ export const allLost: YearEvent = {
       machine.wipe();
       rmSync(machine.config.noteFile, { force: true });
     }
-    await first.kontiki(['snapshot', 'restore', owner.snapshot, '--cluster-key', owner.clusterKey, '--yes']);
+    await first.kontiki(['backup', 'restore', owner.snapshot, '--cluster-key', owner.clusterKey, '--yes']);
     await first.start();
     for (const machine of owner.machines.filter((other) => other !== first)) {
       await machine.join(await first.kontiki(['member', 'add']));

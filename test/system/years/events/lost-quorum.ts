@@ -7,7 +7,7 @@ export const lostQuorum: YearEvent = {
     const lost = owner.machines.filter((machine) => machine !== survivor);
     await Promise.all(lost.map((machine) => machine.switchOff()));
     await survivor.stop();
-    await survivor.kontiki(['recover', '--yes']);
+    await survivor.kontiki(['quorum', 'recover', '--yes']);
     await survivor.start();
     for (const machine of lost) {
       await machine.kontiki(['reset', '--yes']);

@@ -12,8 +12,8 @@ export const newAddresses: YearEvent = {
     for (const machine of owner.machines) machine.options = ['--join', `${owner.another(machine).config.nodeIp}:${peerPort}`];
     await Promise.all(owner.machines.map((machine) => machine.start()));
     for (const machine of owner.machines) {
-      await owner.lab.eventually('the new addresses in kontiki members', async () => {
-        const members = await machine.kontiki(['members']);
+      await owner.lab.eventually('the new addresses in kontiki member list', async () => {
+        const members = await machine.kontiki(['member', 'list']);
         return old.some((address) => members.includes(`${address}:`)) ? undefined : true;
       });
       machine.options = [];

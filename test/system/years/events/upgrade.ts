@@ -13,7 +13,7 @@ export const upgrade: YearEvent = {
       await owner.kubectl('wait', '--for=condition=Ready', `node/${machine.name}`, '--timeout=200s');
     }
     const status = await owner.machines[0]!.kontiki(['upgrade', 'status']);
-    if (!status.includes('all machines run the same version')) throw new Error(status);
+    if (!status.includes('all nodes run the same version')) throw new Error(status);
     return `to ${version}`;
   },
 };
