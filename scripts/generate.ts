@@ -4,7 +4,7 @@ import { install, nodeScript, runSteps } from './steps.ts';
 const [target, ...args] = process.argv.slice(2);
 const schemas = nodeScript('scripts/generate-schemas.ts', ...args);
 
-if (target === undefined) runSteps([schemas, nodeScript('scripts/generate-reference.ts')]);
+if (target === undefined) runSteps([schemas, nodeScript('scripts/generate-reference.ts'), nodeScript('scripts/limits/page.ts')]);
 else if (target === 'schemas') runSteps([schemas]);
 else if (target === 'screenshots') runSteps([install('chromium', 'pngquant'), nodeScript('scripts/screenshots.ts', ...args)]);
 else {

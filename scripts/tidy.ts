@@ -191,7 +191,7 @@ for (const file of ['src', 'test', 'bench', 'scripts']
 }
 
 /** Rooms of test/unit whose tests are about several rooms of src, or about scripts. */
-const otherTests = ['test/unit/simulation', 'test/unit/scripts'];
+const otherTests = ['test/unit/simulation', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs'];
 
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {
   const tested = dirname(file).replace('test/unit', 'src');

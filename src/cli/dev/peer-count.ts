@@ -1,6 +1,6 @@
 import { CliError } from '../terminal/errors.ts';
 
-/** What `--peers` says. Throws CliError 'Usage'. */
+/** Parses `--nodes`. Throws CliError 'Usage'. */
 export function peersOf(text = '3'): number {
   const count = Number(text);
   if (Number.isInteger(count) && count >= 1 && count <= 15) return count;

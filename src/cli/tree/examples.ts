@@ -73,7 +73,7 @@ export const examples: Record<string, readonly string[]> = {
     'kontiki what-if scale deploy/web 20 -n shop',
     'kontiki what-if apply -f shop.yaml',
   ],
-  doctor: ['kontiki doctor'],
+  doctor: ['kontiki doctor', 'kontiki doctor --bundle support.tar.gz'],
   history: ['kontiki history deploy/web', 'kontiki history configmap settings --since 2d'],
   diff: ['kontiki diff deploy/web --at 1h'],
   restore: [

@@ -22,7 +22,8 @@ test.before(async () => {
 });
 test.after(() => lab.down());
 
-const namespace = (name: string, metadata = '') => `apiVersion: v1\nkind: Namespace\nmetadata: {name: ${name}, ${metadata}}\n---\n`;
+const namespace = (name: string, metadata = '') =>
+  `apiVersion: v1\nkind: Namespace\nmetadata: {name: ${name}, ${metadata}}\n---\n`;
 const configMap = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}, namespace: default}\n---\n`;
 const pvc = (name: string, inNamespace = 'default', metadata = '') => `apiVersion: v1
 kind: PersistentVolumeClaim
@@ -33,7 +34,9 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Mi}}}
 
 /** False also while it is being deleted. */
 async function exists(resource: r.Resource<any>, name: string, inNamespace = 'default'): Promise<boolean> {
-  const found = await lab.ask((client) => ifFound(client.get(resource, name, resource.namespaced ? { namespace: inNamespace } : {})));
+  const found = await lab.ask((client) =>
+    ifFound(client.get(resource, name, resource.namespaced ? { namespace: inNamespace } : {})),
+  );
   return found !== undefined && !found.metadata.deletionTimestamp;
 }
 
@@ -46,19 +49,25 @@ async function assertHeld(...object: Parameters<typeof exists>): Promise<void> {
   await lab.eventually(`a decision about ${kind} ${name}`, async () => {
     const { manifests } = (await statusOf(lab.state.peers[0]!, 10_000)) as unknown as { manifests: ManifestStatus[] };
     const pending = manifests.flatMap((source) => source.pending ?? []);
-    return pending.some((one) => one.object.startsWith(`${kind} `) && one.object.endsWith(name)) || !(await exists(...object)) || undefined;
+    return (
+      pending.some((one) => one.object.startsWith(`${kind} `) && one.object.endsWith(name)) ||
+      !(await exists(...object)) ||
+      undefined
+    );
   });
   assert.ok(await exists(...object), `${kind} ${name} was deleted`);
 }
 
 const settings = () => lab.ask((client) => client.get(r.clusterSettings, 'cluster'));
-const patchSettings = (spec: object) => lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec })]);
+const patchSettings = (spec: object) =>
+  lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec })]);
 const repositories: { git: string }[] = [];
 
 /** Creates a repository with these files and has the cluster sync it. Returns its directory, and a function that commits all changes. */
 async function syncedRepository(name: string, files: Record<string, string>) {
   const directory = join(lab.dir, name);
-  const git = (...args: string[]) => execFileSync('git', ['-C', directory, '-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args]);
+  const git = (...args: string[]) =>
+    execFileSync('git', ['-C', directory, '-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args]);
   const commit = (...options: string[]) => {
     git('add', '--all');
     git('commit', '--quiet', '--message', 'Change', ...options);
@@ -105,7 +114,10 @@ test('a manifest in Git that grows beyond 1 MiB is applied', async () => {
   appendFileSync(join(directory, 'app.yaml'), '# a longer file\n'.repeat(70_000) + configMap('large'));
   commit();
   const isIntact = () => exists(r.persistentVolumeClaims, 'large');
-  await lab.eventually('the second commit', async () => (await exists(r.configMaps, 'large')) || !(await isIntact()) || undefined);
+  await lab.eventually(
+    'the second commit',
+    async () => (await exists(r.configMaps, 'large')) || !(await isIntact()) || undefined,
+  );
   assert.ok(await isIntact(), 'the PVC was deleted');
 });
 

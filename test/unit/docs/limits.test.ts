@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { constantIn, evaluate, numberAfter } from './constants.ts';
-import { limitsPage, limitsTemplate, placeholder, renderLimits } from './limits-page.ts';
+import { constantIn, evaluate, numberAfter } from '../../../scripts/limits/constants.ts';
+import { limitsPage, limitsTemplate, placeholder, renderLimits } from '../../../scripts/limits/page.ts';
 
 test('the limits page states the current constants', () => {
-  const fix = 'run: node_modules/.bin/node test/unit/docs/limits-page.ts';
+  const fix = 'run: npm run generate';
   assert.fixture(readFileSync(limitsPage, 'utf8'), renderLimits(), `${limitsPage} is out of date; ${fix}`);
 });
 

@@ -1,9 +1,9 @@
-/** Generates docs/reference/limits.md from limits.template. Run this file to write the page. */
+/** Generates docs/reference/limits.md from limits.template. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { evaluate } from './constants.ts';
 
 export const limitsPage = 'docs/reference/limits.md';
-export const limitsTemplate = 'test/unit/docs/limits.template';
+export const limitsTemplate = 'scripts/limits/limits.template';
 /** A placeholder: `{FORMAT EXPRESSION}`. constants.ts explains the expression. */
 export const placeholder = /\{(\S+) ([^{}]+)\}/g;
 

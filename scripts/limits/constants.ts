@@ -1,7 +1,7 @@
 /** Reads the constants that the manual states. Most are private to their module, so they are read from its source. */
 import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
-import { periodMs } from '../../../src/machinery/settings/schema-check.ts';
+import { periodMs } from '../../src/machinery/settings/schema-check.ts';
 
 /** A reference: `FILE:NAME`, `FILE:OBJECT.NAME` or `FILE:"TEXT"`. */
 const reference = /([a-z][\w/-]*):(?:"([^"]+)"|([\w.]+))/g;
