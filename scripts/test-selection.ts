@@ -21,7 +21,7 @@ npm run coverage takes the same arguments.`;
 export class UsageError extends Error {}
 
 export interface Selection {
-  /** Without the build. */
+  /** The build is not among these. */
   suites: Suite[];
   /** The smoke test is only implied, so a host that cannot run it skips it. What was selected by name must run. */
   maySkipCluster: boolean;

@@ -8,7 +8,7 @@ export async function settle(): Promise<void> {
 
 const hasFileRequests = () => process.getActiveResourcesInfo().some((name) => /^(FSReq|CloseReq)/.test(name));
 
-/** Also waits for real file operations. Otherwise simulated time would run ahead of a busy disk, and timeouts would fire. */
+/** Waits for real file operations too. Otherwise simulated time would run ahead of a busy disk, and timeouts would fire. */
 async function settleWithFiles(): Promise<void> {
   for (let quietRounds = 0; quietRounds < 12; quietRounds++) {
     await new Promise<void>((resolve) => setImmediate(resolve));

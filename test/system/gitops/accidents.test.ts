@@ -33,7 +33,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Mi}}}
 `;
 
 /** False also while it is being deleted. */
-async function exists(resource: r.Resource<any>, name: string, inNamespace = 'default'): Promise<boolean> {
+async function exists(resource: r.Resource, name: string, inNamespace = 'default'): Promise<boolean> {
   const found = await lab.ask((client) =>
     ifFound(client.get(resource, name, resource.namespaced ? { namespace: inNamespace } : {})),
   );
