@@ -142,7 +142,7 @@ test('an agent that starts later adopts pods, and containerd may restart meanwhi
   await lab.stopAgent();
   await containerd.stop('SIGKILL');
   await restartAgent();
-  await lab.nodeUntil('is not ready', ({ message = '' }) => message.includes(`${containerd.socket} does not answer`));
+  await lab.nodeUntil('is not ready', ({ message = '' }) => message.includes(`${containerd.socket} is unreachable`));
   await containerd.start();
   await lab.nodeUntil('is ready', ({ status }) => status === 'True');
   const after = await lab.running('stays');

@@ -173,7 +173,7 @@ test('a stick that is pulled out lets its pod wait, and one with a controller go
   const { status } = await lab.podUntil('alone', 'waits', ({ containerStatuses }) =>
     containerStatuses?.[0]?.state?.waiting?.message?.includes(stick),
   );
-  assert.is(status?.containerStatuses?.[0]?.state?.waiting?.message, `${zigbee}: ${stick} is not there`);
+  assert.is(status?.containerStatuses?.[0]?.state?.waiting?.message, `${zigbee}: ${stick} does not exist`);
   assert.ok((await users())?.includes(`${zigbee}: missing ${stick}`));
   plugIn(5);
   await lab.running('alone');
@@ -186,7 +186,7 @@ test('a stick that is pulled out lets its pod wait, and one with a controller go
   await lab.running('owned');
   pullOut(5);
   const ended = await lab.podUntil('owned', 'is evicted', ({ phase }) => phase === 'Failed');
-  assert.equal([ended.status?.reason, ended.status?.message], ['Evicted', `${zigbee}: ${stick} is not there`]);
+  assert.equal([ended.status?.reason, ended.status?.message], ['Evicted', `${zigbee}: ${stick} does not exist`]);
   assert.ok(readFileSync(join(lab.dataDir, 'devices.json'), 'utf8').includes(stick));
 });
 

@@ -121,7 +121,7 @@ test('a checkpoint that cannot be made says why, and leaves nothing', async () =
   assert.is(code, 500);
   assert.match(
     reason ?? '',
-    /checkpointing of default\/host\/main failed \(only runc can .* RuntimeClass with the handler runc\)$/,
+    /checkpointing of default\/host\/main failed \(only runc can .* RuntimeClass with the handler runc for its pod\)$/,
   );
   const { metadata } = await lab.running('host');
   const left = [join(lab.dataDir, 'checkpoints'), podPaths(lab.dataDir, metadata.uid!).bundle('main', 0)].flatMap((folder) =>

@@ -237,7 +237,7 @@ test('what is no archive, a damaged one, or one with a hostile path is refused',
     'neither a manifest.json',
   );
   const traversal = { 'manifest.json': JSON.stringify([{ Config: '../../../../etc/passwd', RepoTags: [], Layers: [] }]) };
-  assert.match(await fails('ImageImport', store.importArchive(pack(archive(), traversal), never)), 'it lacks');
+  assert.match(await fails('ImageImport', store.importArchive(pack(archive(), traversal), never)), 'etc/passwd is missing');
 
   const { files } = ociFiles(built, 'x:1');
   const blob = Object.keys(files).find((name) => (files[name] as Buffer).length > 100_000)!;
@@ -248,7 +248,7 @@ test('what is no archive, a damaged one, or one with a hostile path is refused',
     /digest mismatch|failed to unpack layer/,
   );
   writeFileSync(archive(), readFileSync(pack(join(folder, 'whole.tar'), files)).subarray(0, 200_000));
-  assert.match(await fails('ImageImport', store.importArchive(archive(), never)), 'cut off');
+  assert.match(await fails('ImageImport', store.importArchive(archive(), never)), 'it is truncated');
   assert.equal(await store.list(), []);
   await emptied(join(folder, 'images/tmp'));
 });

@@ -283,7 +283,7 @@ test('content is never taken on trust', async () => {
   const endless = registry.add('3', image([layer(entry('endless', 'e'))]));
   const manifest = JSON.parse(registry.blobs.get(endless)!.toString()) as { layers: { digest: string }[] };
   registry.blobs.set(manifest.layers[0]!.digest, Buffer.alloc(100_000));
-  assert.match(await fails('ImagePull', pull(':3')), 'longer than');
+  assert.match(await fails('ImagePull', pull(':3')), 'exceeds the limit of');
 });
 
 test('a pull that nobody waits for any more ends', async () => {
