@@ -51,7 +51,7 @@ test('it is examined before the first pod', async () => {
     ['good'],
     JSON.stringify(findings),
   );
-  assert.match(findings[0]!.message, /^containerd \S+ answers; RuntimeClasses can name runc$/);
+  assert.match(findings[0]!.message, /^containerd \S+ is ready; RuntimeClass handlers: runc$/);
 });
 
 const shell = (script: string) => ({ name: 'main', image, command: ['sh', '-c', script] });

@@ -170,12 +170,12 @@ test('an archive comes from standard input and from pipes, and is named on the w
     assert.equal(await shell(way), { stdout: imported, stderr: '' }, way);
     await kontikiImage('remove', 'piped:1');
   }
-  const cutOff = `kontiki: - was not imported: invalid image archive: it is truncated\n`;
+  const cutOff = `kontiki: failed to import -: invalid image archive: it is truncated\n`;
   assert.is((await shell(`head -c 100000 '${archive}' | ${command} -`)).stderr, cutOff);
   assert.is((await shell(`${command} - </dev/null`)).stderr, cutOff.replace('it is truncated', 'the file is empty'));
   assert.match(await kontikiImage('import', archive, '--name', 'team/app'), /^imported docker\.io\/team\/app:1 /);
   await kontikiImage('remove', 'team/app:1');
-  assert.is(await refused('import', join(folder, 'absent')), `there is no file ${join(folder, 'absent')}`);
+  assert.is(await refused('import', join(folder, 'absent')), `no such file: ${join(folder, 'absent')}`);
   assert.match(await refused('import', folder), 'EISDIR');
 });
 
