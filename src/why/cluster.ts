@@ -49,7 +49,7 @@ export async function explainCluster(sources: Sources): Promise<Explanation & { 
       `${kind} ${namespace ? `${namespace}/` : ''}${name}: ${state}${why[0] ? `; ${why[0]}` : ''}`,
   );
   return {
-    state: found.length === 0 ? 'healthy' : `${counted(found.length, 'problem')}`,
+    state: found.length === 0 ? 'no problems found' : counted(found.length, 'problem'),
     why: more > 0 ? [...texts, `and ${more} more`] : texts,
     cures: [],
     troubles,

@@ -15,6 +15,7 @@ import type { Explanation, MachineFailure, MachineTrouble } from './explanation.
 import { explainConnection } from './network/connection.ts';
 import { type Entrance, entrances } from './network/ways.ts';
 import { objectAsked } from './question.ts';
+import { type Labelled, withReleasedState } from './released-states.ts';
 import { Sources } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
 
@@ -34,7 +35,7 @@ export interface ExplainerOptions {
   clock: Clock;
 }
 
-export interface Answer extends Explanation {
+export interface Answer extends Labelled<Explanation> {
   about: string;
   /** The oldest first. */
   decisions: (DecisionRecord & { text: string })[];
@@ -44,7 +45,7 @@ export interface Answer extends Explanation {
 
 /** The answer to `of=cluster`. With `failures=false` it has no failures, and comes sooner. */
 export interface ClusterAnswer extends Answer, Partial<FailuresAnswer> {
-  troubles: Trouble[];
+  troubles: Labelled<Trouble>[];
   /** How many there are besides. */
   more: number;
 }
@@ -88,7 +89,7 @@ async function cluster(query: URLSearchParams, sources: Sources): Promise<Cluste
     explainCluster(sources),
     query.get('failures') === 'false' ? undefined : sources.failures(),
   ]);
-  const { troubles, more } = explanation;
+  const [troubles, more] = [explanation.troubles.map(withReleasedState), explanation.more];
   const found = answer('Cluster', explanation, [], sources.nowMs);
   if (!failures) return { ...found, troubles, more };
   return { ...found, text: found.text + failuresText(failures), troubles, more, failures };
@@ -156,7 +157,7 @@ function answer(about: string, explanation: Explanation, decisions: Answer['deci
   for (const { atMs, times, text } of withoutRepeats(decisions).slice(-shownMax)) {
     lines.push(`  ${sinceText(atMs, nowMs)} ago${times > 1 ? ` (${times} times)` : ''}: ${text}`);
   }
-  return { about, ...explanation, decisions, text: `${lines.join('\n')}\n` };
+  return { about, ...withReleasedState(explanation), decisions, text: `${lines.join('\n')}\n` };
 }
 
 /** Numbers that the sentence leaves out may differ. */

@@ -16,6 +16,8 @@ import { Yaml } from './yaml.tsx';
 
 interface Why {
   state: string;
+  /** Nodes of release 0.2.0 send none. */
+  label?: string;
   why: string[];
   cures: string[];
   decisions: { atMs: number; text: string }[];
@@ -106,7 +108,7 @@ function StateView({ kind, object, selector }: { kind: Kind; object: KubeObject;
       {answer && (
         <section aria-label="Why" class="why">
           <p>
-            <strong>{answer.state}</strong>
+            <strong>{answer.label ?? answer.state}</strong>
           </p>
           <ul>
             {answer.why.map((reason) => (

@@ -15,6 +15,8 @@ interface Trouble {
   namespace?: string;
   name: string;
   state: string;
+  /** Nodes of release 0.2.0 send none. */
+  label?: string;
   why: string[];
   cures: string[];
   sinceMs?: number;
@@ -62,7 +64,7 @@ function brokenText(troubles: readonly Trouble[], count: number): string {
 }
 
 function TroubleCard({ trouble }: { trouble: Trouble }) {
-  const { resource, kind, namespace, name, state, why, cures, sinceMs, pod } = trouble;
+  const { resource, kind, namespace, name, state, label = state, why, cures, sinceMs, pod } = trouble;
   return (
     <article>
       <h2>
@@ -73,7 +75,7 @@ function TroubleCard({ trouble }: { trouble: Trouble }) {
         </small>
       </h2>
       <p>
-        <strong>{state}</strong>
+        <strong>{label}</strong>
         {sinceMs !== undefined && ` for ${durationText((Date.now() - sinceMs) / 1_000)}`}
       </p>
       <ul>

@@ -39,7 +39,7 @@ export async function explainIngressRoute(route: IngressRoute, sources: Sources)
   const why = [...problems.why, ...failing.map(({ name, why }) => `clients of Service ${name} get HTTP 503: ${why[0]}`)];
   if (why.length > 0) {
     const cures = [...problems.cures, ...failing.flatMap(({ cures }) => cures)];
-    return { state: 'not fully served', why: [...why, ...problems.open], cures: [...new Set(cures)] };
+    return { state: 'partly served', why: [...why, ...problems.open], cures: [...new Set(cures)] };
   }
   const names = [...new Set(wanted.map(({ name }) => name))].join(', ');
   return {

@@ -24,16 +24,16 @@ export async function explainBudget(budget: PodDisruptionBudget, sources: Source
   const { reason, message = '' } = disruptionCondition(budget) ?? {};
   if (reason === 'SyncFailed') {
     const why = `the expected number of pods is unknown: ${plain(message)}`;
-    return { state: 'no pod can be evicted', why: [why], cures: ['set minAvailable to a number'] };
+    return { state: 'no pod may be evicted', why: [why], cures: ['set minAvailable to a number'] };
   }
   const why = [`it needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`];
   const leaving = Object.keys(disruptedPods);
   if (leaving.length > 0) why.push(`${listed(leaving)} ${leaving.length === 1 ? 'is' : 'are'} being evicted`);
-  if (disruptionsAllowed > 0) return { state: `${counted(disruptionsAllowed, 'pod')} can be evicted now`, why, cures: [] };
+  if (disruptionsAllowed > 0) return { state: `${counted(disruptionsAllowed, 'pod')} may be evicted now`, why, cures: [] };
   const unready = await unreadyPods(
     pods?.filter((pod) => !isFinished(pod)),
     sources,
   );
   const cures = ['run more healthy pods than it needs', 'lower minAvailable or raise maxUnavailable'];
-  return { state: 'no pod can be evicted now', why: [...why, ...unready.why], cures };
+  return { state: 'no pod may be evicted now', why: [...why, ...unready.why], cures };
 }

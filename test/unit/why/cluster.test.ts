@@ -61,7 +61,7 @@ test('nothing is broken while pods are ready, just starting, finished or leaving
     pod('done', { phase: 'Succeeded', conditions: condition('False', 500) }),
     pod('leaving', crashing, { deletionTimestamp: ago(5) }),
   );
-  assert.equal([state, troubles], ['healthy', []]);
+  assert.equal([state, troubles], ['all is well', []]);
 });
 
 test('a workload with several broken pods is one thing, with the log that tells more', async () => {

@@ -246,7 +246,7 @@ test('a service and an Ingress tell on which machines others have their port', a
     endpoints: [{ addresses: ['10.42.1.2'] }],
   } as never);
   const { state, why } = await ask({ of: 'svc/ssh' });
-  assert.equal([state, why[0]], ['working, but not on every node', 'Another process is using port 22 on a']);
+  assert.equal([state, why[0]], ['working, but not on every machine', 'Another process is using port 22 on a']);
   await add(r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } } as never);
   await add(r.ingresses, { metadata: { name: 'web', namespace: 'default' }, spec: { ingressClassName: 'own' } } as never);
   assert.equal((await ask({ of: 'ing/web' })).why, ['Another process is using port 80 on a. Ingresses are not served there']);
@@ -385,7 +385,7 @@ const podTable: [what: string, pod: Pod, state: string, why: RegExp][] = [
     /^work has terminated with exit code 0, but the pod is still running proxy$/,
   ],
   [
-    'healthy',
+    'complete',
     pod('p', {
       phase: 'Running',
       startTime: ago(600) as never,
@@ -465,10 +465,7 @@ test('a service whose ports have other names than those of its endpoints, or tha
   await add(r.pods, pod('web-1', { phase: 'Running', conditions: readiness('True'), podIP: '10.42.0.2' }));
   const other = 'port 8080 has no name, but its endpoint port is named http; the names must match';
   const service = await ask({ of: 'svc/nas' });
-  assert.equal(
-    [service.state, service.why, service.cures],
-    ['has no usable port', [other], ['set the name of port 8080 to http']],
-  );
+  assert.equal([service.state, service.why, service.cures], ['leads nowhere', [other], ['set the name of port 8080 to http']]);
   const connection = await ask({ from: 'web-1', to: 'nas:8080' });
   assert.equal([connection.state, connection.why], ['refused', [`Service nas has no usable endpoint: ${other}`]]);
   assert.equal((await ask({ of: 'svc/web' })).why, [
@@ -497,11 +494,11 @@ test('an Ingress that an old annotation gives to others, and a service whose por
   ]);
   open.ports = [80];
   const closed = await ask({ of: 'svc/dns' });
-  assert.is(closed.state, 'nothing listens on its target port');
+  assert.is(closed.state, 'leads to a port at which no program listens');
   assert.is(closed.why.at(-1), 'nothing in pod web-1 listens on port 81, or only on 127.0.0.1; it declares 80');
   assert.equal(closed.cures, ['set its targetPort to the port that the container listens on']);
   open.ports = [81];
-  assert.equal((await ask({ of: 'svc/dns' })).state, 'external IP pending');
+  assert.equal((await ask({ of: 'svc/dns' })).state, 'no address outside yet');
 });
 
 test('a name in the network that another device has is told until it is free', async () => {
@@ -533,7 +530,7 @@ test('an IngressRoute tells what keeps its clients out', async () => {
   const routes = [rule('/', {}), rule('/staff', { middlewares: [{ name: 'login' }] })];
   await add(ingressRoutes[0]!, { metadata: named('shop'), spec: { routes } } as never);
   const { state, why } = await ask({ of: 'ingressroute/shop' });
-  assert.is(state, 'not fully served');
+  assert.is(state, 'not wholly served');
   assert.match(
     why.join('\n'),
     /default\/login does not exist[\s\S]*Service web get HTTP 503: no pod in default has the labels app=web/,
@@ -578,7 +575,7 @@ test('an Ingress that lets nobody in is not called served, also to somebody who 
   );
   hideSecrets();
   const hidden = await ask();
-  assert.is(hidden.state, 'possibly not served');
+  assert.is(hidden.state, 'perhaps not served');
   assert.is(
     hidden.why[0],
     'its authentication settings are in Secrets that you have no permission to read; if they are invalid, all clients are denied: default/staff',
@@ -775,21 +772,21 @@ const failedSync = {
 };
 const budgetTable: [state: string, spec: object, status: object, why: string[], cured: boolean][] = [
   [
-    '1 pod can be evicted now',
+    '1 pod may be evicted now',
     needsTwo,
     { disruptionsAllowed: 1, desiredHealthy: 2, currentHealthy: 3 },
     ['it needs 2 healthy pods and has 3'],
     false,
   ],
   [
-    'no pod can be evicted now',
+    'no pod may be evicted now',
     needsTwo,
     { disruptionsAllowed: 0, desiredHealthy: 2, currentHealthy: 2, disruptedPods: { 'web-2': ago(1) } },
     ['it needs 2 healthy pods and has 2', 'web-2 is being evicted', 'web-1 is Pending: the scheduler has not processed it yet'],
     true,
   ],
   [
-    'no pod can be evicted',
+    'no pod may be evicted',
     { maxUnavailable: 1, selector },
     { conditions: [failedSync] },
     ['the expected number of pods is unknown: found no controllers for pod "x"'],
@@ -1058,7 +1055,7 @@ test('an address of a further network: whose it is, and why its own machine does
   await add(networkAttachmentDefinitions, { metadata: { name: 'home', namespace: 'default' }, spec: { config } } as never);
   const to = '192.168.1.50:8123';
   const blocked = await ask({ from: 'near', to });
-  assert.is(blocked.state, 'times out');
+  assert.equal([blocked.state, blocked.label], ['gets no answer', 'times out']);
   assert.match(
     blocked.why[1]!,
     "the client is on the pod's node a, where the kernel isolates the parent interface from its macvlan interfaces",

@@ -1,0 +1,26 @@
+/** Scripts compare the JSON field `state`, so it keeps the values of release 0.2.0. People read `label`. */
+import type { Explanation } from './explanation.ts';
+
+const releasedStates = new Map([
+  ['no problems found', 'all is well'],
+  ['healthy', 'complete'],
+  ['degraded', 'incomplete'],
+  ['unreachable', 'not heard'],
+  ['times out', 'gets no answer'],
+  ['has no usable port', 'leads nowhere'],
+  ['nothing listens on its target port', 'leads to a port at which no program listens'],
+  ['external IP pending', 'no address outside yet'],
+  ['working, but not on every node', 'working, but not on every machine'],
+  ['possibly not served', 'perhaps not served'],
+  ['partly served', 'not wholly served'],
+]);
+
+export type Labelled<T extends Explanation> = T & {
+  /** The state for people. Its wording may change. */
+  label: string;
+};
+
+export function withReleasedState<T extends Explanation>(explanation: T): Labelled<T> {
+  const label = explanation.state;
+  return { ...explanation, state: releasedStates.get(label) ?? label, label };
+}
