@@ -1,5 +1,5 @@
 /**
- * `npm run load:ingress`: requests by HTTP/1.1, HTTP/2, WebSocket and TLS through an Ingress, while its Deployment rolls and scales, pods
+ * `npm run bench -- ingress-load`: requests by HTTP/1.1, HTTP/2, WebSocket and TLS through an Ingress, while its Deployment rolls and scales, pods
  * are deleted and crash, the certificate changes, and machines are drained and cut off. Prints each kind of answer, and ends with 1 when a
  * client saw an error or a body arrived twice. Excused is what changes something and was under way at a pod that crashed or whose machine
  * was cut off, since it must not be sent twice; and a request that a machine took just before it was cut off and never answered (504).

@@ -1,6 +1,6 @@
 /**
  * Agents are killed in the middle of everything that they do with volumes: each work is finished or undone in the end, no byte is lost, and
- * nothing is left behind. `VOLUME_SEED=S npm run test:volume-crashes` does it for longer.
+ * nothing is left behind. `VOLUME_SEED=S npm run test:long -- volume-crashes` does it for longer.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

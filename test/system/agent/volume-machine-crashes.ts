@@ -1,6 +1,6 @@
 /**
  * Daemons of whole machines are killed while volumes are moved, saved and restored by the commands that people use. Each command ends well or
- * can be repeated, no byte is lost, and no machine keeps a file, mount or device that nobody needs. `VOLUME_SEED=S npm run test:volume-crashes`
+ * can be repeated, no byte is lost, and no machine keeps a file, mount or device that nobody needs. `VOLUME_SEED=S npm run test:long -- volume-crashes`
  * runs it after volume-crashes.ts.
  */
 import { execFileSync } from 'node:child_process';

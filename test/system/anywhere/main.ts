@@ -1,4 +1,4 @@
-/** `npm run test:anywhere`, after scripts/test-anywhere.sh has brought everything. Argument: a folder with Debians by the names of their releases, and `musl`. */
+/** `npm run test:long -- anywhere`, after scripts/test-anywhere.sh has brought everything. Argument: a folder with Debians by the names of their releases, and `musl`. */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:applications [-- NAME …] [--minutes 6] [--victim 2] [--at-once 4]`: real applications of Debian's packages, installed as their
+ * `npm run test:long -- applications [NAME …] [--minutes 6] [--victim 2] [--at-once 4]`: real applications of Debian's packages, installed as their
  * users do it on three machines, one of which dies and comes back while they are used. Each ends with a check of its data. Two processors carry
  * the three machines and four applications; the next ones get new machines.
  */
@@ -20,7 +20,9 @@ const [minutes, victim, atOnce] = [Number(values.minutes), Number(values.victim)
 const unknown = positionals.filter((name) => !applications.some((application) => application.name === name));
 if (unknown.length > 0 || !(minutes > 0) || ![1, 2, 3].includes(victim) || !(atOnce >= 1)) {
   const names = applications.map(({ name }) => name).join(', ');
-  console.error(`usage: npm run test:applications [-- NAME …] [--minutes M] [--victim 1|2|3] [--at-once 4]\nnames: ${names}`);
+  console.error(
+    `usage: npm run test:long -- applications [NAME …] [--minutes M] [--victim 1|2|3] [--at-once 4]\nnames: ${names}`,
+  );
   process.exit(2);
 }
 const chosen = applications.filter(({ name }) => positionals.length === 0 || positionals.includes(name));

@@ -1,4 +1,4 @@
-/** The three applications that are ready soonest; `npm run test:applications` has more, and takes more time for each. */
+/** The three applications that are ready soonest; `npm run test:long -- applications` has more, and takes more time for each. */
 import type { Test } from 'uvu';
 import type { Lab } from '../../support/lab.ts';
 import { dnsmasq } from './cases/dnsmasq.ts';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:arm64`, after scripts/test-arm64.sh has made the packages: this machine's kernel runs programs for arm64 by qemu meanwhile. What that
+ * `npm run test:long -- arm64`, after scripts/test-arm64.sh has made the packages: this machine's kernel runs programs for arm64 by qemu meanwhile. What that
  * does not translate, the kernel's packet filter and new namespaces, is left to this machine's own programs.
  */
 import { execFileSync, spawnSync } from 'node:child_process';

@@ -89,7 +89,7 @@ export async function runInMachine(
   onLine: (line: string) => void,
 ): Promise<void> {
   const kernel = kernelFiles();
-  if (!kernel) throw new Error(`there is no kernel in ${kernelFolder}: npm run test:cgroup2 brings it`);
+  if (!kernel) throw new Error(`there is no kernel in ${kernelFolder}: npm run test:long -- cgroup2 brings it`);
   const root = join(folder, 'initramfs', 'machine');
   mkdirSync(root, { recursive: true });
   await bundle(entry, join(root, 'kontiki'));

@@ -1,4 +1,4 @@
-/** `npm run test:cgroup2` after scripts/test-cgroup2.sh has brought the emulator: boots the machine and counts what its guest says. */
+/** `npm run test:long -- cgroup2` after scripts/test-cgroup2.sh has brought the emulator: boots the machine and counts what its guest says. */
 import { countChecks } from '../../support/emulated-checks.ts';
 import { runInMachine } from './machine.ts';
 

@@ -1,4 +1,4 @@
-/** Runs the tests of `npm run test:kernel`, after scripts/test-kernel.sh has brought everything. */
+/** Runs the tests of `npm run test:long -- kernel`, after scripts/test-kernel.sh has brought everything. */
 import { globSync } from 'node:fs';
 import { countChecks } from '../../support/emulated-checks.ts';
 import { runInMachine } from './machine.ts';

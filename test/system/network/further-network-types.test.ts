@@ -1,6 +1,6 @@
 /**
  * Each type of further network that the manual names, by Debian's CNI plugins and with real devices. macvlan is in further-networks.test.ts.
- * Some kernels lack ipvlan and VLANs: `npm run test:kernel -- network/further-network-types.test.ts` has Debian's.
+ * Some kernels lack ipvlan and VLANs: `npm run test:long -- kernel network/further-network-types.test.ts` has Debian's.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * `npm run test:package`: Kontiki's image founds a cluster where cgroups have version 2 alone, as the first process of a privileged container. The
+ * `npm run test:long -- package`: Kontiki's image founds a cluster where cgroups have version 2 alone, as the first process of a privileged container. The
  * machine's own crun does what Docker and Podman would have it do.
  */
 import { copyFileSync, writeFileSync } from 'node:fs';

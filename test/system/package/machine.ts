@@ -49,7 +49,7 @@ export async function boot(
 ): Promise<void> {
   const { command, options, console } = emulators[architecture];
   const [kernel] = globSync(join(base, 'root/boot/vmlinuz-*'));
-  if (!kernel) throw new Error(`there is no kernel in ${base}: npm run test:package brings it`);
+  if (!kernel) throw new Error(`there is no kernel in ${base}: npm run test:long -- package brings it`);
   const initrd = writeInitrd(join(base, 'root'), folder);
   const drives = [
     // Nobody needs the changes after a crash of this machine, so they need not wait for syncs.

@@ -1,5 +1,5 @@
 /**
- * `npm run test:postgres [-- --minutes 5 --seed 7 --class mirrored]`: three databases in a StatefulSet with claims. While somebody writes to
+ * `npm run test:long -- postgres [--minutes 5 --seed 7 --class mirrored]`: three databases in a StatefulSet with claims. While somebody writes to
  * each, their pods are killed, their machines' daemons and agents too, machines are drained and upgraded, and volumes moved. On mirrored volumes
  * whole machines fail besides: see mirrored-faults.ts. Then every commit that was acknowledged must be there.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run test:undelete`: PostgreSQL runs in a namespace of a three-node cluster, once on each class. The namespace is deleted and restored.
+ * `npm run test:long -- undelete`: PostgreSQL runs in a namespace of a three-node cluster, once on each class. The namespace is deleted and restored.
  * Then every row must be back.
  */
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 /**
- * `npm run service-faults -- [--minutes M] [--seed S] [--machines N]`, as root: five machines (or N), clients on each that use every kind of
+ * `npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N]`, as root: five machines (or N), clients on each that use every kind of
  * service, and pods that a network policy protects, while machines are killed, frozen and cut off and pods are replaced. A client may fail
  * only while it or a pod that counts as ready is cut off. Exit code 1 when something else failed.
  */
@@ -22,7 +22,9 @@ const { values } = parseArgs({
 });
 const [minutes, seed, machineCount] = [values.minutes, values.seed, values.machines].map(Number) as [number, number, number];
 if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(machineCount) || machineCount < 3) {
-  console.error('usage: npm run service-faults -- [--minutes M] [--seed S] [--machines N], with three machines at least');
+  console.error(
+    'usage: npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N], with three machines at least',
+  );
   process.exit(2);
 }
 

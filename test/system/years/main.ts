@@ -1,5 +1,5 @@
 /**
- * `npm run test:years [-- --seed 7 --events 12 --minutes 60]`: a cluster of five with applications lives through what happens to machines over
+ * `npm run test:long -- years [--seed 7 --events 12 --minutes 60]`: a cluster of five with applications lives through what happens to machines over
  * the years. Whoever mends it does only what docs/user says. At the end everything that was acknowledged is there, or was named as lost.
  *
  * `--only 5` repeats the fifth event of a seed, after a backup when it needs one. Names of events, such as `wrong-clock`, choose from these
@@ -45,7 +45,7 @@ const count = Number(values.events ?? (values.minutes ? countMax : kinds.length)
 const only = values.only === undefined ? undefined : Number(values.only);
 const usable = Number.isInteger(seed) && minutes > 0 && Number.isInteger(count) && count > 0 && count <= countMax;
 if (!usable || unknown.length > 0 || (only !== undefined && !(only >= 1 && only <= count))) {
-  console.error('usage: npm run test:years [-- --seed S] [--events COUNT] [--minutes M] [--only NUMBER] [--keep] [EVENT …]');
+  console.error('usage: npm run test:long -- years [--seed S] [--events COUNT] [--minutes M] [--only NUMBER] [--keep] [EVENT …]');
   console.error(`events: ${Object.keys(events).join(', ')}`);
   process.exit(2);
 }
@@ -59,7 +59,7 @@ const seconds = (sinceMs: number) => `${((performance.now() - sinceMs) / 1000).t
 const dateOf = (day: number) => new Date(Date.UTC(2027, 0, 1 + day)).toISOString().slice(0, 10);
 const startMs = performance.now();
 const repeat = (number: number) =>
-  `npm run test:years -- --seed ${seed} --events ${count} --only ${number} ${positionals.join(' ')}`.trimEnd();
+  `npm run test:long -- years --seed ${seed} --events ${count} --only ${number} ${positionals.join(' ')}`.trimEnd();
 
 const lab = new Lab();
 // What is built anew meanwhile does not count.
