@@ -137,7 +137,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await card.getByText(/Service page-talks has no port/).waitFor();
     await isAccessible('the applications');
     await card.getByRole('link', { name: 'page-talks' }).first().click();
-    await see('complete, 1 of 1 available');
+    await see('healthy, 1 of 1 available');
     await isAccessible('an object');
     await page.getByRole('tab', { name: 'Log' }).click();
     await page.getByRole('log').filter({ hasText: 'red' }).waitFor();
