@@ -18,9 +18,11 @@ export interface Suite {
 }
 
 const node = process.execPath;
+/** Far more than one test or check needs on an idle host, because busy ones are slow. */
+const silentMinutesMax = 10;
 
 /** Tests read its output: schemas, and programs to start. */
-export const build: Suite = { name: 'build', kind: 'build', command: [node, 'scripts/build.ts'], files: [], silentMinutesMax: 3 };
+export const build: Suite = { name: 'build', kind: 'build', command: [node, 'scripts/build.ts'], files: [], silentMinutesMax };
 
 /**
  * Several checkers would each compute the types that they share: a third more CPU time. It ends before garbage collection pays off, and so
@@ -36,7 +38,7 @@ const checks = Object.entries({
   'ui-types': [...tsc, 'src/ui'],
   lint: [`node_modules/@biomejs/cli-linux-${process.arch}/biome`, 'check', '.'],
   tidy: [node, 'scripts/tidy.ts'],
-}).map(([name, command]): Suite => ({ name, kind: 'check', command, files: [], silentMinutesMax: 3, yields: true }));
+}).map(([name, command]): Suite => ({ name, kind: 'check', command, files: [], silentMinutesMax, yields: true }));
 
 /** A hint: suites start in this order, and those not listed follow. System suites that mostly wait come first, then the longest. */
 const order = [
@@ -89,8 +91,7 @@ export function uvuSuite(name: string, kind: Kind, directory: string, pattern: s
     kind,
     command: [node, ...options, 'node_modules/uvu/bin.js', directory, pattern],
     files: files.filter((file) => isWithin(file, directory) && matches.test(file.slice(directory.length + 1))),
-    // Far more than one test needs on an idle host, because busy ones are slow.
-    silentMinutesMax: 10,
+    silentMinutesMax,
     ...(kind === 'unit' ? { yields: true } : {}),
   };
 }
