@@ -124,7 +124,7 @@ test('commands say how to reach what they name, and the doctor asks nobody outsi
 
 test('a deleted service closes its ports, a new one opens them', async () => {
   await lab.ok(['create', 'service', 'nodeport', 'more', '--tcp=80:8080']);
-  const isMore = (port: OpenPort) => port.for === 'service default/more';
+  const isMore = (port: OpenPort) => port.service === 'default/more';
   const port = await localPort(isMore);
   await lab.ok(['delete', 'service', 'more']);
   await lab.eventually('a closed port', async () => (openPorts().some(isMore) ? undefined : true));
