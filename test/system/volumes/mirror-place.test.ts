@@ -11,7 +11,7 @@ import { CopyFiles } from '../../../src/agent/mirror/copy-files.ts';
 import { MirroredVolume } from '../../../src/agent/mirror/mirrored-volume.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { changedCopies, firstCopy } from '../../../src/machinery/volumes/copies.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { ManualClock, settle } from '../../support/manual-clock.ts';
 
 const file = 'pvc-1.raw';
 /** Linux's O_PATH. It holds a mount as a `stat` does for a moment, and the file system does not hear of it. */
@@ -21,7 +21,8 @@ const test = suite<{ dir: string; clock: ManualClock; volume: MirroredVolume }>(
 
 test.before.each(async (context) => {
   context.dir = mkdtempSync(join(tmpdir(), 'ktk-mirror-'));
-  context.clock = new ManualClock();
+  // A read of /dev/fuse is always pending, so the clock must not wait for file operations.
+  context.clock = new ManualClock(undefined, settle);
   let copies = changedCopies(firstCopy('a', 2), { type: 'begin', machine: 'a', at: new Date().toISOString() })!;
   context.volume = new MirroredVolume({
     ...{ machine: 'a', file, folder: context.dir, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
