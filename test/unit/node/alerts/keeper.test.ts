@@ -64,7 +64,7 @@ test('a trouble that lasts is told once, and once more when it is over, also by 
   assert.equal(got, []);
   await clock.advance(2 * minute);
   assert.equal(got, ['machines/b begins']);
-  assert.match(alertsText(alertBook(store)), /b does not answer: no power\n {2}→ switch it on\ntold: ntfy home\n$/);
+  assert.match(alertsText(alertBook(store)), /b does not answer: no power\n {2}→ switch it on\nreceivers: ntfy home\n$/);
   now.leader = 'b';
   await clock.advance(10 * minute);
   // Nobody could look: that is no sign that it is over.
@@ -106,7 +106,7 @@ test("a leader that lacks a receiver's file says so before the first alert", asy
   assert.not.match(alertsText(alertBook(store)), /NOT SENT/);
   now.leader = 'b';
   await clock.advance(minute);
-  assert.match(alertsText(alertBook(store)), /^nothing is wrong\n.*\nNOT SENT: no such file\n$/);
+  assert.match(alertsText(alertBook(store)), /^no active alerts\n.*\nNOT SENT: no such file\n$/);
   const { writes } = store;
   await clock.advance(10 * minute);
   assert.equal([store.writes, got], [writes, []]);

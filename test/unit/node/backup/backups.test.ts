@@ -111,7 +111,7 @@ test('where one fails the next tries at once; status tells why, and what is over
     const backups = backupStatus({ ...(await news()), key: { recipient: null, sinceMs: 0 } }, clock.wallMs());
     return statusText({ nodeName: 'a', pid: 1, backups }).split('\n').slice(1, -1);
   };
-  assert.match((await text()).join('\n'), /^backups: the next one is due 2030-01-01 01:00 UTC; .* 00:00 UTC by three to \/nas$/);
+  assert.match((await text()).join('\n'), /^backups: next due 2030-01-01 01:00 UTC; .* 00:00 UTC by three to \/nas$/);
   await clock.advance(2 * hour);
   const [first = '', ...problems] = await text();
   assert.match(first, /^backups: OVERDUE since 2030-01-01 01:00 UTC; /);
@@ -249,10 +249,10 @@ test('volumes whose backup is missing are told, with the reason where their mach
   const overdue = overdueVolumes(volumes as object as PersistentVolume[], makers, 10 * hour);
   const status = { ...backupStatus({ makers: [] }, 0), overdueVolumes: overdue };
   assert.equal(backupLines(status).slice(1), [
-    'backups of 3 volumes: OVERDUE; kubectl describe pvc says why',
-    '  default/old on one: last saved 1970-01-01 08:00 UTC',
-    '  default/new on one: never saved',
-    '  default/elsewhere on two: last saved 1970-01-01 09:00 UTC; backup.to is not set',
+    'backups of 3 volumes: OVERDUE; kubectl describe pvc shows why',
+    '  default/old on one: last backup 1970-01-01 08:00 UTC',
+    '  default/new on one: never backed up',
+    '  default/elsewhere on two: last backup 1970-01-01 09:00 UTC; backup.to is not set',
   ]);
 });
 

@@ -35,7 +35,7 @@ async function examined(config: object, images: string[] = []) {
 test('a runtime that is away, silent or another program is named, with its socket', async () => {
   assert.equal(await examineContainerRuntime(undefined), []);
   const [away] = await examineContainerRuntime(endpoint);
-  assert.match(away?.message ?? '', `the container runtime at ${endpoint} does not answer: connect ENOENT`);
+  assert.match(away?.message ?? '', `the container runtime at ${endpoint} is unreachable: connect ENOENT`);
   assert.match(away?.cure ?? '', 'systemctl start containerd');
   const silent = createServer((client) => client.on('error', () => undefined));
   await new Promise<void>((resolve) => silent.listen(socket, resolve));

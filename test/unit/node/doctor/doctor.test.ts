@@ -118,9 +118,9 @@ test('a place for backups that cannot be used is a problem, and a backup that is
     };
     assert.is(await examine(undefined), '');
     assert.is(await examine(folder), `good: backup target ${folder} is writable`);
-    assert.match(await examine(join(folder, 'nas')), /^problem: there is no folder .*nas: mount its disk/);
+    assert.match(await examine(join(folder, 'nas')), /^problem: directory .*nas does not exist: mount the backup disk/);
     assert.is(await examine('s3://backups/of-us'), 'good: backup target s3://backups/of-us is writable');
-    assert.match(await examine('s3://backups', 'wrong'), /^problem: .* answered 403: .*is the secret access key right\?/);
+    assert.match(await examine('s3://backups', 'wrong'), /^problem: .* responded with 403: .*check the secret access key/);
     assert.match(await examine('s3://others'), /^problem: .* has no bucket others/);
   } finally {
     await server.close();

@@ -17,10 +17,10 @@ test('a network that plugins shall make: no configuration, a broken one, a missi
   for (const path of [confDir, bin]) mkdirSync(path);
   const write = (text: string) => writeFileSync(join(confDir, '10-flannel.conflist'), text);
   write('{"name": "cbr0",');
-  assert.match((await examine())[0]!, /^problem: \/net\.d\/10-flannel\.conflist: not JSON: /);
+  assert.match((await examine())[0]!, /^problem: \/net\.d\/10-flannel\.conflist: invalid JSON: /);
   write('{"cniVersion": "0.3.1", "name": "cbr0", "plugins": [{"type": "flannel"}, {"type": "portmap"}]}');
   writeFileSync(join(bin, 'portmap'), '', { mode: 0o755 });
-  assert.match((await examine())[0]!, /^problem: this machine has no CNI plugin flannel in \/bin; /);
+  assert.match((await examine())[0]!, /^problem: CNI plugin flannel not found in \/bin on this node; /);
   writeFileSync(join(bin, 'flannel'), '', { mode: 0o755 });
   assert.equal(await examine(), ['good: CNI network cbr0, with plugins flannel, portmap']);
   rmSync(folder, { recursive: true });

@@ -62,7 +62,7 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
 
     machines.a.write('one.yaml', `${map('d')}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: e: f\n`);
     await settle();
-    assert.match(lines().join('\n'), /one\.yaml is wrong; previously applied objects are kept\n {2}one\.yaml: yaml: line 10: /);
+    assert.match(lines().join('\n'), /one\.yaml is invalid; the previous version stays applied\n {2}one\.yaml: yaml: line 10: /);
     machines.a.write(
       'one.yaml',
       `${map('d')}apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  ports:\n    - port: 99999\n`,
@@ -75,7 +75,7 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
 
     machines.a.write('one.yaml', map('a') + map('b'));
     await settle();
-    assert.match(lines().join('\n'), /one\.yaml:7: ConfigMap shop\/b is in apps\/two\.yaml, too/);
+    assert.match(lines().join('\n'), /one\.yaml:7: ConfigMap shop\/b is also defined in apps\/two\.yaml/);
   });
 });
 
@@ -149,7 +149,7 @@ test('changes by hand are shown, and put back if somebody wants it', async () =>
     const shown = [
       'manifests: web.yaml applied, 3 objects',
       '  ConfigMap shop/b was deleted',
-      '  Deployment shop/web was changed by hand: spec.replicas',
+      '  Deployment shop/web was changed manually: spec.replicas',
     ];
     assert.equal(lines(), shown);
     machines.a.write('web.yaml', deployment(2) + map('a', '2') + map('b'));
@@ -188,7 +188,7 @@ test('nothing is removed because a disk is not mounted, or a machine is away', a
     await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('b') }] });
     await settle();
     assert.ok((await world.find(r.configMaps, 'a')) && (await world.find(r.configMaps, 'b')));
-    assert.match(lines().join('\n'), /apps\/a\.yaml is missing, but its folder is missing or another one/);
+    assert.match(lines().join('\n'), /apps\/a\.yaml is missing, but so is its directory, or that was replaced/);
     machines.a.write('b.yaml', '');
     machines.a.write('apps/a.yaml', map('a'));
     await settle();
@@ -218,10 +218,10 @@ test('the same file on several machines is one; of others the latest counts', as
     machines.b.write('a.yaml', map('a', 'new'), 50);
     await settle();
     assert.is(await valueOfA(), 'new');
-    assert.is(lines().at(-1), '  the file of b counts, which was written last; a has another one');
+    assert.is(lines().at(-1), '  using the newest file, from b; a has a different version');
     chmodSync(join(machines.b.folder, 'a.yaml'), 0o666);
     await settle();
-    assert.match(lines().join('\n'), /a\.yaml can be written by every user/);
+    assert.match(lines().join('\n'), /a\.yaml is ignored because it is world-writable/);
     chmodSync(join(machines.b.folder, 'a.yaml'), 0o644);
     writeFileSync(join(machines.a.folder, 'a.yaml.skip'), '');
     machines.b.write('a.yaml', map('a', 'newer'), 10);

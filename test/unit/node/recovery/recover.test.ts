@@ -194,7 +194,7 @@ test('recover: a log that was cut below its state is not trusted', async () => {
     };
     const confirm = async () => true;
     assert.is(await codeOf(recover({ config: configOf(dir, 'one'), from: [], onInspected, confirm })), 'NothingToRecover');
-    assert.match(inspected[0]?.problem ?? '', /the log beside it does not have that entry/);
+    assert.match(inspected[0]?.problem ?? '', /the Raft log does not contain that entry/);
   });
 });
 
@@ -214,7 +214,7 @@ test('recover: a damaged state is not taken while a sound one is at hand that th
       assert.ok(store.get('/registry/core/configmaps/default/c6'));
     });
     const without = await recoverIn(alone);
-    assert.match(without.plan.state.found.damage ?? '', 'does not have the hash');
+    assert.match(without.plan.state.found.damage ?? '', 'does not match its stored hash');
   });
 });
 

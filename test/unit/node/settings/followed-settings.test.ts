@@ -216,7 +216,7 @@ test('what an older release or a restored state has left wrong does not count; t
 test('there is one object, with this name, and unknown parts of it are refused', async () => {
   const { client } = await cluster();
   const other = await failureOf(client.create(clusterSettings, { metadata: { name: 'mine' }, spec: {} }));
-  assert.match(other.message, 'only cluster counts: kubectl edit clustersettings cluster');
+  assert.match(other.message, 'only the object named cluster takes effect: kubectl edit clustersettings cluster');
   const misspelt = { metadata: { name: 'cluster' }, spec: { scheduler: { rebalance: {} } } };
   const refusal = await failureOf(client.create(clusterSettings, misspelt));
   assert.is(refusal.details?.causes?.[0]?.field, 'spec.scheduler.rebalance');
