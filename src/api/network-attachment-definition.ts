@@ -24,7 +24,7 @@ export const networkAttachmentDefinition = {
         schema: {
           openAPIV3Schema: {
             type: 'object',
-            description: 'An additional pod network. Pods attach to it with the annotation k8s.v1.cni.cncf.io/networks.',
+            description: 'A further network for pods, which they name in the annotation k8s.v1.cni.cncf.io/networks.',
             properties: {
               apiVersion: { type: 'string' },
               kind: { type: 'string' },
@@ -35,7 +35,7 @@ export const networkAttachmentDefinition = {
                   config: {
                     type: 'string',
                     description:
-                      'A CNI network configuration or plugin list, as JSON. Default: the file in /etc/cni/net.d on the node whose network has the name of this object.',
+                      "A network configuration of CNI, or a list of plugins, as JSON. Default: the file in the machine's /etc/cni/net.d whose network has the name of this object.",
                   },
                 },
               },

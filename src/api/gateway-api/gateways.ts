@@ -6,7 +6,7 @@ export const gatewayClass = {
   spec: p.object({
     'controllerName!': {
       ...p.controllerName,
-      'x-kubernetes-validations': [{ rule: 'self == oldSelf', message: 'the controller of a GatewayClass is immutable' }],
+      'x-kubernetes-validations': [{ rule: 'self == oldSelf', message: 'the controller of a class cannot change' }],
     },
     description: { type: 'string', maxLength: 64 },
     parametersRef: p.object({ 'group!': p.groupName, 'kind!': p.kindName, 'name!': p.objectName, namespace: p.namespaceName }),
@@ -36,7 +36,7 @@ const listener = p.object({
     [
       {
         rule: "self.mode != 'Terminate' || (has(self.certificateRefs) && size(self.certificateRefs) > 0) || has(self.options)",
-        message: 'a listener that terminates TLS requires certificateRefs',
+        message: 'to end TLS here, a listener needs certificateRefs',
       },
     ],
   ),
@@ -55,16 +55,16 @@ const listener = p.object({
 const listenerRules: ValidationRule[] = [
   {
     rule: "self.all(l, !(l.protocol in ['HTTP', 'TCP', 'UDP']) || !has(l.tls))",
-    message: 'HTTP, TCP and UDP listeners must not set tls',
+    message: 'listeners for HTTP, TCP and UDP have no tls',
   },
   {
     rule: "self.all(l, l.protocol != 'HTTPS' || !has(l.tls) || l.tls.mode == 'Terminate')",
-    message: 'HTTPS listeners must use tls mode Terminate',
+    message: 'listeners for HTTPS have the tls mode Terminate',
   },
-  { rule: "self.all(l, l.protocol != 'TLS' || has(l.tls))", message: 'TLS listeners must set tls' },
+  { rule: "self.all(l, l.protocol != 'TLS' || has(l.tls))", message: 'listeners for TLS need tls' },
   {
     rule: "self.all(l, !(l.protocol in ['TCP', 'UDP']) || !has(l.hostname))",
-    message: 'TCP and UDP listeners must not set hostname',
+    message: 'listeners for TCP and UDP have no hostname',
   },
   {
     rule: `self.all(a, self.exists_one(b, a.port == b.port && a.protocol == b.protocol &&

@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { providedAnnotation } from '../../../src/api/writes/unclaimed-definitions.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
 import { SoloMachine } from '../../support/solo-machine.ts';
 
@@ -38,14 +37,6 @@ function* differences(wanted: unknown, found: unknown, path: string): Generator<
   }
 }
 
-/** The daemon updates its built-in CRDs at startup, so their digest and wording are today's. Schemas and rules must still match. */
-function withoutBuiltInText(object: KubeObject): KubeObject {
-  if (!object.metadata.annotations?.[providedAnnotation]) return object;
-  const textKeys = [providedAnnotation, 'description', 'message'];
-  const omitText = (key: string, value: unknown) => (textKeys.includes(key) && typeof value === 'string' ? undefined : value);
-  return JSON.parse(JSON.stringify(object, omitText)) as KubeObject;
-}
-
 /** The type as kubectl names it, with group and version. */
 function typeOf({ apiVersion = '', kind = '' }: KubeObject): string {
   const [version, group] = apiVersion.split('/').reverse();
@@ -56,7 +47,7 @@ async function demandAll(machine: SoloMachine, release: string): Promise<void> {
   const { items } = JSON.parse(gunzipSync(readFileSync(join(here, release, 'expected.json.gz'))).toString()) as {
     items: KubeObject[];
   };
-  const wanted = items.filter(({ kind }) => !kept.has(kind ?? '')).map(withoutBuiltInText);
+  const wanted = items.filter(({ kind }) => !kept.has(kind ?? ''));
   assert.ok(wanted.length > 100);
   const types = [...new Set(wanted.map(typeOf))].join(',');
   const answer = JSON.parse(await machine.kubectl('get', types, '-A', '-o', 'json')) as { items: KubeObject[] };

@@ -84,8 +84,8 @@ test('a Gateway and its routes get their statuses, and bad ones are refused', as
         () => '',
         (error) => String(error.message),
       );
-    assert.match(await refused({ name: 'a', port: 443, protocol: 'HTTPS', tls: {} }), /terminates TLS requires certificateRefs/);
-    assert.match(await refused({ name: 'a', port: 80, protocol: 'TCP', hostname: 'a.test' }), /must not set hostname/);
+    assert.match(await refused({ name: 'a', port: 443, protocol: 'HTTPS', tls: {} }), /a listener needs certificateRefs/);
+    assert.match(await refused({ name: 'a', port: 80, protocol: 'TCP', hostname: 'a.test' }), /have no hostname/);
     await create({ name: 'a', port: 80, protocol: 'HTTP' });
     const rules = [{ backendRefs: [{ name: 'kubernetes', port: 443 }] }];
     await client.create(httpRoutes, { metadata: { name: 'r' }, spec: { parentRefs: [{ name: 'g' }], rules } }, into);
