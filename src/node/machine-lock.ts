@@ -44,7 +44,7 @@ export function demandUnlocked(paths: NodePaths): void {
   if (command) {
     throw new NodeError(
       'AlreadyRunning',
-      `kontiki ${command} is already running on this host (PID ${pid}); stop it first: kill ${pid}`,
+      `kontiki ${command} is already running on this host (PID ${pid}); stop it first: kill ${pid}${command === 'up' ? ', or, for the service: systemctl stop kontiki' : ''}`,
     );
   }
 }

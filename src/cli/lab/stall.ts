@@ -42,7 +42,10 @@ async function inspectorUrl(patience: AbortSignal): Promise<string> {
     if (url !== undefined) return url;
     await delay(systemClock, pollMs);
   }
-  throw new CliError('NotReady', `the daemon did not open its inspector within ${openPatienceMs / 1000} s`);
+  throw new CliError(
+    'NotReady',
+    `the daemon did not open its inspector within ${openPatienceMs / 1000} s; if the node is paused, resume it first`,
+  );
 }
 
 /** Undefined while nobody listens. */

@@ -41,5 +41,6 @@ async function reportOf(file: string | undefined): Promise<SettingsReport | unde
 
 function rowOf({ key, value, from, inFile }: ShownSetting): string[] {
   const text = value === undefined ? 'hidden on worker nodes' : typeof value === 'string' ? value : JSON.stringify(value);
-  return [key, text, inFile === undefined ? from : `${from}, overrides ${inFile.from}`];
+  const source = from === 'this machine' ? 'detected' : from;
+  return [key, text, inFile === undefined ? source : `${source}, overrides ${inFile.from}`];
 }

@@ -155,9 +155,12 @@ async function examineProtection(config: NodeConfig, isWorker: boolean): Promise
   }
 }
 
-/** Each finding in a line, and below it what mends it. */
+/** The JSON output keeps the released names of checks, which scripts may compare. */
+const labelOf = (about: string): string => (about === 'data folder' ? 'data directory' : about.replace(/^way\b/, 'connection'));
+
+/** One line for each finding, with its fix below it. */
 export function findingsText(findings: readonly Finding[]): string {
-  const rows = findings.map(({ state, about, message }) => [state, about, message]);
+  const rows = findings.map(({ state, about, message }) => [state, labelOf(about), message]);
   const lines = textTable(rows).trimEnd().split('\n');
   return findings.map(({ cure }, index) => `${lines[index]}\n${cure ? `${' '.repeat(10)}→ ${cure}\n` : ''}`).join('');
 }

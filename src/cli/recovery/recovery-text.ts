@@ -151,7 +151,7 @@ export function lonePeerText(outcome: LonePeer, config: string | undefined): str
         ]),
     '',
     'Next:',
-    `  kontiki up${option}`,
+    `  kontiki up${option}                # or, for the service: systemctl start kontiki`,
     `  kontiki member add${option}        # prints the join command for each additional node, new or reset`,
   ].join('\n');
 }

@@ -25,7 +25,7 @@ export function linkCheckout(dir: string): void {
 
 export interface Running {
   output(): string;
-  /** Like Ctrl-C. */
+  /** Interrupts the command, as Ctrl-C does. */
   interrupt(): Promise<void>;
 }
 
@@ -46,7 +46,7 @@ export class Terminal {
     return stdout;
   }
 
-  /** For a command that runs until it is interrupted. */
+  /** Starts a command that runs until it is interrupted. */
   start(command: string): Running {
     const child = spawn('bash', this.#args(`exec ${command}`), { stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');

@@ -144,7 +144,7 @@ test('a peer that nobody listens for is a problem with a cure below its line', a
   // Port 1 of this machine's own loopback: nothing listens there.
   const findings = await examinePeer({ ...member, addresses: ['/ip4/127.0.0.1/tcp/1'] }, { ca: '', apiPort: 1 });
   const [line, cure] = findingsText(findings).split('\n');
-  assert.match(line ?? '', /^problem {3}way to machine-2 {3}127\.0\.0\.1:1 is unreachable: .*ECONNREFUSED/);
+  assert.match(line ?? '', /^problem {3}connection to machine-2 {3}127\.0\.0\.1:1 is unreachable: .*ECONNREFUSED/);
   assert.match(cure ?? '', /^ {10}→ check that machine-2 is running/);
 });
 

@@ -39,7 +39,7 @@ for (const command of ['up', 'restore', 'recover']) {
       const refusal = await resetMachine(config).catch((error: Error) => error.message);
       assert.is(
         refusal,
-        `kontiki ${command} is already running on this host (PID ${holder.pid}); stop it first: kill ${holder.pid}`,
+        `kontiki ${command} is already running on this host (PID ${holder.pid}); stop it first: kill ${holder.pid}${command === 'up' ? ', or, for the service: systemctl stop kontiki' : ''}`,
       );
       assert.ok(existsSync(lock));
       const ended = once(holder, 'exit');
