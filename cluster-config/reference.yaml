@@ -318,10 +318,10 @@ alerts:
   #receivers: [{type: ntfy, url: https://ntfy.example.com/cluster}, {type: slack, urlFile: /etc/kontiki/slack-url}, {type: telegram, chat: "-1001234", tokenFile: /etc/kontiki/bot-token}]  # example
 
 # Directory of manifests that the cluster applies and keeps in sync. Read on control-plane nodes only. See
-# docs/user/manifests.md.
+# docs/user/gitops.md.
 #manifestsPath: /etc/kontiki/manifests
 
-# GitOps: manifests that the cluster syncs automatically. See docs/user/manifests.md. Cluster setting.
+# GitOps: manifests that the cluster syncs automatically. See docs/user/gitops.md. Cluster setting.
 manifests:
   # Revert manual changes and deletions (self-heal). Otherwise the drift stays, and kontiki status reports it.
   #undoChanges: false

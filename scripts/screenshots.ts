@@ -1,5 +1,5 @@
 /**
- * `npm run generate -- screenshots`: the pictures of the web page in README.md and docs/user/page.md, from a local cluster of three machines on which a small shop
+ * `npm run generate -- screenshots`: the pictures of the web page in README.md and docs/user/dashboard.md, from a local cluster of three machines on which a small shop
  * runs. One of its parts is broken, because somebody forgot a setting.
  */
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** What the API lets people do whose role allows it, without being root on a machine: see docs/user/page.md. */
+/** What the API lets people do whose role allows it, without being root on a machine: see docs/user/dashboard.md. */
 import { setBackupKey } from '../../api/backup-key.ts';
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';

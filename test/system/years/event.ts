@@ -6,7 +6,7 @@ import type { Owner } from './owner.ts';
 export interface YearEvent {
   name: string;
   /**
-   * The words in docs/user that say what to do, as `page.md: words; …`, or 'nothing to do'. Whoever mends it types what stands there, and
+   * The words in docs/user that say what to do, as `dashboard.md: words; …`, or 'nothing to do'. Whoever mends it types what stands there, and
    * nothing else.
    */
   manual: string;

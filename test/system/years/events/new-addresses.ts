@@ -3,7 +3,7 @@ import type { YearEvent } from '../event.ts';
 
 export const newAddresses: YearEvent = {
   name: 'a new router gives all machines new addresses',
-  manual: 'machines.md: Change IP addresses; machines.md: On every node: `systemctl stop kontiki`',
+  manual: 'nodes.md: Change IP addresses; nodes.md: On every node: `systemctl stop kontiki`',
   happen: async (owner) => {
     await Promise.all(owner.machines.map((machine) => machine.stop()));
     const old = owner.machines.map(({ config }) => config.nodeIp);

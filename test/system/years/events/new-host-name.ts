@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const newHostName: YearEvent = {
   name: 'somebody renames a machine',
-  manual: 'machines.md: Change the hostname',
+  manual: 'nodes.md: Change the hostname',
   happen: async (_owner, victim) => {
     const old = victim.name;
     await victim.stop();

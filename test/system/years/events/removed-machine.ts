@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const removedMachine: YearEvent = {
   name: 'a machine is sold, and later a new one comes under its name',
-  manual: 'machines.md: Remove a node',
+  manual: 'nodes.md: Remove a node',
   happen: async (owner, victim) => {
     const another = owner.another(victim);
     const volumes = await owner.volumesOf(victim);

@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const resetByMistake: YearEvent = {
   name: 'somebody types reset on the wrong machine',
-  manual: 'machines.md: Rejoin after an accidental reset',
+  manual: 'nodes.md: Rejoin after an accidental reset',
   happen: async (owner, victim) => {
     await victim.stop();
     await victim.kontiki(['reset', '--yes']);

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { kontikiProgram } from '../../../../src/cli/program.ts';
 
 test('the manual says for each kind of reset what it takes', () => {
-  const manual = readFileSync('docs/user/machines.md', 'utf8');
+  const manual = readFileSync('docs/user/nodes.md', 'utf8');
   const reset = kontikiProgram().commands.find((command) => command.name() === 'reset');
   const options = reset?.options.map(({ long }) => long).filter((name) => name !== '--config') ?? [];
   assert.ok(options.includes('--keep-data'));
