@@ -100,7 +100,7 @@ async function machineFailures(sources: Sources): Promise<Answer & FailuresAnswe
   if (!failures) throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');
   const why = failures.map(({ machine, effects }) => `${machine}: ${effects.join('; ')}`);
   const explanation = { state: `${counted(failures.length, 'node')} checked`, why, cures: [], decisions: [] };
-  return { about: 'If a node failed now', ...explanation, text: failuresText(failures), failures };
+  return { about: 'If a node failed now', ...withReleasedState(explanation), text: failuresText(failures), failures };
 }
 
 async function ways(namespace: string | undefined, sources: Sources): Promise<Answer & WaysAnswer> {
