@@ -317,8 +317,7 @@ alerts:
   # ClusterSettings, which only administrators can read, or in files that are not world-readable.
   #receivers: [{type: ntfy, url: https://ntfy.example.com/cluster}, {type: slack, urlFile: /etc/kontiki/slack-url}, {type: telegram, chat: "-1001234", tokenFile: /etc/kontiki/bot-token}]  # example
 
-# Directory of manifests that the cluster applies and keeps in sync. Read on control-plane nodes only. See
-# docs/user/gitops.md.
+# Directory of manifests that the cluster applies and keeps in sync. Read on control-plane nodes only. See docs/user/gitops.md.
 #manifestsPath: /etc/kontiki/manifests
 
 # GitOps: manifests that the cluster syncs automatically. See docs/user/gitops.md. Cluster setting.

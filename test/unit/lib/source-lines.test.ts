@@ -19,10 +19,12 @@ function assertThrownAt(stack: string, file: string, code: string): void {
   assert.match(readFileSync(file, 'utf8').split('\n')[Number(line) - 1] ?? '', code);
 }
 
-const missingConfig = ['up', '--config', '/nonexistent/config.yaml'];
-
 test('a stack trace of the main process names the source file and line', () => {
-  assertThrownAt(stderrOf('dist/main.js', ...missingConfig), 'src/node/config/config.ts', 'new NodeError(');
+  assertThrownAt(
+    stderrOf('dist/main.js', 'config', 'check', '/nonexistent/config.yaml'),
+    'src/node/config/config.ts',
+    'new NodeError(',
+  );
 });
 
 test('so does an uncaught error of the agent', () => {

@@ -104,7 +104,7 @@ test('a word of other programs leads to the command that is meant', async () => 
 
 test('a machine that never reported was not silent for decades', () => {
   const decision = { type: 'failed-over', node: 'a', silentSeconds: 1_797_900_000, fenced: false } as const;
-  assert.is(decisionText(decision), 'lost with a, which never reported');
+  assert.is(decisionText(decision), 'failed over from a, which never reported');
 });
 
 test.run();

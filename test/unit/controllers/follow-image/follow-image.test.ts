@@ -69,7 +69,7 @@ test('a tag that moves replaces the pods once, and the next look comes after the
     const text = 'because image web:1 has changed';
     assert.equal(cluster.events('ImageChanged'), [`Rolling out new pods ${text}`]);
     const decisions = cluster.decisions.get('deployments/default/web') ?? [];
-    assert.ok(decisions.map(decisionText).includes(`its pods are replaced, ${text}`));
+    assert.ok(decisions.map(decisionText).includes(`its pods are being replaced ${text}`));
     await clock.advance(30 * minuteMs);
     assert.equal([looks, rollouts()], [5, 2]);
     isAway = true;

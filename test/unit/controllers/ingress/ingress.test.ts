@@ -44,7 +44,7 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
     await make('Ingress', { metadata: { name: 'theirs' }, spec: { rules, ingressClassName: 'nginx' } });
     const events = async () => (await client.list(r.events)).items.filter((event) => event.involvedObject.kind === 'Ingress');
     const expected = [
-      'The Secret cert has no usable certificate: it does not exist. Clients get a self-signed one',
+      'Secret cert has no usable certificate: it does not exist. Clients get a self-signed one',
       'Service there has no port 81. Requests get HTTP 503',
       'Service missing does not exist. Requests get HTTP 503',
     ];

@@ -53,7 +53,7 @@ test('a change of the content replaces the pods once, and is named', () =>
     assert.is(rollouts(cluster), 2);
     assert.not(cluster.pods().some(({ metadata }) => before.includes(metadata.name)));
     assert.equal(cluster.events('ConfigurationChanged'), ['Rolling out new pods because ConfigMap web has changed']);
-    assert.equal(told(cluster), ['its pods are replaced, because ConfigMap web has changed']);
+    assert.equal(told(cluster), ['its pods are being replaced because ConfigMap web has changed']);
   }));
 
 test('several changes at about the same time replace the pods once', () =>
@@ -65,7 +65,7 @@ test('several changes at about the same time replace the pods once', () =>
     await recolour(cluster, 'green');
     await settled(cluster);
     assert.is(rollouts(cluster), 2);
-    assert.equal(told(cluster), ['its pods are replaced, because ConfigMap web and Secret db have changed']);
+    assert.equal(told(cluster), ['its pods are being replaced because ConfigMap web and Secret db have changed']);
   }));
 
 test('a new template after the new configuration is the only rollout', () =>

@@ -199,7 +199,7 @@ test('what is in force comes with where it was set', () => {
 
 test('the example configuration and the pages on keys, commands and metrics are as the program is', () => {
   for (const [file, text] of Object.entries(references())) {
-    assert.is(readFileSync(file, 'utf8'), text, `${file} is out of date; run: npm run generate:reference`);
+    assert.is(readFileSync(file, 'utf8'), text, `${file} is out of date; run: npm run generate`);
   }
 });
 

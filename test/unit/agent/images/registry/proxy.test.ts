@@ -25,7 +25,10 @@ test('each scheme has its variable, in either case; a proxy may be written witho
     'secure:2',
     'lower:1',
   ]);
-  assert.throws(() => ways({ HTTPS_PROXY: 'http://user:secret@:x' }, urls), /^HTTPS_PROXY of the environment is not the URL/);
+  assert.throws(
+    () => ways({ HTTPS_PROXY: 'http://user:secret@:x' }, urls),
+    /^environment variable HTTPS_PROXY is not a valid proxy URL$/,
+  );
 });
 
 test('NO_PROXY: hosts with what is below them, ports, addresses and ranges; loopback never takes a proxy', () => {
