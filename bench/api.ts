@@ -1,5 +1,5 @@
 /**
- * `npm run bench:api`: the Kubernetes API of one peer, through TLS, beside nothing else; then what the history of the state costs a create.
+ * `npm run bench -- api`: the Kubernetes API of one peer, through TLS, beside nothing else; then what the history of the state costs a create.
  * Prints Markdown rows. Clients run in the cluster's own network, as those on other machines would: the way from outside leads through another
  * process (src/cli/lab/balancer.ts).
  * `--tool FILE`: also runs that load tool (it must know `latency`, `throughput` and `watch` with `--kubeconfig`) and prints what

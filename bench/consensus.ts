@@ -1,5 +1,5 @@
 /**
- * `npm run bench:consensus`: three of our peers and three members of etcd, one after the other in the same run, on the same disk,
+ * `npm run bench -- consensus`: three of our peers and three members of etcd, one after the other in the same run, on the same disk,
  * with the same client. Prints Markdown rows. Compare the ratios, not the times, because everything shares this machine.
  * `--rounds N` (2): figures are medians of this many rounds, with the contestants in turn; `--failovers N` (20); `--seconds N`
  * (2) of each load.

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:pods`: pods of one machine (a cluster of one peer), in turns with the same bundle run by `runc run` and `crun
+ * `npm run bench -- pods`: pods of one machine (a cluster of one peer), in turns with the same bundle run by `runc run` and `crun
  * run` after the same preparation of overlay, namespaces and network. The difference is what the orchestrator adds. Prints
  * Markdown rows. `--samples N` (20) pods one after the other, `--at-once N` (50), `--idle N` (100) pods with probes. `--volumes`: only what a
  * claim adds to a pod's start, and how fast volumes are.

@@ -3,7 +3,7 @@
 # move to one of their own. Arguments are those of `kontiki up`.
 set -eu
 groups=/sys/fs/cgroup
-[ -w $groups ] || { echo 'kontiki: this container may not make cgroups; start it with --privileged' >&2; exit 1; }
+[ -w $groups ] || { echo 'kontiki: this container cannot create cgroups; start it with --privileged' >&2; exit 1; }
 if [ -e $groups/cgroup.controllers ]; then
   mkdir -p $groups/init
   # Some end meanwhile.

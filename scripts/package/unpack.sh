@@ -50,14 +50,14 @@ extract() {
 }
 # Several first starts at once each do it, and one of them wins: not every machine has a program that locks.
 unpack() {
-  [ "$(archive | sha256sum)" = '@DIGEST@  -' ] || fail "$0 is damaged; get it again"
+  [ "$(archive | sha256sum)" = '@DIGEST@  -' ] || fail "$0 is corrupt (checksum mismatch); download it again"
   new=$1/@NAME@.new.$$
   trap 'rm -rf "$new"; [ -z "$created" ] || rmdir "${new%/*}" 2>/dev/null' EXIT
   trap 'exit 1' HUP INT TERM
   rm -rf "$new"
   remove_unused "$1"
   errors=$(export LC_ALL=C && extract "$1" 2>&1) || case $errors in
-    *'No space left'* | *'quota exceeded'* | *'Wrote only'*) fail "$1 has no room for 300 MB; free space, or set KONTIKI_CACHE" ;;
+    *'No space left'* | *'quota exceeded'* | *'Wrote only'*) fail "unpacking needs 300 MB of free space in $1; free some, or set KONTIKI_CACHE" ;;
     *) fail "cannot unpack 300 MB into $1: $(echo "$errors" | head -n 1)" ;;
   esac
   if ! whole "$1"; then
@@ -82,7 +82,7 @@ elif [ -O / ]; then
 else cache=${XDG_CACHE_HOME:-${HOME:?}/.cache}/kontiki; fi
 if ! whole "$cache"; then
   if [ -d "$cache" ]; then created=; else created=1; fi
-  usable "$cache" || fail "$cache is full or read-only, or no program may run there; free space, or set KONTIKI_CACHE"
+  usable "$cache" || fail "$cache is full, read-only or mounted noexec; free space, or set KONTIKI_CACHE"
   # /proc names running programs by their real paths.
   unpack "$(CDPATH='' cd -P -- "$cache" && pwd)"
 fi

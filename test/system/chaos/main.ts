@@ -36,9 +36,9 @@ const usable =
   (peers === 3 || peers === 5) &&
   runs >= 1;
 if (!usable || !isKnown) {
-  console.error('usage: npm run chaos -- [--minutes M] [--seed S] [--peers 3|5] [--runs COUNT]');
+  console.error('usage: npm run test:long -- chaos [--minutes M] [--seed S] [--peers 3|5] [--runs COUNT]');
   console.error(
-    `       npm run chaos -- --bad all|NAME [--minutes M] [--seed S] [--pause MS]; NAME: ${conditionNames.join(', ')}`,
+    `       npm run test:long -- chaos --bad all|NAME [--minutes M] [--seed S] [--pause MS]; NAME: ${conditionNames.join(', ')}`,
   );
   process.exit(2);
 }

@@ -1,4 +1,4 @@
-/** A minute of faults on a real cluster of three; `npm run chaos` does the same for longer, on five, and with other seeds. */
+/** A minute of faults on a real cluster of three; `npm run test:long -- chaos` does the same for longer, on five, and with other seeds. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runChaos } from './run.ts';

@@ -1,4 +1,4 @@
-/** Packages work far from the checkout. Needs the npm registry, or npm's cache. `npm run test:package` has more, with a real systemd. */
+/** Packages work far from the checkout. Needs the npm registry, or npm's cache. `npm run test:long -- package` has more, with a real systemd. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -72,7 +72,7 @@ test('the one file mends what it has unpacked, and says that it is damaged itsel
     writeFileSync(file, content.subarray(0, content.length - 1));
     rmSync(cache, { recursive: true });
     const { status, stderr } = spawnSync(file, ['--version'], { encoding: 'utf8' });
-    assert.equal([status, stderr], [1, `kontiki: ${file} is damaged; get it again\n`]);
+    assert.equal([status, stderr], [1, `kontiki: ${file} is corrupt (checksum mismatch); download it again\n`]);
   } finally {
     delete process.env.KONTIKI_CACHE;
   }
