@@ -33,6 +33,12 @@ export interface ClientSession {
 
 const success: Status = { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 200 };
 
+/**
+ * How long a client may take to read the end of a stream and close. Data that was sent may still be in the kernel's buffers. If the socket is
+ * closed before the client has read it, the client's next ping causes a reset, which discards that data.
+ */
+export const closeTimeoutMs = 600_000;
+
 /** Runs until both sides are closed. Never rejects. */
 export async function runSession(
   client: ClientSession,

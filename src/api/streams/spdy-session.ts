@@ -10,7 +10,7 @@ import { SpdyConnection } from '../../protocols/spdy/connection.ts';
 import { StreamError } from '../../protocols/spdy/errors.ts';
 import type { SpdyStream } from '../../protocols/spdy/stream.ts';
 import { channels } from '../../protocols/streams/stream-frames.ts';
-import type { ClientSession, SessionInput } from './session.ts';
+import { type ClientSession, closeTimeoutMs, type SessionInput } from './session.ts';
 import type { SessionOptions } from './stream-options.ts';
 
 /** Newest first. Since v3 terminals have sizes, since v4 the session ends with a Status. */
@@ -114,7 +114,7 @@ export async function closedWithin(connection: SpdyConnection, closed: Promise<v
   const wait = async () => {
     await delay(clock, lingerMs, stop.signal);
     await connection.close();
-    await delay(clock, lingerMs, stop.signal);
+    await delay(clock, closeTimeoutMs, stop.signal);
     connection.destroy();
   };
   // It rejects only when the connection ends first.

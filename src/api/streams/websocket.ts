@@ -11,14 +11,13 @@ import type { Clock } from '../../lib/clock.ts';
 import { ownOf } from '../../lib/own.ts';
 import { badRequest, type Status } from '../../machinery/status.ts';
 import { channels } from '../../protocols/streams/stream-frames.ts';
-import type { ClientSession, SessionInput } from './session.ts';
+import { type ClientSession, closeTimeoutMs, type SessionInput } from './session.ts';
 import type { SessionOptions } from './stream-options.ts';
 
 /** The reference server's limit: some clients send a whole file as one message. */
 const messageBytesMax = 32 * 1024 * 1024;
 /** The most buffered data for a slow client. */
 const waitingBytesMax = 256 * 1024;
-const closeTimeoutMs = 5_000;
 /**
  * How long the first message waits for the client's pong. kubectl 1.29 to 1.32 and others lose messages that arrive before they have set up
  * their channels, and hang if the end is among them. Once a client answers a ping, it is reading. On a busy machine that takes seconds.
@@ -179,7 +178,7 @@ export class WebSocketSession implements ClientSession {
     if (text) await this.send(channels.error, Buffer.from(text));
     // Further input is discarded, but must be read, or the client's close frame would not arrive.
     socket.resume();
-    // A client that pauses still gets everything: soon after the close frame the connection is broken.
+    // The close timeout starts only when everything is sent.
     await this.#sent;
     socket.close(normalClosure);
     await closed;

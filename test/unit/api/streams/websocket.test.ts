@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import { mock } from 'node:test';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import WebSocket from 'ws';
@@ -130,6 +131,24 @@ test('the connection is not closed before a client that pauses has everything', 
   assert.is(await client.closed, 1000);
   assert.is(text(client, channels.stdout).length, 'first'.length + 2 * piece.length);
   assert.equal(status(client), success);
+});
+
+test('a client that is slow to read the close frame is not disconnected, which would discard the output before it', async () => {
+  const { socket, accepted } = unbufferedWebSocket(v5);
+  const [connection] = await Promise.all([accepted, once(socket, 'open')]);
+  socket.pause();
+  // The library uses real timers.
+  mock.timers.enable({ apis: ['setTimeout'] });
+  try {
+    connection.close(1000);
+    mock.timers.tick(60_000);
+    await settle();
+    assert.is(connection.readyState, WebSocket.CLOSING);
+  } finally {
+    mock.timers.reset();
+    socket.terminate();
+    connection.terminate();
+  }
 });
 
 test('large input arrives whole although the agent reads it late', async ({ world }) => {
