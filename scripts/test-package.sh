@@ -19,7 +19,7 @@ bash scripts/install.sh "$emulator" debootstrap kmod
 node=node_modules/.bin/node
 . scripts/emulated-debian.sh
 run() { "$node" --disable-warning=ExperimentalWarning "$@"; }
-packages+=,apparmor
+packages+=,apparmor,openssh-server
 run scripts/package.ts --arch "$arch"
 for debian in $releases; do
   make_root "$arch"

@@ -46,6 +46,28 @@ const podThatTells = (nodeName: string) => ({
   },
 });
 
+/** Needs three new hosts, since the page gives their IP addresses. */
+async function joinOverSsh(kubectl: string): Promise<void> {
+  const room = new MachineRoom();
+  try {
+    const first = await room.add('node-1', root);
+    first.give('packages/amd64/kontiki');
+    first.give(kubectl, 'kubectl');
+    const key = await first.run(`install kubectl /usr/local/bin; mkdir -p .ssh
+      echo StrictHostKeyChecking accept-new >.ssh/config; ssh-keygen -q -N '' -t ed25519 -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub`);
+    for (const name of ['node-2', 'node-3']) {
+      const host = await room.add(name, root);
+      await host.run(`mkdir -p .ssh; echo '${key.trim()}' >.ssh/authorized_keys`);
+    }
+    // The page says to replace the first two lines.
+    await first.run(['sh kontiki install', ...block('Install the first node').split('\n').slice(2)].join('\n'));
+    await first.run(block('Join over SSH'));
+    assert.is((await first.run('kubectl get nodes')).match(/^node-\d +Ready /gm)?.length, 3);
+  } finally {
+    await room.close();
+  }
+}
+
 await countChecks(30, async (folder, signal, say) => {
   const check = async (name: string, work: () => Promise<unknown>) => {
     signal.throwIfAborted();
@@ -131,8 +153,9 @@ await countChecks(30, async (folder, signal, say) => {
       await last.run('systemd-run --unit alone --property KillMode=process --property Delegate=yes ./kontiki up');
       await last.run('until ./kontiki image list; do sleep 0.2; done; ./kontiki image import image.tar');
     });
-    say('guest ended with 0');
   } finally {
     await room.close();
   }
+  await check('the single binary installs, and joins two nodes over SSH', () => joinOverSsh(kubectl));
+  say('guest ended with 0');
 });
