@@ -22,5 +22,7 @@ export type Labelled<T extends Explanation> = T & {
 
 export function withReleasedState<T extends Explanation>(explanation: T): Labelled<T> {
   const label = explanation.state;
-  return { ...explanation, state: releasedStates.get(label) ?? label, label };
+  // Details may follow a comma: `degraded, 0 of 2 ready`.
+  const state = releasedStates.get(label) ?? label.replace(/^[^,]+/, (first) => releasedStates.get(first) ?? first);
+  return { ...explanation, state, label };
 }

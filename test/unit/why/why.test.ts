@@ -651,7 +651,7 @@ test('a ReplicationController and a ReplicaSet tell why pods are missing, and wh
   const quota = 'pods cannot be created: pods "web-" is forbidden: exceeded quota: few';
   const pod = 'web-1 is Pending: the scheduler has not processed it yet';
   const controller = await ask({ of: 'rc/web' });
-  assert.is(controller.state, 'degraded, 0 of 2 ready');
+  assert.is(controller.state, 'incomplete, 0 of 2 ready');
   assert.equal(controller.why, [quota, pod, 'it is scaled by HorizontalPodAutoscaler web, between 1 and 4: kontiki why hpa/web']);
   assert.equal((await ask({ of: 'rs/web' })).why, [quota, pod]);
 });
