@@ -52,8 +52,8 @@ export function removeDataSync(path: string, removal: Removal): void {
 }
 
 /**
- * Deletes a file or directory tree that Kontiki created and can create again: bundles, caches, unfinished copies. Never user data. Fails
- * with the code 'StillMounted', and deletes nothing, while something is mounted at or below a directory.
+ * Deletes a file or directory tree that Kontiki created and can create again: bundles, caches, unfinished copies. User data only
+ * inside `destroy`. Fails with the code 'StillMounted', and deletes nothing, while something is mounted at or below a directory.
  */
 export async function removeScratch(path: string, { maxRetries = 0 } = {}): Promise<void> {
   refuseMounted(path);

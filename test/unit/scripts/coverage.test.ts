@@ -7,12 +7,12 @@ const file = (covered: number, total: number, branches = { covered: 0, total: 0 
 test('the summary weighs the files of each directory by their size', () => {
   const files = {
     total: file(0, 1_000),
-    '/work/src/lib/a.ts': file(10, 10, { covered: 1, total: 4 }),
-    '/work/src/lib/deep/b.ts': file(0, 30),
-    '/work/src/api/c.ts': file(5, 10),
+    '/checkout/src/lib/a.ts': file(10, 10, { covered: 1, total: 4 }),
+    '/checkout/src/lib/deep/b.ts': file(0, 30),
+    '/checkout/src/api/c.ts': file(5, 10),
   };
   assert.equal(
-    summaryByDirectory(files, '/work')
+    summaryByDirectory(files, '/checkout')
       .split('\n')
       .map((line) => line.split(/ +/)),
     [

@@ -31,8 +31,9 @@ const roundMs = 50;
 const volumePrefix = 'volume';
 
 /**
- * Can be repeated. Kept volumes are found by the next agent, and `kontiki snapshot restore latest` still finds the backups. Throws NodeError 'AlreadyRunning' while the daemon, a restore or a recovery works
- * on the data folder.
+ * Can be repeated. The next agent finds the kept volumes, and `kontiki backup restore latest` still finds the backups. Throws NodeError
+ * 'AlreadyRunning' while the daemon, a restore or a recovery uses the data directory. `logger` defaults to standard error, because the node's
+ * own log is deleted too.
  */
 export async function resetMachine(
   config: NodeConfig,
