@@ -65,6 +65,9 @@ jobs:
             cp "$prefix/bin/kubectl" "$RUNNER_TEMP/kubectl/kubectl.$version"
           done
           cp "$RUNNER_TEMP/kubectl/kubectl.1.33" "$RUNNER_TEMP/kubectl/kubectl"
+      - name: Install micromamba, by which the tests get the programs that they compare with
+        run: |
+          "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
       # Pods need the host's cgroups, devices and kernel modules. Their overlay mounts cannot lie on the container's own, hence the volumes.
       - name: Run both tiers on Debian 12
         run: |
@@ -72,6 +75,7 @@ jobs:
             --volume /dev:/dev --volume /lib/modules:/lib/modules:ro \
             --volume /tmp --volume /var/tmp --volume /var/lib/kontiki --volume /work \
             --volume "$GITHUB_WORKSPACE:/checkout:ro" --volume "$RUNNER_TEMP/kubectl:/opt/kubectl:ro" \
+            --volume "$RUNNER_TEMP/mamba/bin/micromamba:/usr/local/bin/micromamba:ro" \
             --workdir /work node:22-bookworm bash -euc '
               chmod 1777 /tmp /var/tmp
               cp -R /checkout/. .
