@@ -5,15 +5,24 @@
 # Name of this node, a lowercase DNS name. Default: the hostname.
 #nodeName: node-1  # example
 
-# IP address at which other nodes reach this node. Default: the first non-loopback address.
+# IP address at which other nodes reach this node. Default: the source address towards the node it joins through, else that of
+# the default route; it is kept as long as the host has it.
 #nodeIp: 10.0.0.1  # example
+
+# Network interface to take nodeIp from, such as that of a VPN. Same as --interface.
+#nodeInterface: tailscale0  # example
+
+# Public IP address that is forwarded to nodeIp (1:1 NAT), for nodes in other networks. It is the Node's ExternalIP, and is in
+# the API server certificate.
+#nodeExternalIp: 203.0.113.7  # example
 
 # Data directory of this node: identity, Raft log, cluster state, images and pods. Readable only by root. At most 80 bytes
 # long.
 #dataDir: /var/lib/kontiki
 
 # Run as a witness (tiebreaker, arbiter) beside two other nodes: it votes and stores the Raft log, but runs no pods and serves
-# no state or API. Same as kontiki up --witness. A witness uses only the keys nodeName, nodeIp, dataDir, peer and log.
+# no state or API. Same as kontiki up --witness. A witness uses only the keys nodeName, nodeIp, nodeInterface, nodeExternalIp,
+# dataDir, peer and log.
 #witness: false
 
 # Node-to-node connections.

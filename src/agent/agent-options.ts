@@ -19,6 +19,10 @@ export interface AgentOptions {
   nodeIp: string;
   /** The machine's address of the other family, which counts in a cluster with both. */
   secondNodeIp?: string;
+  /** The public address that is forwarded to `nodeIp` (1:1 NAT). */
+  nodeExternalIp?: string;
+  /** The interface that has `nodeIp`, if the configuration names one. */
+  nodeInterface?: string;
   /** The folder for images, pods and logs. */
   dataDir: string;
   /** Unix socket of the API on this machine. */

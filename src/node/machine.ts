@@ -99,7 +99,10 @@ class Machine implements Daemon {
       const identity = readIdentity(this.#paths);
       if (identity?.member && !config.isNodeIpGiven) {
         const members = JSON.parse(readIfExists(this.#paths.members) ?? '[]') as Member[];
-        setNodeIp(config, (await firstAddress(members, identity.id, ownAddresses, systemClock)) ?? config.nodeIp);
+        setNodeIp(
+          config,
+          (await firstAddress(members, identity.id, () => ownAddresses(config.nodeInterface), systemClock)) ?? config.nodeIp,
+        );
       }
       await checkStart(config, identity, join !== undefined);
       this.#work = this.#begin().catch((error: unknown) => this.#returnInstead(error, note));

@@ -217,6 +217,7 @@ export function servedNames(config: NodeConfig, settings: SettingsRecord): strin
   return [
     ...[config.nodeName, config.nodeIp, ...(second ? [second] : []), 'localhost', '127.0.0.1', ...serviceIps],
     ...['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', 'kubernetes.default.svc.cluster.local'],
+    ...(config.nodeExternalIp ? [config.nodeExternalIp] : []),
     ...config.api.extraNames,
   ];
 }

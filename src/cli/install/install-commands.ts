@@ -5,19 +5,19 @@ import type { Command } from 'commander';
 import { configVariable } from '../../node/config/config.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
+import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../machines/node-options.ts';
 import { guardReplicas, reset } from '../machines/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { demandMachine, install, removeFiles, removeService } from './install.ts';
 
-interface InstallOptions extends GivenToken {
+interface InstallOptions extends GivenToken, NodeOptions {
   join?: string;
   witness?: boolean;
 }
 
 export function addInstallCommands(program: Command): void {
-  program
-    .command('install')
+  withNodeOptions(program.command('install'))
     .description('install and start Kontiki as a service. Bootstraps a new cluster, or joins one with --join')
     .option('--join <address>', 'address of a node of the cluster, such as 10.0.0.1:7420')
     .option('--witness', 'run as a witness, the tiebreaker for two nodes')
@@ -30,6 +30,7 @@ export function addInstallCommands(program: Command): void {
       const token = joining?.token ?? (file === undefined ? undefined : await readGivenToken(file));
       const { program: path, init } = await install(
         joining && { address: joining.address, witness: options.witness, ...(token ? { token } : {}) },
+        nodeKeysOf(options),
       );
       stdout.write(`${path} is running, and starts at boot (${init})\n`);
     });

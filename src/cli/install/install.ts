@@ -1,14 +1,16 @@
 /** Puts the program and its service on this machine, and takes both away. */
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
+import { installedConfig, type NodeKeys } from '../../node/config/config.ts';
 import { readIfExists } from '../../node/disk/durable-file.ts';
 import { ensureRootOwns, installFile, installProgram } from '../../node/disk/installed-file.ts';
 import { besideProgram } from '../../node/disk/own-program.ts';
 import { CliError } from '../terminal/errors.ts';
+import { configText } from './config-file.ts';
 import {
   environmentFile,
   environmentText,
@@ -43,11 +45,12 @@ export function runningInit(exists = existsSync): Init | undefined {
 }
 
 /** Starts the daemon, too. Throws CliError when something of it cannot be done, and says what to do. */
-export async function install(join: Joined | undefined): Promise<Installed> {
+export async function install(join: Joined | undefined, keys: NodeKeys = {}): Promise<Installed> {
   demandMachine();
   const init = runningInit();
   const environment = environmentText(join, join && init && readEnvironment(environmentFile[init]));
   const program = ownFile ? await placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
+  await configure(keys);
   if (!init) {
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
     throw new CliError(
@@ -60,6 +63,15 @@ export async function install(join: Joined | undefined): Promise<Installed> {
   if (environment) await write(environmentFile[init], environment, 0o600);
   for (const command of serviceCommands(init, runitFolder()).start) run(command);
   return { program, init };
+}
+
+async function configure(keys: NodeKeys): Promise<void> {
+  if (Object.keys(keys).length === 0) return;
+  const existing = readEnvironment(installedConfig) ?? '';
+  const text = configText(existing, keys, installedConfig);
+  // The file may hold credentials, and then has a stricter mode.
+  const mode = statSync(installedConfig, { throwIfNoEntry: false })?.mode ?? 0o644;
+  if (text !== existing) await write(installedConfig, text, mode & 0o777);
 }
 
 /** Ends the daemon. Containers run on until `kontiki reset`. */

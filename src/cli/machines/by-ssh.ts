@@ -3,6 +3,7 @@ import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { Slots } from '../../lib/slots.ts';
 import * as r from '../../machinery/resources.ts';
+import type { NodeKeys } from '../../node/config/config.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 import { installRemotely } from './remote-install.ts';
@@ -16,6 +17,7 @@ const ownArchitecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
 export interface Joining {
   /** The machines only vote. */
   witness?: boolean | undefined;
+  keys?: NodeKeys;
   address: string;
   token: string;
 }

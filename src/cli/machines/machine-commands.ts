@@ -22,6 +22,7 @@ import { print, serverOption, wantsJson, withConfig, withOutput } from '../termi
 import { withProgress } from '../terminal/progress.ts';
 import { type GivenToken, joiningOf } from './joining.ts';
 import { replaceAllKeys } from './new-keys.ts';
+import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts';
 import { isMachineEnding, takeNotifySocket } from './service-manager.ts';
 import { type MachineStatus, statusText } from './status-text.ts';
 
@@ -31,8 +32,7 @@ const stopMs = 60_000;
 const lossesMsMax = 2_000;
 
 export function addMachineCommands(program: Command): void {
-  program
-    .command('up')
+  withNodeOptions(program.command('up'))
     .description('run the daemon in the foreground. Without --join, the first start bootstraps a new cluster')
     .option('--config <file>', configHelp)
     .option(
@@ -100,7 +100,7 @@ export function addMachineCommands(program: Command): void {
 const oneMachineNote = (machine: string) =>
   `This kubeconfig works only while ${machine} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
 
-interface UpOptions extends GivenToken {
+interface UpOptions extends GivenToken, NodeOptions {
   config?: string;
   join?: string;
   newCluster?: boolean;
@@ -112,7 +112,7 @@ async function up(options: UpOptions): Promise<void> {
   const joining = joiningOf(options, process.env);
   // The programs that the daemon starts have no use for it.
   delete process.env[tokenVariable];
-  const config = loadConfig(options.config);
+  const config = loadConfig(options.config, nodeKeysOf(options));
   if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
   if (options.witness || config.witness || readIdentity(pathsOf(config.dataDir))?.witness) {
     if (options.newCluster)

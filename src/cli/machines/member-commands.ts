@@ -1,6 +1,7 @@
 /** Commands about the cluster's members and join tokens. They work on every machine of the cluster, and elsewhere by a kubeconfig. */
 import type { Command } from 'commander';
 import { version } from '../../lib/version.ts';
+import type { NodeKeys } from '../../node/config/config.ts';
 import type { TokenView } from '../../node/members/tokens.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
@@ -10,6 +11,7 @@ import { CliError } from '../terminal/errors.ts';
 import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { removeStolen } from './new-keys.ts';
+import { type NodeOptions, nodeArguments, nodeKeysOf, withNodeOptions } from './node-options.ts';
 import { roleText } from './status-text.ts';
 
 /** The daemon gives up earlier, and says why. */
@@ -19,7 +21,7 @@ interface ShowOptions extends AccessOptions {
   output?: string;
 }
 
-interface AddOptions extends ShowOptions {
+interface AddOptions extends ShowOptions, NodeOptions {
   nodes: string;
   file?: string;
   witness?: boolean;
@@ -70,7 +72,7 @@ export function addMemberCommands(program: Command): void {
 
   const adding =
     'add nodes over SSH, or print a join command. HOSTS are SSH destinations; without any, prints the command to run on the new node';
-  withOutput(withAccess(member.command('add [hosts...]').description(adding)))
+  withNodeOptions(withOutput(withAccess(member.command('add [hosts...]').description(adding))))
     .option('--nodes <number>', 'how many nodes may join with the printed command', '1')
     .option('--witness', 'join as a witness, the tiebreaker for two nodes')
     .option('--worker', workerHelp)
@@ -78,18 +80,25 @@ export function addMemberCommands(program: Command): void {
     .action(async (targets: string[], { nodes, file, witness, worker, ...options }: AddOptions) => {
       const isJson = wantsJson(options);
       if (witness && worker) throw new CliError('Usage', '--witness and --worker are mutually exclusive');
-      const body = { machines: targets.length || machinesOf(nodes), ...(worker && { forWorkers: true }) };
+      const keys = nodeKeysOf(options);
+      const machines = targets.length || machinesOf(nodes);
+      if (machines > 1 && (keys.nodeName ?? keys.nodeIp ?? keys.nodeExternalIp))
+        throw new CliError(
+          'Usage',
+          '--node-name, --node-ip and --node-external-ip apply to one node: add the nodes one at a time',
+        );
+      const body = { machines, ...(worker && { forWorkers: true }) };
       const offer = await callCluster<{ address: string; token: string }>(options, 'POST', '/members/add', body);
       if (targets.length > 0) {
         const { addBySsh } = await import('./by-ssh.ts');
         const names = await withProgress(
           'installing Kontiki and joining',
-          addBySsh(targets, file, { ...offer, witness }, options),
+          addBySsh(targets, file, { ...offer, witness, keys }, options),
         );
         if (isJson) print(names);
         else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
       } else if (isJson) print({ address: offer.address, token: offer.token });
-      else process.stdout.write(joinCommand(offer, witness));
+      else process.stdout.write(joinCommand(offer, witness, keys));
     });
   const force = 'proceed even if one more node failure would then lose quorum';
   withAccess(
@@ -151,8 +160,8 @@ export function addMemberCommands(program: Command): void {
  * The command as one line for any shell. Standard input, as the environment, is not in the list of processes, and neither is what the shell
  * itself says.
  */
-export const joinCommand = ({ address, token }: { address: string; token: string }, witness = false) =>
-  `echo ${token} | kontiki install ${witness ? '--witness ' : ''}--join ${address} --token-file -\n`;
+export const joinCommand = ({ address, token }: { address: string; token: string }, witness = false, keys: NodeKeys = {}) =>
+  `echo ${token} | kontiki install ${[...(witness ? ['--witness'] : []), ...nodeArguments(keys), '--join', address].join(' ')} --token-file -\n`;
 
 /** A witness that does not vote waits until it is needed. */
 const memberRole = ({ role, witness }: MemberView) =>

@@ -8,7 +8,9 @@ import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { errorMessage } from '../../lib/errors.ts';
+import type { NodeKeys } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
+import { nodeArguments } from './node-options.ts';
 
 /** Only the end of a longer output is kept. */
 const outputMax = 2 ** 22;
@@ -22,6 +24,7 @@ export interface RemoteInstall {
   /** What `uname -m` must print there. Undefined: anything. */
   architecture?: string | undefined;
   witness?: boolean | undefined;
+  keys?: NodeKeys;
   address: string;
   token: string;
 }
@@ -65,7 +68,7 @@ export async function installRemotely(target: string, work: RemoteInstall): Prom
   const { program, architecture = 'any', witness, address, token } = work;
   const { size } = await stat(program);
   const id = randomBytes(12).toString('hex');
-  const options = [...(witness ? ['--witness'] : []), '--join', address];
+  const options = [...(witness ? ['--witness'] : []), ...nodeArguments(work.keys ?? {}), '--join', address];
   const words = ['sh', '-c', asRoot, 'sh', 'sh', '-c', script, 'sh', id, String(size), architecture, ...options];
   const { code, stdout, stderr } = await runSsh(target, words.map(quoted).join(' '), async function* () {
     yield `${token}\n`;

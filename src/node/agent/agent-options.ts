@@ -25,6 +25,8 @@ export function agentOptions(config: NodeConfig, paths: NodePaths): AgentOptions
     nodeName: config.nodeName,
     nodeIp: config.nodeIp,
     ...(second && { secondNodeIp: second }),
+    ...(config.nodeExternalIp && { nodeExternalIp: config.nodeExternalIp }),
+    ...(config.nodeInterface && { nodeInterface: config.nodeInterface }),
     // It may be a link to a larger disk, and the agent finds its mounts only by their real place.
     dataDir: realFolder(paths.agent),
     apiSocket: paths.apiSocket,

@@ -17,9 +17,10 @@ export function ownDevices(): Devices {
   return Object.fromEntries(Object.entries(networkInterfaces()).map(([name, addresses]) => [name, addresses?.filter(present)]));
 }
 
-/** The addresses at which others may reach this machine, those of IPv4 first. */
-export function ownAddresses(): string[] {
-  const all = Object.entries(ownDevices()).flatMap(([device, addresses]) => (isOwn(device) ? [] : (addresses ?? [])));
+/** The addresses at which others may reach this machine, those of IPv4 first. `only`: those of this interface. */
+export function ownAddresses(only?: string): string[] {
+  const isWanted = (device: string) => (only === undefined ? !isOwn(device) : device === only);
+  const all = Object.entries(ownDevices()).flatMap(([device, addresses]) => (isWanted(device) ? (addresses ?? []) : []));
   const reachable = all.filter(({ internal, address }) => !internal && !isLocal(address));
   return ['IPv4', 'IPv6'].flatMap((family) => reachable.filter((each) => each.family === family).map(({ address }) => address));
 }

@@ -35,6 +35,10 @@ export interface NodeConfig {
   nodeIp: string;
   /** Whether the configuration names it. */
   isNodeIpGiven: boolean;
+  /** The interface that has `nodeIp`, if the configuration names one. */
+  nodeInterface?: string;
+  /** The public address that is forwarded to `nodeIp` (1:1 NAT). */
+  nodeExternalIp?: string;
   dataDir: string;
   /**
    * The file lies beside the data folder as the configuration names it, so it is also there when that is a link to a missing disk: see
@@ -116,19 +120,22 @@ export interface NodeConfig {
   warnings: string[];
 }
 
+/** The keys that command-line options can set. */
+export type NodeKeys = Partial<Pick<NodeConfig, 'nodeName' | 'nodeIp' | 'nodeExternalIp' | 'nodeInterface'>>;
+
 /** The smallest MTU that IPv6 allows. */
 const underlayMtuMin = 1_280;
 
 /** The configuration that Debian's package brings. Every command uses it unless told otherwise. */
-const installedConfig = '/etc/kontiki/config.yaml';
+export const installedConfig = '/etc/kontiki/config.yaml';
 /** Names another one. `kontiki dev shell` sets it, so that commands there are about that peer. */
 export const configVariable = 'KONTIKI_CONFIG';
 export const configHelp = `the daemon's configuration file; default: $${configVariable}, else ${installedConfig}, or the built-in defaults if there is no such file`;
 const usualConfig = () => process.env[configVariable] || (existsSync(installedConfig) ? installedConfig : undefined);
 
-/** Throws NodeError 'InvalidConfig' with every problem and its path. Without any file it returns the defaults. */
-export function loadConfig(file = usualConfig()): NodeConfig {
-  return file === undefined ? parseConfig('', 'the defaults') : parseConfig(readConfig(file), file);
+/** Throws NodeError 'InvalidConfig' with every problem and its path. Without any file it returns the defaults. `keys` override the file. */
+export function loadConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfig {
+  return file === undefined ? parseConfig('', 'the defaults', keys) : parseConfig(readConfig(file), file, keys);
 }
 
 /** Every value in force with `file`, and where it comes from. Throws like loadConfig. */
@@ -147,7 +154,7 @@ function readConfig(file: string): Buffer {
 }
 
 /** Works like loadConfig, from a file's content. `source` is named in errors. */
-export function parseConfig(content: Uint8Array | string, source: string): NodeConfig {
+export function parseConfig(content: Uint8Array | string, source: string, keys: NodeKeys = {}): NodeConfig {
   let yaml: YamlText;
   try {
     yaml = readYaml(content, { unquoted: true });
@@ -184,11 +191,12 @@ export function parseConfig(content: Uint8Array | string, source: string): NodeC
     throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${unseen(content)}`, { source, problems });
   }
   config.warnings = yaml.more ? [`${source}: only the first YAML document is used; everything after "---" is ignored`] : [];
+  Object.assign(config, keys);
   config.nodeName ??= hostname().toLowerCase();
   leaveOutLabels(config);
   config.isNodeIpGiven = config.nodeIp !== undefined;
   // Without a network only loopback is left; the daemon refuses to start with that.
-  setNodeIp(config, config.nodeIp ?? ownAddresses()[0] ?? '127.0.0.1');
+  setNodeIp(config, config.nodeIp ?? ownAddresses(config.nodeInterface)[0] ?? '127.0.0.1');
   return config;
 }
 

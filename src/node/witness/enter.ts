@@ -76,7 +76,10 @@ async function enter(config: NodeConfig, join: Joining | undefined): Promise<voi
   const identity = await openIdentity(dataDir, paths, nodeName);
   const members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
   if (identity.member && !config.isNodeIpGiven) {
-    setNodeIp(config, (await firstAddress(members, identity.id, ownAddresses, systemClock)) ?? config.nodeIp);
+    setNodeIp(
+      config,
+      (await firstAddress(members, identity.id, () => ownAddresses(config.nodeInterface), systemClock)) ?? config.nodeIp,
+    );
   }
   await checkStart(config, identity, join !== undefined);
   const reason =
