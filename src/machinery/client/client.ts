@@ -71,6 +71,8 @@ export interface WriteOptions {
   fieldManager?: string;
   /** An apply takes over fields that others own. */
   force?: boolean;
+  /** Rejects unknown fields, as kubectl does. Left out: they are dropped. */
+  strict?: boolean;
   dryRun?: boolean;
   signal?: AbortSignal;
 }

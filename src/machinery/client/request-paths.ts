@@ -32,8 +32,9 @@ export function watchQuery(resource: Place, options: WatchOptions): Query {
   };
 }
 
-export function writeQuery({ fieldManager, dryRun, force }: WriteOptions): Query {
-  return { fieldManager, dryRun: dryRun ? 'All' : undefined, force: force ? 'true' : undefined };
+export function writeQuery({ fieldManager, dryRun, force, strict }: WriteOptions): Query {
+  const fieldValidation = strict ? 'Strict' : undefined;
+  return { fieldManager, dryRun: dryRun ? 'All' : undefined, force: force ? 'true' : undefined, fieldValidation };
 }
 
 export function queryText(query: Query = {}): string {

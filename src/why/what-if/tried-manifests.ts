@@ -68,7 +68,7 @@ export async function tryManifest({ object, file, line, lineOf }: Manifest, tria
   try {
     const before = name ? await ifFound(caller.get(resource, name, of)) : undefined;
     if (!before) {
-      const after = await caller.create(resource, object as never, of);
+      const after = await caller.create(resource, object as never, { ...of, strict: true });
       await settle(resource, after, trial);
       return { ...shown, resource, after, change: 'created' };
     }
@@ -76,7 +76,7 @@ export async function tryManifest({ object, file, line, lineOf }: Manifest, tria
     if (fieldManager === 'kubectl' && !sameJson(managedFields, before.metadata.managedFields)) {
       await system.patch(resource, name, 'merge', { metadata: { managedFields } }, of);
     }
-    const apply = () => caller.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true });
+    const apply = () => caller.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true, strict: true });
     const after = await (trial.replacesJobs ? orAnew(caller, { resource, name, of }, apply) : apply());
     return { ...shown, resource, before, after, change: sameJson(content(before), content(after)) ? 'unchanged' : 'changed' };
   } catch (error) {
