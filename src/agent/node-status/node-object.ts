@@ -123,6 +123,7 @@ export function nodeStatus(facts: NodeFacts): NodeStatus {
   return {
     addresses: [
       ...(facts.nodeIps ?? [options.nodeIp]).map((address) => ({ type: 'InternalIP', address })),
+      ...(options.nodeExternalIp ? [{ type: 'ExternalIP', address: options.nodeExternalIp }] : []),
       { type: 'Hostname', address: options.nodeName },
     ],
     capacity: { ...quantities(machine.capacity), ...scalars, ...devices('capacity') },
