@@ -16,7 +16,7 @@ import { explainConnection } from './network/connection.ts';
 import { type Entrance, entrances } from './network/ways.ts';
 import { objectAsked } from './question.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
-import { Sources } from './sources.ts';
+import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
 
 export interface ExplainerOptions {
@@ -24,6 +24,7 @@ export interface ExplainerOptions {
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
   /** Asks for a program behind a port. */
   knock: Knock;
+  askAgent?: SourcesOptions['askAgent'];
   /** What an object has used: see src/api/computed/usage-answers.ts. */
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
   /** All that can be in a namespace. */

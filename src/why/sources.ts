@@ -14,6 +14,8 @@ export interface SourcesOptions {
   client: Client;
   records: (key: string) => readonly DecisionRecord[];
   knock: Knock;
+  /** Posts to a node's agent and returns its JSON. StatusError. Left out: connections are not tested with real packets. */
+  askAgent?: ((asked: { nodeName: string; path: string; body: Uint8Array; timeoutMs: number }) => Promise<unknown>) | undefined;
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
   /** All that can be in a namespace, besides what extension servers have. */
   namespacedResources: readonly r.Resource[];
