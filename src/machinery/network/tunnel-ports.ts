@@ -3,6 +3,8 @@ import type { Node } from '../types.ts';
 
 export const vxlanPort = 8472;
 export const wireguardPort = 51_820;
+/** The port of WireGuard where `podRoutes: auto` starts it. The usual one often belongs to the host's own VPN, or to a Service. */
+export const autoWireguardPort = 8473;
 /** A machine that encrypts has its public key there. */
 export const wireguardKeyAnnotation = 'kontiki.io/wireguard-key';
 
