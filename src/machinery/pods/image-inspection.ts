@@ -1,0 +1,36 @@
+/** How `kontiki compose up` asks a node about an image: with a pod that never starts a container. Pure. */
+import { isObject } from '../../lib/json.ts';
+
+/** The agent pulls the image of a pod with this annotation, and reports in the container's status. */
+export const inspectImageAnnotation = 'kontiki.io/inspect-image';
+/** Asks for an ImageReport. Without it, and from nodes of earlier releases, the report is only the array of `VOLUME`s. */
+export const fullReportAnnotation = 'kontiki.io/inspect-image-report';
+/** The waiting reason whose message is the report, as JSON. */
+export const imageInspectedReason = 'ImageInspected';
+
+export interface ImageReport {
+  paths: string[];
+  /** Left out: unknown. */
+  healthcheck?: Healthcheck | undefined;
+}
+
+/** An image's `HEALTHCHECK`. What is left out has Docker's default. */
+export interface Healthcheck {
+  /** Starts with `CMD`, `CMD-SHELL` or `NONE`. Empty: there is none. */
+  test: string[];
+  intervalMs?: number;
+  timeoutMs?: number;
+  retries?: number;
+}
+
+/** Reads `Healthcheck` of an image's configuration, which has its durations in nanoseconds. */
+export function healthcheckOf(config: unknown): Healthcheck {
+  const { Test, Interval, Timeout, Retries } = isObject(config) ? config : {};
+  const isSet = (value: unknown): value is number => typeof value === 'number' && value > 0;
+  return {
+    test: Array.isArray(Test) ? Test.filter((word) => typeof word === 'string') : [],
+    ...(isSet(Interval) && { intervalMs: Interval / 1e6 }),
+    ...(isSet(Timeout) && { timeoutMs: Timeout / 1e6 }),
+    ...(isSet(Retries) && { retries: Retries }),
+  };
+}
