@@ -4,6 +4,7 @@
  * EndpointSlices and Ingresses to lead clients, or for DNS alone. Pure.
  */
 import type { Ingress } from '../kind-types.ts';
+import { currentProbeAnnotation } from '../network-probe.ts';
 import type { Container, EndpointSlice, KubeObject, Node, Pod, Service } from '../types.ts';
 import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from './slice-labels.ts';
 import { wireguardKeyAnnotation } from './tunnel-ports.ts';
@@ -51,6 +52,7 @@ function partOfNode(object: KubeObject): KubeObject {
   const { name, uid, resourceVersion, labels, annotations } = metadata;
   const { podCIDR, podCIDRs, unschedulable } = spec ?? {};
   const key = annotations?.[wireguardKeyAnnotation];
+  const kept = { ...(key !== undefined && { [wireguardKeyAnnotation]: key }), ...currentProbeAnnotation(object as Node) };
   const ready = status?.conditions?.filter(({ type }) => type === 'Ready').map(({ type, status }) => ({ type, status }));
   return {
     apiVersion,
@@ -60,7 +62,7 @@ function partOfNode(object: KubeObject): KubeObject {
       uid,
       resourceVersion,
       labels,
-      ...(key !== undefined && { annotations: { [wireguardKeyAnnotation]: key } }),
+      ...(Object.keys(kept).length > 0 && { annotations: kept }),
     },
     spec: { podCIDR, podCIDRs, unschedulable },
     status: { addresses: status?.addresses, conditions: ready },
