@@ -220,6 +220,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
     const explain = explainer({
       decisions: () => journal.read(),
       knock,
+      askAgent: (asked) => api.askAgent(asked),
       usage: (query, until) => api.usage(query, until),
       failures: () => failures.look(),
       machineTroubles: () => machineTroubles(alertBook(local)),
