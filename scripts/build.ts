@@ -48,6 +48,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/host/copy-on-write.pl',
     'agent/host/executor.pl',
     'agent/host/lease-guard.pl',
+    'agent/host/network-changes.pl',
     'agent/pods/containers/volume-seed.pl',
     'agent/streams/attach-input.pl',
     'agent/streams/pod-connection.pl',
