@@ -39,7 +39,7 @@ api:
   # Additional DNS names and IP addresses (SANs) for the API server certificate, such as those of a load balancer.
   #extraNames: [kontiki.example.com]  # example
   # Virtual IP (VIP) for the API server: an unused IP address in the nodes' subnet. The leader holds it, and it fails over to
-  # the next leader. New kubeconfigs use it. Cluster setting.
+  # the next leader. New kubeconfigs use it, if they are created on a node in its subnet. Cluster setting.
   #sharedAddress: 192.168.1.10  # example
 
 # The OpenID Connect (OIDC) provider whose tokens the API server accepts. Cluster setting.
@@ -73,9 +73,10 @@ openId:
 # (dual-stack) can be added later, on the control-plane nodes.
 cluster:
   # Pod CIDR. Each node gets a /24 of it (IPv6: a /64). For dual-stack, give one CIDR per IP family, such as
-  # 10.42.0.0/16,fd42::/56; Services use the first family by default.
+  # 10.42.0.0/16,fd42::/56; Services use the first family by default. On a node with an IPv6 nodeIp the default is fd42::/56.
   #podCidr: 10.42.0.0/16
-  # Service CIDR. For dual-stack, give one CIDR per IP family, such as 10.43.0.0/16,fd43::/112.
+  # Service CIDR. For dual-stack, give one CIDR per IP family, such as 10.43.0.0/16,fd43::/112. With an IPv6-only podCidr the
+  # default is fd43::/112.
   #serviceCidr: 10.43.0.0/16
   # Port range for NodePort Services, inclusive.
   nodePorts:

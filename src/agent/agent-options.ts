@@ -29,6 +29,8 @@ export interface AgentOptions {
   apiSocket: string;
   /** Unix socket that the agent serves. */
   agentSocket: string;
+  /** The daemon's TCP ports, which the agent opens in the host firewall. */
+  daemonPorts?: { api: number; peer: number };
   /** Where a kubelet would listen; left out: nowhere. */
   kubelet?: { address: string; port: number };
   /** The Unix socket where the peer thread reports the lease; left out: there is no lease. */

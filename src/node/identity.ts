@@ -46,7 +46,7 @@ export const removedMessage = (nodeName: string) =>
   'then run kontiki member add on a cluster member, and run the printed command on this host';
 
 /**
- * Reads or creates the identity, and counts this start. Throws NodeError 'InvalidConfig' when the node name was changed, and
+ * Reads or creates the identity, and counts this start. Throws NodeError 'InvalidConfig' when a member's name was changed, and
  * 'Removed' when the cluster has removed this machine.
  */
 export async function openIdentity(dataDir: string, paths: NodePaths, nodeName: string): Promise<Identity> {
@@ -63,6 +63,8 @@ export async function openIdentity(dataDir: string, paths: NodePaths, nodeName: 
   } else {
     identity = JSON.parse(text) as Identity;
     if (identity.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
+    // A host that has never joined has no name in any cluster.
+    if (!identity.member) identity.nodeName = nodeName;
     if (identity.nodeName !== nodeName) {
       throw new NodeError(
         'InvalidConfig',

@@ -12,21 +12,18 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { removeDataSync } from '../lib/removal.ts';
 import { AddressWatch } from './config/address-watch.ts';
-import { ownAddresses } from './config/addresses.ts';
 import { type NodePaths, pathsOf, setNodeIp } from './config/config.ts';
+import { chooseNodeIp } from './config/node-ip.ts';
 import { type Daemon, type DaemonOptions, startControlPlane } from './daemon.ts';
 import { DiskSpace } from './disk/disk-space.ts';
-import { readIfExists } from './disk/durable-file.ts';
 import { makePrivate, refuseTakenNames } from './disk/private-folder.ts';
 import { NodeError } from './errors.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from './identity.ts';
-import { firstAddress } from './late-network.ts';
 import { releaseLock, takeLock } from './machine-lock.ts';
 import { announceDemotion } from './members/api-service.ts';
-import { demandDisk, foundOrReturn } from './members/entering/founding-check.ts';
+import { checkFamilies, demandDisk, foundOrReturn } from './members/entering/founding-check.ts';
 import { isOfCluster, type MembershipNote, readNote, returnBy } from './members/membership-note.ts';
 import { ClusterRelay } from './members/workers/cluster-relay.ts';
-import type { Member } from './peer/peer-protocol.ts';
 import { finishStaging, isStaged } from './recovery/staging.ts';
 import { checkStart } from './start-checks.ts';
 import { startWorker } from './worker-daemon.ts';
@@ -93,21 +90,17 @@ class Machine implements Daemon {
       finishStaging(dataDir);
       if (!readIdentity(this.#paths)?.member && !join && !newCluster) {
         // With an address that is not this machine's, those of the others may be strangers'.
+        await chooseNodeIp(config);
         await checkStart(config, undefined, true);
         if ((await foundOrReturn(config, note)) === 'return') this.#returnBy(note);
       }
       const identity = readIdentity(this.#paths);
-      if (identity?.member && !config.isNodeIpGiven) {
-        const members = JSON.parse(readIfExists(this.#paths.members) ?? '[]') as Member[];
-        setNodeIp(
-          config,
-          (await firstAddress(members, identity.id, () => ownAddresses(config.nodeInterface), systemClock)) ?? config.nodeIp,
-        );
-      }
+      const former = await chooseNodeIp(config, join?.address);
       await checkStart(config, identity, join !== undefined);
+      if (!identity?.member && !join) checkFamilies(config);
       this.#work = this.#begin().catch((error: unknown) => this.#returnInstead(error, note));
       await this.#work;
-      if (!config.isNodeIpGiven) this.#watchAddress();
+      if (!config.isNodeIpGiven) this.#watchAddress(former);
     } catch (error) {
       releaseLock(this.#paths);
       throw error;
@@ -115,7 +108,7 @@ class Machine implements Daemon {
   }
 
   /** The others find the machine by its key, wherever it calls from. */
-  #watchAddress(): void {
+  #watchAddress(former: string | undefined): void {
     const { config } = this.#options;
     const onMoved = (address: string) =>
       this.#change(`IP address change from ${config.nodeIp} to ${address}`, async () => {
@@ -125,7 +118,14 @@ class Machine implements Daemon {
         await this.#begin();
       });
     const clock = daemonClock(process.pid);
-    this.#addressWatch = new AddressWatch({ address: config.nodeIp, onMoved, clock, logger: this.#logger });
+    this.#addressWatch = new AddressWatch({
+      address: config.nodeIp,
+      device: config.nodeInterface,
+      former,
+      onMoved,
+      clock,
+      logger: this.#logger,
+    });
     this.#addressWatch.start();
   }
 

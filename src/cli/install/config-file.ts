@@ -1,20 +1,31 @@
 /** Writes the options of `kontiki install` into the configuration file, where the daemon and all other commands find them. Pure. */
-import { parseDocument, stringify } from 'yaml';
+import { isDeepStrictEqual } from 'node:util';
+import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import type { NodeKeys } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 
-/** The file's text with `keys` set. Comments and other keys are kept. Throws CliError if the file cannot be edited safely. */
+/** The file's text with `keys` set. All other lines are kept. Throws CliError if the file cannot be edited line by line. */
 export function configText(existing: string, keys: NodeKeys, file: string): string {
-  const document = parseDocument(existing);
-  const changed = Object.entries(keys).filter(([key, value]) => document.get(key) !== value);
-  if (changed.length === 0) return existing;
-  // A NUL is a sign of UTF-16, which the daemon reads but we do not write.
-  if (document.errors.length > 0 || existing.includes('\0')) {
-    const lines = changed.map(([key, value]) => `${key}: ${value}`).join('\n');
-    throw new CliError('Usage', `cannot edit ${file}; set these keys in it, and omit their options:\n${lines}`);
+  const before = contentOf(existing);
+  const changed = Object.entries(keys).filter(([key, value]) => before?.[key] !== value);
+  const lineOf = (key: string, value: string) => `${key}: ${JSON.stringify(value)}`;
+  let text = existing;
+  for (const [key, value] of changed) {
+    const present = new RegExp(`^${key}:.*`, 'm');
+    if (present.test(text)) text = text.replace(present, () => lineOf(key, value));
+    else text = `${text.replace(/[^\n]$/, '$&\n')}${lineOf(key, value)}\n`;
   }
-  // A file with only `---` and comments has a null scalar, which takes no keys.
-  if (document.toJS() === null) return `${existing.replace(/[^\n]$/, '$&\n')}${stringify(keys)}`;
-  for (const [key, value] of changed) document.set(key, value);
-  return document.toString({ lineWidth: 0 });
+  if (before && isDeepStrictEqual(contentOf(text), { ...before, ...keys })) return text;
+  const lines = changed.map(([key, value]) => lineOf(key, value)).join('\n');
+  throw new CliError('Usage', `cannot edit ${file}; set these keys in it, and omit their options:\n${lines}`);
+}
+
+/** Undefined if it is not YAML. */
+export function contentOf(text: string): Record<string, unknown> | undefined {
+  try {
+    return { ...(readYaml(text).value as object | null) };
+  } catch {
+    // The callers report it in their own words.
+    return undefined;
+  }
 }

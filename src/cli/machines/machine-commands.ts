@@ -5,7 +5,8 @@ import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { formatVariable } from '../../lib/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { configHelp, loadConfig, type NodePaths, pathsOf } from '../../node/config/config.ts';
+import { configHelp, loadConfig, loadDaemonConfig, type NodePaths, pathsOf } from '../../node/config/config.ts';
+import { isContainer } from '../../node/config/remembered.ts';
 import { replacedCode } from '../../node/disk/own-program.ts';
 import { readIdentity, removedMessage } from '../../node/identity.ts';
 import { tokenVariable } from '../../node/members/entering/given-token.ts';
@@ -20,6 +21,7 @@ import { peerWith } from '../client/local-cluster.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
 import { type GivenToken, joiningOf } from './joining.ts';
 import { replaceAllKeys } from './new-keys.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts';
@@ -30,6 +32,8 @@ import { type MachineStatus, statusText } from './status-text.ts';
 const stopMs = 60_000;
 /** The status does not wait longer for what would be if a machine failed. */
 const lossesMsMax = 2_000;
+/** `kubeconfig` in the container waits this long for the daemon, and then fails. */
+const containerStartMs = 120_000;
 
 export function addMachineCommands(program: Command): void {
   withNodeOptions(program.command('up'))
@@ -52,7 +56,7 @@ export function addMachineCommands(program: Command): void {
       '--new-cluster',
       'bootstrap a new cluster even if this host appears to belong to an earlier one; ignored on a node that has joined',
     )
-    .action(up);
+    .action((options: UpOptions) => recordingFailure(() => up(options)));
 
   withConfig(program.command('status').description('show the status of this node and its cluster'))
     .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
@@ -76,11 +80,19 @@ export function addMachineCommands(program: Command): void {
         else process.stdout.write(shown);
       };
       if (kubeconfig !== undefined) return show(readFileSync(kubeconfig, 'utf8'), dirname(kubeconfig));
+      // A script asks right after `docker run`.
+      if (isContainer()) await untilDaemonAnswers(pathsOf(loadConfig(config).dataDir), containerStartMs);
       const local = peerWith(config)?.state;
       const server = named ?? (local && `https://127.0.0.1:${local.port}`);
       const asked = server ? { server } : {};
-      const answer = await callCluster<{ kubeconfig: string; only?: string }>({ config }, 'POST', '/kubeconfig', asked);
+      const answer = await callCluster<{ kubeconfig: string; only?: string; unusedVip?: string }>(
+        { config },
+        'POST',
+        '/kubeconfig',
+        asked,
+      );
       show(answer.kubeconfig);
+      if (answer.unusedVip) process.stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
       if (answer.only) process.stderr.write(`${oneMachineNote(answer.only)}\n`);
     });
   const key = program.command('key').description("rotate the cluster's keys and CA");
@@ -100,6 +112,9 @@ export function addMachineCommands(program: Command): void {
 const oneMachineNote = (machine: string) =>
   `This kubeconfig works only while ${machine} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
 
+const unusedVipNote = (address: string) =>
+  `This kubeconfig names this node, because the virtual IP ${address} cannot be served from here. If the cluster has moved, change api.sharedAddress (kubectl edit clustersettings), then get a new kubeconfig.`;
+
 interface UpOptions extends GivenToken, NodeOptions {
   config?: string;
   join?: string;
@@ -112,7 +127,7 @@ async function up(options: UpOptions): Promise<void> {
   const joining = joiningOf(options, process.env);
   // The programs that the daemon starts have no use for it.
   delete process.env[tokenVariable];
-  const config = loadConfig(options.config, nodeKeysOf(options));
+  const config = loadDaemonConfig(options.config, nodeKeysOf(options));
   if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
   if (options.witness || config.witness || readIdentity(pathsOf(config.dataDir))?.witness) {
     if (options.newCluster)

@@ -32,6 +32,7 @@ export function agentOptions(config: NodeConfig, paths: NodePaths): AgentOptions
     apiSocket: paths.apiSocket,
     agentSocket: paths.agentSocket,
     controlSocket: paths.controlSocket,
+    daemonPorts: { api: config.api.port, peer: config.peer.port },
     ...(config.agent.kubeletPort > 0 && { kubelet: { address: config.api.address, port: config.agent.kubeletPort } }),
     leaseSocket: paths.leaseSocket,
     awayFile: paths.awayFile,

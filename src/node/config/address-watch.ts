@@ -1,9 +1,9 @@
 /** Notices that the machine has got another address while its daemon runs, as by DHCP. */
-import { readFileSync } from 'node:fs';
+import { familyOf } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import { type Devices, defaultDeviceIn, deviceOf, ownDevices, successorOf } from './addresses.ts';
+import { type Devices, defaultDevice, deviceOf, ownDevices, successorOf } from './addresses.ts';
 
 /** The operating system takes a while to list hundreds of devices. */
 const calmMs = 5_000;
@@ -14,6 +14,10 @@ const looksMin = 3;
 
 export interface AddressWatchOptions {
   address: string;
+  /** The only interface that a new address may be on. */
+  device?: string | undefined;
+  /** The address that was missing when the daemon started. If its interface was only late, the node returns to it. */
+  former?: string | undefined;
   onMoved: (address: string) => void;
   clock: Clock;
   logger: Logger;
@@ -21,15 +25,11 @@ export interface AddressWatchOptions {
   look?: () => { devices: Devices; defaultDevice: string | undefined };
 }
 
-const lookAround = () => ({
-  devices: ownDevices(),
-  defaultDevice: defaultDeviceIn(readFileSync('/proc/net/route', 'utf8')),
-});
-
 export class AddressWatch {
   readonly #options: AddressWatchOptions;
   readonly #task: RepeatingTask;
   #address: string;
+  #former: string | undefined;
   /** The one that had the address last. */
   #device: string | undefined;
   #found: { address: string | undefined; looks: number } | undefined;
@@ -38,6 +38,7 @@ export class AddressWatch {
     const { address, clock, logger } = options;
     this.#options = options;
     this.#address = address;
+    this.#former = options.former;
     const onError = (error: unknown) => logger.warn({ error }, "failed to read the host's IP addresses; retrying");
     this.#task = new RepeatingTask({
       clock,
@@ -56,17 +57,26 @@ export class AddressWatch {
   }
 
   #look(): void {
-    const { look = lookAround, onMoved } = this.#options;
-    const { devices, defaultDevice } = look();
+    const { look, onMoved, device: only } = this.#options;
+    const seen = look?.() ?? { devices: ownDevices(), defaultDevice: defaultDevice(familyOf(this.#address)) };
+    const { devices } = seen;
+    const fallback = only ?? seen.defaultDevice;
     const device = deviceOf(this.#address, devices);
+    const former = this.#former;
+    if (former && !only && ![undefined, device].includes(deviceOf(former, devices))) {
+      this.#former = undefined;
+      this.#address = former;
+      onMoved(former);
+      return;
+    }
     if (device) {
       this.#device = device;
       this.#found = undefined;
       return;
     }
     // The address was gone before the first look.
-    this.#device ??= defaultDevice;
-    const address = this.#device && successorOf(this.#address, this.#device, devices, defaultDevice);
+    this.#device ??= fallback;
+    const address = this.#device && successorOf(this.#address, this.#device, devices, fallback);
     const looks = address === this.#found?.address ? this.#found!.looks + 1 : 1;
     this.#found = { address, looks };
     if (address === undefined || looks < looksMin) return;

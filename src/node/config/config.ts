@@ -20,18 +20,22 @@ import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
 import { checkSchema, problemText } from '../../machinery/settings/schema-check.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
 import { NodeError } from '../errors.ts';
-import { ownAddresses } from './addresses.ts';
+import { defaultAddress, ownAddresses } from './addresses.ts';
 import { deviceProblems } from './device-settings.ts';
 import { type EvictionConfig, evictionProblems } from './eviction-settings.ts';
 import { mirrorProblems } from './mirror-settings.ts';
+import { familiesOf, type Ranges, rangesFor } from './ranges.ts';
 import { realFolder } from './real-folder.ts';
-import { type Setting, settingsOf } from './reference.ts';
+import { type Setting, settingsOf, valueAt } from './reference.ts';
+import { isContainer, remembered } from './remembered.ts';
 
 /** These are in a file of their own, since a witness loads no configuration. */
 export { type NodePaths, pathsOf } from './paths.ts';
 
 export interface NodeConfig {
   nodeName: string;
+  /** Whether the configuration names it. */
+  isNodeNameGiven: boolean;
   nodeIp: string;
   /** Whether the configuration names it. */
   isNodeIpGiven: boolean;
@@ -64,6 +68,8 @@ export interface NodeConfig {
     caFile?: string;
   };
   cluster: { podCidr: string; serviceCidr: string; nodePorts: { from: number; to: number } };
+  /** The CIDRs that the configuration names. The others depend on the family of `nodeIp`. */
+  givenRanges: Partial<Ranges>;
   agent: {
     runtime: RuntimeName;
     runtimeEndpoint?: string;
@@ -138,6 +144,16 @@ export function loadConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfi
   return file === undefined ? parseConfig('', 'the defaults', keys) : parseConfig(readConfig(file), file, keys);
 }
 
+/**
+ * The configuration of a daemon. Its name defaults to the hostname even if the data belongs to another node, so that a cloned or swapped disk is
+ * refused. A container is the exception: it gets a new hostname each time it is created.
+ */
+export function loadDaemonConfig(file?: string, keys: NodeKeys = {}): NodeConfig {
+  const config = loadConfig(file, keys);
+  if (!config.isNodeNameGiven && !isContainer()) config.nodeName = hostname().toLowerCase();
+  return config;
+}
+
 /** Every value in force with `file`, and where it comes from. Throws like loadConfig. */
 export function loadSettings(file = usualConfig()): Setting[] {
   const content = file === undefined ? '' : readConfig(file);
@@ -192,11 +208,18 @@ export function parseConfig(content: Uint8Array | string, source: string, keys: 
   }
   config.warnings = yaml.more ? [`${source}: only the first YAML document is used; everything after "---" is ignored`] : [];
   Object.assign(config, keys);
-  config.nodeName ??= hostname().toLowerCase();
+  const known = remembered(config.dataDir);
+  config.isNodeNameGiven = config.nodeName !== undefined;
+  config.nodeName ??= known?.nodeName ?? hostname().toLowerCase();
   leaveOutLabels(config);
   config.isNodeIpGiven = config.nodeIp !== undefined;
+  const rangeKeys = (['podCidr', 'serviceCidr'] as const).filter((key) => valueAt(yaml.value, ['cluster', key]) != null);
+  config.givenRanges = Object.fromEntries(rangeKeys.map((key) => [key, config.cluster[key]]));
+  const { nodeInterface, givenRanges } = config;
+  const kept = () => known?.own.find((address) => ownAddresses(nodeInterface).includes(address));
+  const usual = () => defaultAddress(nodeInterface, givenRanges.podCidr ? familiesOf(givenRanges.podCidr) : []);
   // Without a network only loopback is left; the daemon refuses to start with that.
-  setNodeIp(config, config.nodeIp ?? ownAddresses(config.nodeInterface)[0] ?? '127.0.0.1');
+  setNodeIp(config, config.nodeIp ?? kept() ?? usual() ?? '127.0.0.1');
   return config;
 }
 
@@ -212,6 +235,7 @@ function leaveOutLabels({ agent: { labels }, nodeName, warnings }: NodeConfig): 
 
 export function setNodeIp(config: NodeConfig, nodeIp: string): void {
   config.nodeIp = nodeIp;
+  Object.assign(config.cluster, rangesFor(nodeIp, config.givenRanges));
   if (isIPv6(nodeIp) && config.api.address === '0.0.0.0') config.api.address = '::';
 }
 

@@ -2,13 +2,18 @@
 import { hostPort } from '../../lib/addresses.ts';
 import type { AccessRequest, People } from '../access/people.ts';
 import { refusal } from '../access/roles.ts';
+import { isInOwnNetwork } from '../config/addresses.ts';
 import type { NodeConfig } from '../config/config.ts';
 
 type AccessRoutes = Record<string, (body: unknown, signal: AbortSignal) => Promise<object>>;
 
-/** Where new kubeconfigs reach the API: at the address that the machines share, else on this machine. */
+/** The virtual IP, unless it is outside this node's subnets, as after a restore in another network: then it may well not answer. */
+export const usableVip = (address: string | undefined): string | undefined =>
+  address !== undefined && isInOwnNetwork(address) ? address : undefined;
+
+/** Where new kubeconfigs reach the API: at the virtual IP, else on this node. */
 export const serverUrl = ({ nodeIp, api }: Pick<NodeConfig, 'nodeIp' | 'api'>, sharedAddress: string | undefined): string =>
-  `https://${hostPort(sharedAddress ?? nodeIp, api.port)}`;
+  `https://${hostPort(usableVip(sharedAddress) ?? nodeIp, api.port)}`;
 
 /** `server`: the URL for people who name none. */
 export function accessRoutes(people: () => People, server: () => string): AccessRoutes {

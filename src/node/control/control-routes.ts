@@ -46,7 +46,7 @@ export function controlRoutes(context: DaemonContext, controlled: ControlledPart
     ...memberRoutes({ administration, orders, joinService, config, store, clock }),
     ...accessRoutes(
       () => controlled.people,
-      () => serverUrl(config, shared.sharedAddress),
+      () => serverUrl(config, controlled.addressTrouble() ? undefined : shared.sharedAddress),
     ),
     ...pruneRoutes(store, clock),
     ...bookRoutes(controlled.book),

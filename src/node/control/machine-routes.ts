@@ -28,7 +28,7 @@ import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { upgradeReport } from '../upgrade/orders.ts';
 import { setAsideKeys } from '../watchdog/loop-stalls.ts';
-import { serverUrl } from './access-routes.ts';
+import { serverUrl, usableVip } from './access-routes.ts';
 
 const tokenTtlMs = 3_600_000;
 const keyRotationMs = 10_000;
@@ -127,11 +127,13 @@ export function machineRoutes(context: MachineContext): ControlRoutes {
     'POST /usage': (body, signal) => api.usage(new URLSearchParams(body as Record<string, string>), signal),
     'POST /kubeconfig': async (body, signal) => {
       const named = (body as { server?: string } | undefined)?.server;
-      const server = named ?? serverUrl(config, shared.sharedAddress);
+      const vip = addressTrouble() ? undefined : usableVip(shared.sharedAddress);
+      const server = named ?? serverUrl(config, vip);
       const kubeconfig = await issuer.administrator(server, 'kubeconfig', signal);
       const isOneOfMany =
         named === undefined && shared.sharedAddress === undefined && local.list(memberPrefix).records.length > 1;
-      return { kubeconfig, ...(isOneOfMany && { only: config.nodeName }) };
+      const unusedVip = named === undefined && vip === undefined ? shared.sharedAddress : undefined;
+      return { kubeconfig, unusedVip, ...(isOneOfMany && { only: config.nodeName }) };
     },
   };
 }

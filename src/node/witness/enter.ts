@@ -3,16 +3,14 @@
  * identity (become-member.ts): what that needs is not kept in memory, and not read by other starts.
  */
 import { existsSync } from 'node:fs';
-import { systemClock } from '../../lib/clock.ts';
 import { createLogger } from '../../lib/logger.ts';
-import { ownAddresses } from '../config/addresses.ts';
-import { type NodeConfig, pathsOf, setNodeIp } from '../config/config.ts';
+import { type NodeConfig, pathsOf } from '../config/config.ts';
+import { chooseNodeIp } from '../config/node-ip.ts';
 import { readIfExists } from '../disk/durable-file.ts';
 import { makePrivate } from '../disk/private-folder.ts';
 import { entryFile } from '../entry.ts';
 import { NodeError } from '../errors.ts';
 import { openIdentity, readIdentity, saveIdentity } from '../identity.ts';
-import { firstAddress } from '../late-network.ts';
 import { releaseLock, takeLock } from '../machine-lock.ts';
 import { demandDisk } from '../members/entering/founding-check.ts';
 import type { Joining } from '../members/entering/own-membership.ts';
@@ -75,12 +73,7 @@ async function enter(config: NodeConfig, join: Joining | undefined): Promise<voi
   const logger = createLogger('witness', config.log.level).child({ node: nodeName });
   const identity = await openIdentity(dataDir, paths, nodeName);
   const members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
-  if (identity.member && !config.isNodeIpGiven) {
-    setNodeIp(
-      config,
-      (await firstAddress(members, identity.id, () => ownAddresses(config.nodeInterface), systemClock)) ?? config.nodeIp,
-    );
-  }
+  await chooseNodeIp(config, join?.address);
   await checkStart(config, identity, join !== undefined);
   const reason =
     identity.replacement?.reason ?? (identity.logged && !existsSync(paths.raft) ? 'the Raft log is lost' : undefined);

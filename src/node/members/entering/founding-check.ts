@@ -1,5 +1,6 @@
 /** Decides whether a machine without data may found a cluster: only when nothing speaks for an older one that it belongs to. */
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { familyProblem } from '../../config/ranges.ts';
 import { realFolder } from '../../config/real-folder.ts';
 import { readIfExists } from '../../disk/durable-file.ts';
 import { NodeError } from '../../errors.ts';
@@ -32,6 +33,12 @@ export function demandDisk(
     const cure = `remove ${noteFile}: the node then starts without them`;
     throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + cure);
   }
+}
+
+/** A cluster's CIDRs cannot be changed later. Throws NodeError 'InvalidConfig' if this node could not run pods with them. */
+export function checkFamilies({ cluster, nodeIp }: Pick<NodeConfig, 'cluster' | 'nodeIp'>): void {
+  const problem = familyProblem(cluster, nodeIp);
+  if (problem) throw new NodeError('InvalidConfig', problem);
 }
 
 /**

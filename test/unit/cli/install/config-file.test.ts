@@ -21,7 +21,7 @@ test('options become keys of any configuration file, and its comments and other 
 
 test('a file that cannot be edited safely is refused, with the lines to add', () => {
   for (const existing of ['a: 1\n---\nb: 2\n', Buffer.from('a: 1\n', 'utf16le').toString()])
-    assert.throws(() => configText(existing, { nodeName: 'b' }, 'x'), /\nnodeName: b$/);
+    assert.throws(() => configText(existing, { nodeName: 'b' }, 'x'), /\nnodeName: "b"$/);
 });
 
 test('options are validated like their keys, and override the file', () => {

@@ -6,7 +6,7 @@ import { AddressWatch } from '../../../../src/node/config/address-watch.ts';
 import { type Devices, defaultDeviceIn } from '../../../../src/node/config/addresses.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-function watch(at: Record<string, string[]>) {
+function watch(at: Record<string, string[]>, more: { device?: string; former?: string } = {}) {
   const clock = new ManualClock();
   const moved: string[] = [];
   let devices = at;
@@ -17,7 +17,7 @@ function watch(at: Record<string, string[]>) {
     defaultDevice: Object.keys(devices).find((name) => name !== 'docker0'),
   });
   const onMoved = (address: string) => void moved.push(address);
-  const watched = new AddressWatch({ address: '10.0.0.5', onMoved, clock, logger: silentLogger, look });
+  const watched = new AddressWatch({ address: '10.0.0.5', onMoved, clock, logger: silentLogger, look, ...more });
   watched.start();
   const become = async (next: Record<string, string[]>) => {
     devices = next;
@@ -42,6 +42,20 @@ test('a pulled cable changes nothing, unless another way leads to the others', a
   assert.is(await become(docker), '');
   assert.is(await become({ eth0: ['10.0.0.5'], ...docker }), '');
   assert.is(await become({ wlan0: ['192.168.1.7'], ...docker }), '192.168.1.7');
+  await watched.stop();
+});
+
+test('with a configured interface, no other one is taken', async () => {
+  const { become, watched } = watch({ eth0: ['192.168.1.7'], wg0: ['10.0.0.5'] }, { device: 'wg0' });
+  assert.is(await become({ eth0: ['192.168.1.7'] }), '');
+  assert.is(await become({ eth0: ['192.168.1.7'], wg0: ['10.0.0.6'] }), '10.0.0.6');
+  await watched.stop();
+});
+
+test('a node that started before its interface returns to its address', async () => {
+  const { become, watched } = watch({ eth0: ['10.0.0.5'] }, { former: '10.1.0.5' });
+  assert.is(await become({ eth0: ['10.0.0.5', '10.1.0.5'] }), '', 'this interface was not late');
+  assert.is(await become({ eth0: ['10.0.0.5'], eth1: ['10.1.0.5'] }), '10.1.0.5');
   await watched.stop();
 });
 

@@ -175,7 +175,8 @@ test('reference.yaml shows every key at its default, or with an example that is 
   const defaults = parseConfig('', 'nothing');
   assert.equal(parseConfig(text, 'reference.yaml'), defaults);
   const set = (line: RegExp) => text.replace(line, '$1');
-  assert.equal(parseConfig(set(/^( *)#(?=\S)(?!.*# example$)/gm), 'with every default'), defaults);
+  const givenRanges = { podCidr: '10.42.0.0/16', serviceCidr: '10.43.0.0/16' };
+  assert.equal(parseConfig(set(/^( *)#(?=\S)(?!.*# example$)/gm), 'with every default'), { ...defaults, givenRanges });
 
   const all = set(/^( *)#(?=\S)/gm);
   const settings = settingsOf(parseConfig(all, 'with every key'), schema, parse(all), 'a file');
