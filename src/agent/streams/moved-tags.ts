@@ -15,7 +15,8 @@ export async function movedTags({ manager, images }: MovedTagsOptions, address: 
   const worker = findPod(manager, address);
   const moved = new Map<string, MovedTag>();
   for (const { current } of Object.values(worker.record.containers)) {
-    if (current?.state !== 'running') continue;
+    // Init containers and crashed ones have exited, and a new image is as much theirs.
+    if (!current) continue;
     const { wantedImage: image, imageId } = current;
     const isPulled = imageId.includes('@');
     if (!isPulled || moved.has(image) || parseReference(image).digest !== undefined) continue;

@@ -7,9 +7,9 @@ import { isReason } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { changeText, type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
-import { askedPod, followAnnotation, intervalOf, newlyMoved, withImages } from './plan.ts';
+import { askedPods, followAnnotation, intervalOf, newlyMoved, withImages } from './plan.ts';
 
-/** No pod was ready: one may be soon. */
+/** No pod has pulled its images: one may soon. */
 const againMs = 60_000;
 
 export function followImageController(context: ControllerContext): Controller {
@@ -40,10 +40,12 @@ export function followImageController(context: ControllerContext): Controller {
     }
     const leftMs = (lookedMs.get(key) ?? Number.NEGATIVE_INFINITY) + intervalMs - clock.monotonicMs();
     if (leftMs > 0) return queue.addAfter(key, leftMs);
-    const pod = askedPod(workload, pods.list(namespace));
-    if (!pod) return queue.addAfter(key, againMs);
-    const moved = await movedTags(workload, { node: pod.spec?.nodeName ?? '', namespace, name: pod.metadata.name });
-    const changed = newlyMoved(workload, moved);
+    const asked = askedPods(workload, pods.list(namespace));
+    if (asked.length === 0) return queue.addAfter(key, againMs);
+    const moved = await Promise.all(
+      asked.map(({ metadata, spec }) => movedTags(workload, { node: spec?.nodeName ?? '', namespace, name: metadata.name })),
+    );
+    const changed = newlyMoved(workload, moved.flat());
     // A conflict repeats the key at once, since it was not looked at yet.
     if (changed.length > 0) await client.update(resource, withImages(workload, changed), { signal });
     lookedMs.set(key, clock.monotonicMs());

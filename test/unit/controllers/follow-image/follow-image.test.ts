@@ -1,7 +1,7 @@
 /** Pods follow the tags of their images: who is asked how often, and when pods are replaced. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { intervalOf, withImages } from '../../../../src/controllers/follow-image/plan.ts';
+import { askedPods, intervalOf, newlyMoved, withImages } from '../../../../src/controllers/follow-image/plan.ts';
 import type { Workload } from '../../../../src/controllers/workload.ts';
 import { followedDigests, type MovedTag } from '../../../../src/machinery/pods/followed-images.ts';
 import * as r from '../../../../src/machinery/resources.ts';
@@ -29,6 +29,30 @@ test('templates keep the digests of the images that they use', () => {
   assert.equal(digestsOf(once), { 'web:1': first });
   once.spec!.template.spec!.containers[0]!.image = 'web:2';
   assert.equal(digestsOf(withImages(once, [{ image: 'web:2', digest: second }])), { 'web:2': second });
+});
+
+test('one pod is asked for each combination of images, init containers and crashing pods included', () => {
+  const web = deploymentNamed('web', 1) as Workload;
+  const pod = (name: string, init: string, main: string, ready = 'True') => ({
+    metadata: { name, labels: web.spec!.template.metadata!.labels, creationTimestamp: `2026-01-01T00:00:0${name}Z` },
+    spec: { nodeName: 'one' },
+    status: {
+      conditions: [{ type: 'Ready', status: ready }],
+      initContainerStatuses: [{ name: 'init', imageID: init }],
+      containerStatuses: [{ name: 'web', imageID: main }],
+    },
+  });
+  const pods = [pod('1', first, first), pod('2', first, first), pod('3', first, second), pod('4', second, second, 'False')];
+  assert.equal(
+    askedPods(web, [...pods, pod('5', '', '', 'False')] as never).map(({ metadata }) => metadata.name),
+    ['3', '2', '4'],
+  );
+});
+
+test('images that the template does not have cause no rollout', () => {
+  const moved = [{ image: 'web:1', digest: second }];
+  const injected = { image: 'sidecar:1', digest: second };
+  assert.equal(newlyMoved(deploymentNamed('web', 1) as Workload, [...moved, ...moved, injected]), moved);
 });
 
 function deploymentFollowing(interval: string) {
