@@ -27,6 +27,7 @@ import { followImageController } from './follow-image/index.ts';
 import { garbageCollector } from './garbage-collector/index.ts';
 import { gatewayController } from './gateway/index.ts';
 import { horizontalPodAutoscalerController } from './horizontal-pod-autoscaler/index.ts';
+import { ignoredOptionsController } from './ignored-options/index.ts';
 import { ingressController } from './ingress/index.ts';
 import { jobExpiryController } from './job/expiry.ts';
 import { jobController } from './job/index.ts';
@@ -80,6 +81,7 @@ const all = [
   cronJobController,
   restartOnChangeController,
   followImageController,
+  ignoredOptionsController,
   tagDigestsController,
   startAfterController,
   acmeController,

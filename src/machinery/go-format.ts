@@ -22,3 +22,9 @@ export function goSelector(selector: LabelSelector | undefined): string {
   const expressions = `[]LabelSelectorRequirement{${requirements.join('')}}`;
   return `&LabelSelector{MatchLabels:map[string]string{${matchLabels}},MatchExpressions:${expressions},}`;
 }
+
+/** Reads a boolean as Go's strconv.ParseBool does. Undefined for any other text. */
+export function parseGoBool(text: string): boolean | undefined {
+  if (['1', 't', 'T', 'true', 'TRUE', 'True'].includes(text)) return true;
+  return ['0', 'f', 'F', 'false', 'FALSE', 'False'].includes(text) ? false : undefined;
+}

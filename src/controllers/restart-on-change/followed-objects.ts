@@ -1,4 +1,7 @@
-/** Watches the ConfigMaps and Secrets that workloads follow, each for itself: the leader would have to keep all of the cluster otherwise. */
+/**
+ * Watches the ConfigMaps and Secrets that workloads follow, each for itself: the leader would have to keep all of the cluster otherwise.
+ * Only a pattern needs all objects of a namespace.
+ */
 import { Informer, type InformerOptions } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import type { ConfigMap, KubeObject, Secret } from '../../machinery/types.ts';
@@ -9,6 +12,9 @@ interface Watch {
   end: AbortController;
   followers: Set<string>;
 }
+
+/** The name that stands for all objects of the kind in the namespace. */
+const all = '*';
 
 export type FollowedObjectsOptions = Pick<InformerOptions<KubeObject>, 'client' | 'clock' | 'random' | 'logger'> & {
   /** Ends all watches. */
@@ -27,8 +33,12 @@ export class FollowedObjects {
     this.#options = options;
   }
 
-  /** `follower` follows these objects and no others from now on. */
-  follow(follower: string, namespace: string, followed: readonly Followed[]): void {
+  /** `follower` follows these objects, all objects of `wholeKinds`, and no others from now on. */
+  follow(follower: string, namespace: string, named: readonly Followed[], wholeKinds: readonly Followed['kind'][]): void {
+    const followed = [
+      ...named.filter(({ kind }) => !wholeKinds.includes(kind)),
+      ...wholeKinds.map((kind) => ({ kind, name: all })),
+    ];
     const before = this.#wanted.get(follower);
     const wanted = new Set(followed.map(({ kind, name }) => `${kind}/${namespace}/${name}`));
     if (wanted.size > 0) this.#wanted.set(follower, wanted);
@@ -47,13 +57,24 @@ export class FollowedObjects {
   }
 
   get(namespace: string, { kind, name }: Followed): ConfigMap | Secret | undefined {
-    return this.#watches.get(`${kind}/${namespace}/${name}`)?.informer.get(namespace, name) as ConfigMap | Secret | undefined;
+    const informers = [name, all].map((one) => this.#watches.get(`${kind}/${namespace}/${one}`)?.informer);
+    return informers.find((informer) => informer?.isSynced)?.get(namespace, name) as ConfigMap | Secret | undefined;
+  }
+
+  /** Empty unless the whole kind is followed. */
+  names(namespace: string, kind: Followed['kind']): string[] {
+    return (this.#watches.get(`${kind}/${namespace}/${all}`)?.informer.list() ?? []).map(({ metadata }) => metadata.name);
   }
 
   #watch(key: string, kind: Followed['kind'], namespace: string, name: string): Watch {
     const { signal, onChange, ...options } = this.#options;
     const resource = (kind === 'Secret' ? r.secrets : r.configMaps) as r.Resource;
-    const informer = new Informer({ ...options, resource, namespace, fieldSelector: `metadata.name=${name}` });
+    const informer = new Informer({
+      ...options,
+      resource,
+      namespace,
+      ...(name !== all && { fieldSelector: `metadata.name=${name}` }),
+    });
     const watch: Watch = { informer, end: new AbortController(), followers: new Set() };
     this.#watches.set(key, watch);
     const tell = () => {

@@ -1,8 +1,6 @@
-/**
- * The ConfigMaps and Secrets whose changes replace the pods of a workload: by our own annotation, or by those of Stakater's Reloader, with
- * the meaning that its documentation gives them. Pure.
- */
+/** The ConfigMaps and Secrets whose changes replace the pods of a workload: by our own annotation, or by those of Stakater's Reloader. Pure. */
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
+import { matchesPattern, reloaderDomain, reloadRule } from '../../machinery/pods/reloader.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Workload } from '../workload.ts';
 
@@ -15,45 +13,39 @@ export interface Followed {
 
 /** `true`: all that the pods use. Anything else: nothing, whatever Reloader's annotations say. */
 export const restartAnnotation = 'kontiki.io/restart-on-change';
-const reloader = 'reloader.stakater.com';
 
-/** `hasReloader`: Reloader itself runs in the cluster, so its annotations are left to it. */
-export function followedBy({ metadata, spec }: Workload, hasReloader: boolean): Followed[] {
-  const { annotations = {} } = metadata;
-  const own = annotations[restartAnnotation];
-  const isAsked = own === undefined ? !hasReloader && Object.keys(annotations).some(isReloaders) : own === 'true';
-  if (!isAsked || !spec?.template.spec) return [];
+const kinds = ['ConfigMap', 'Secret'] as const;
+
+/** The kinds that the workload selects by a pattern, so that all their objects in its namespace must be watched. */
+export function kindsWithPatterns(workload: Workload, hasReloader: boolean): Followed['kind'][] {
+  if (hasReloader || workload.metadata.annotations?.[restartAnnotation] !== undefined) return [];
+  return kinds.filter((kind) => reloadRule(workload, kind).patterns.length > 0);
+}
+
+/** `hasReloader`: Reloader itself runs in the cluster, so its annotations are left to it. `existing`: the names that patterns select from. */
+export function followedBy(
+  workload: Workload,
+  hasReloader: boolean,
+  existing: (kind: Followed['kind']) => readonly string[] = () => [],
+): Followed[] {
+  const own = workload.metadata.annotations?.[restartAnnotation];
+  const podSpec = workload.spec?.template.spec;
+  if (!podSpec || (own === undefined ? hasReloader : own !== 'true')) return [];
   // Containers never see the pull secrets, and the registries of some clouds change these every few hours.
-  const used = referencesOf({ ...spec.template.spec, imagePullSecrets: [] });
-  const isOn = (name: string) => annotations[name] === 'true';
-  const of = (kind: Followed['kind'], names: ReadonlySet<string>): Followed[] => {
-    if (own !== undefined) return [...names].map((name) => ({ kind, name }));
-    const prefix = kind.toLowerCase();
-    const listed = namesIn(annotations[`${prefix}.${reloader}/reload`]);
-    const excluded = namesIn(annotations[`${prefix}s.exclude.${reloader}/reload`]);
-    const isAuto = isOn(`${reloader}/auto`) || isOn(`${prefix}.${reloader}/auto`);
-    const all = new Set([...listed, ...(isAuto || isOn(`${reloader}/search`) ? names : [])]);
-    return [...all]
+  const { configMaps, secrets } = referencesOf({ ...podSpec, imagePullSecrets: [] });
+  return kinds.flatMap((kind): Followed[] => {
+    const used = kind === 'Secret' ? secrets : configMaps;
+    if (own !== undefined) return [...used].map((name) => ({ kind, name }));
+    const { auto, search, names, patterns, excluded } = reloadRule(workload, kind);
+    const matching = patterns.flatMap((pattern) => existing(kind).filter((name) => matchesPattern(name, pattern)));
+    const listed = new Set([...names, ...matching]);
+    return [...new Set([...listed, ...(auto || search ? used : [])])]
       .filter((name) => !excluded.includes(name))
-      .map((name) => ({ kind, name, ...(!isAuto && !listed.includes(name) && { needsMatch: true as const }) }));
-  };
-  return [...of('ConfigMap', used.configMaps), ...of('Secret', used.secrets)];
+      .map((name) => ({ kind, name, ...(!auto && !listed.has(name) && { needsMatch: true as const }) }));
+  });
 }
 
 /** Whether its owner lets the object replace pods. */
 export function isLetIn({ needsMatch }: Followed, { metadata: { annotations = {} } }: KubeObject): boolean {
-  return annotations[`${reloader}/ignore`] !== 'true' && (!needsMatch || annotations[`${reloader}/match`] === 'true');
+  return annotations[`${reloaderDomain}/ignore`] !== 'true' && (!needsMatch || annotations[`${reloaderDomain}/match`] === 'true');
 }
-
-/** Whether these pods are Reloader, from whatever registry. */
-export function isReloader({ spec }: Workload): boolean {
-  return spec?.template.spec?.containers.some(({ image = '' }) => /(^|\/)reloader([:@]|$)/.test(image)) ?? false;
-}
-
-const isReloaders = (name: string) => name.split('/')[0]!.endsWith(reloader);
-
-const namesIn = (list = '') =>
-  list
-    .split(',')
-    .map((name) => name.trim())
-    .filter(Boolean);

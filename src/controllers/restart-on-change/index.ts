@@ -2,12 +2,13 @@
  * Replaces the pods of Deployments, StatefulSets and DaemonSets when a ConfigMap or Secret that they follow has changed, by an ordinary
  * rollout.
  */
+import { isReloader } from '../../machinery/pods/reloader.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { changeText, type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
 import { type Digests, readDigests } from './digests.ts';
-import { followedBy, isLetIn, isReloader } from './followed.ts';
+import { followedBy, isLetIn, kindsWithPatterns } from './followed.ts';
 import { FollowedObjects } from './followed-objects.ts';
 import { compare, type Gathering, gather, needsRestart, seenBy, waitMs, withSeen } from './plan.ts';
 
@@ -41,8 +42,8 @@ export function restartOnChangeController(context: ControllerContext): Controlle
     const { resource, namespace, name } = place;
     const workload = informer.get(namespace, name);
     const isThere = workload && !workload.metadata.deletionTimestamp;
-    const followed = isThere ? followedBy(workload, hasReloader()) : [];
-    objects.follow(key, namespace, followed);
+    const followed = isThere ? followedBy(workload, hasReloader(), (kind) => objects.names(namespace, kind)) : [];
+    objects.follow(key, namespace, followed, isThere ? kindsWithPatterns(workload, hasReloader()) : []);
     const before = isThere ? seenBy(workload) : undefined;
     if (!isThere || (followed.length === 0 && !before)) return void gathered.delete(key);
     if (!objects.isSynced(key)) return;

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Digests } from '../../../../src/controllers/restart-on-change/digests.ts';
-import { followedBy, isLetIn, isReloader } from '../../../../src/controllers/restart-on-change/followed.ts';
+import { followedBy, isLetIn } from '../../../../src/controllers/restart-on-change/followed.ts';
 import {
   compare,
   gather,
@@ -14,6 +14,7 @@ import {
   withSeen,
 } from '../../../../src/controllers/restart-on-change/plan.ts';
 import type { Workload } from '../../../../src/controllers/workload.ts';
+import { isReloader } from '../../../../src/machinery/pods/reloader.ts';
 import type { PodSpec, Secret } from '../../../../src/machinery/types.ts';
 
 const everyWay: PodSpec = {
@@ -78,6 +79,17 @@ test("Reloader's annotations mean what its documentation says, unless it runs it
   );
   assert.equal(names({ ...search, 'reloader.stakater.com/auto': 'true' }), [...configMaps, ...secrets]);
   assert.is(names({ ...search, 'configmap.reloader.stakater.com/reload': 'all' })[0], 'ConfigMap/all');
+});
+
+test("Reloader's annotations count in the pod template, unless the workload has its own for that kind", () => {
+  const inTemplate = (own: Record<string, string>) => {
+    const web = workload(own);
+    web.spec!.template.metadata = { annotations: { 'reloader.stakater.com/auto': 'True' } };
+    return followedBy(web, false).map(({ kind, name }) => `${kind}/${name}`);
+  };
+  assert.equal(inTemplate({}), [...configMaps, ...secrets]);
+  assert.equal(inTemplate({ 'configmap.reloader.stakater.com/reload': 'x' }), ['ConfigMap/x', ...secrets]);
+  assert.equal(inTemplate({ 'reloader.stakater.com/auto': 'false' }), []);
 });
 
 test('a ConfigMap or Secret can keep out, and has to match where that is asked for', () => {

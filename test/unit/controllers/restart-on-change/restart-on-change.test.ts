@@ -56,6 +56,42 @@ test('a change of the content replaces the pods once, and is named', () =>
     assert.equal(told(cluster), ['its pods are being replaced because ConfigMap web has changed']);
   }));
 
+test('a pattern of Reloader follows every matching ConfigMap of the namespace, also later and unused ones', () =>
+  withFollower(
+    async (cluster) => {
+      const { client } = cluster;
+      for (const name of ['shop-a', 'other-shop-a']) await client.create(r.configMaps, { metadata: { name, namespace } });
+      await settled(cluster);
+      await client.patch(r.configMaps, 'other-shop-a', 'merge', { data: { a: 'b' } }, { namespace });
+      await settled(cluster);
+      assert.is(rollouts(cluster), 1);
+      await client.patch(r.configMaps, 'shop-a', 'merge', { data: { a: 'b' } }, { namespace });
+      await settled(cluster);
+      await recolour(cluster, 'blue');
+      await settled(cluster);
+      assert.equal(told(cluster), [
+        'its pods are being replaced because ConfigMap shop-a has changed',
+        'its pods are being replaced because ConfigMap web has changed',
+      ]);
+    },
+    ({ metadata }) => {
+      metadata.annotations = { 'configmap.reloader.stakater.com/reload': 'shop-.*, web' };
+    },
+  ));
+
+test('an annotation of Reloader that has no effect gets one Event', () =>
+  withFollower(
+    async (cluster) => {
+      await settled(cluster);
+      assert.equal(cluster.events('AnnotationIgnored'), [
+        'Annotation deployment.reloader.stakater.com/pause-period has no effect: it is not supported',
+      ]);
+    },
+    ({ metadata }) => {
+      metadata.annotations = { 'deployment.reloader.stakater.com/pause-period': '5m' };
+    },
+  ));
+
 test('several changes at about the same time replace the pods once', () =>
   withFollower(async (cluster) => {
     await recolour(cluster, 'blue');
