@@ -24,6 +24,8 @@ export interface OutlookOptions {
   logger: Logger;
 }
 
+const agentTimeoutMs = 5_000;
+
 export function outlook({ api, administration, shared, clock, logger }: OutlookOptions) {
   const options = {
     client: () => api().client(),
@@ -31,6 +33,10 @@ export function outlook({ api, administration, shared, clock, logger }: OutlookO
       (await administration().list())
         .filter(({ role }) => role === 'leader' || role === 'voter')
         .map(({ name, verdict }) => ({ name, lives: verdict === 'alive' })),
+    async allowedSysctls(nodeName: string) {
+      const answer = await api().askAgent({ nodeName, path: '/configz', timeoutMs: agentTimeoutMs });
+      return (answer as { kubeletconfig: { allowedUnsafeSysctls?: string[] } }).kubeletconfig.allowedUnsafeSysctls ?? [];
+    },
     get defaultSpread() {
       return shared.now.scheduler.defaultSpread;
     },

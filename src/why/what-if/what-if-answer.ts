@@ -13,7 +13,7 @@ export interface PodFate {
   pod: string;
   /** The machine that it is on now. */
   from?: string;
-  /** `moves`: it starts elsewhere, or for the first time. `waits`: it finds no machine. `stays`: it is not replaced as long as it is there. `ends`: nobody replaces it. */
+  /** `moves`: it starts elsewhere, or for the first time. `waits`: it finds no node, or cannot start there. `stays`: it is not replaced as long as it is there. `ends`: nobody replaces it. */
   fate: 'moves' | 'waits' | 'stays' | 'ends';
   to?: string;
   /** When its successor starts, at the earliest. */

@@ -16,6 +16,7 @@ import { fewAtOnce } from '../at-once.ts';
 import { demandMachines } from '../rights.ts';
 import { type Around, type Replacement, replacementOf } from './changed-workloads.ts';
 import { claimsFor, type PlannedPod } from './new-pods.ts';
+import { checkStarts, type StartOptions } from './start-problems.ts';
 import { type AppliedObject, type Copy, type TriedManifest, tryManifest } from './tried-manifests.ts';
 import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 
@@ -31,7 +32,7 @@ interface Question {
   signal: AbortSignal;
 }
 
-export type AppliedOptions = Omit<RehearsalOptions, 'client'>;
+export type AppliedOptions = Omit<RehearsalOptions, 'client'> & StartOptions;
 
 const manifestsMax = 5_000;
 /** More would take too long to try. */
@@ -88,14 +89,17 @@ class Attempt {
       resource?.kind === 'Pod' && change === 'created' && !(after as Pod).spec?.nodeName ? [after as Pod] : [],
     );
     const rehearsal = await this.#rehearsal();
-    const outcome = await rehearsal.adding([...made, ...lone], []);
-    const placed = effectsOnNew(outcome, [...made, ...lone]);
+    const pods = [...made, ...lone];
+    const question = { ...this.#options, pods, nodes: rehearsal.nodes, client: this.#copy.system, signal: this.#signal };
+    const { outcome, ...unstarted } = await checkStarts(await rehearsal.adding(pods, []), question);
+    const placed = effectsOnNew(outcome, pods);
     const refused = written.filter(({ change }) => change === 'refused');
     const problems = [
       ...refused.map(({ object, why, file, line }) => `${object} would be rejected: ${why} (${file}:${line})`),
       ...stuck.map(({ of, why }) => `the rollout of ${of.name} would be stuck: ${why}`),
       ...refusals,
       ...placed.effects,
+      ...unstarted.effects,
     ];
     const down = going.filter((one) => one.down > 0);
     const cures = [...new Set([...stuck.flatMap((one) => one.cures), ...placed.cures])];
@@ -107,6 +111,7 @@ class Attempt {
     };
     const fates = [
       ...fatesOf(outcome, () => 0),
+      ...unstarted.fates,
       ...stuck.flatMap(({ waiting, why }) => waiting.map((pod) => ({ pod: fullName(pod), fate: 'waits' as const, why }))),
       ...ending.map((pod) => ({
         pod: fullName(pod),

@@ -13,9 +13,10 @@ import { objectAsked } from '../question.ts';
 import { demandMachines } from '../rights.ts';
 import { effectsOf, heldByReplicas, lookAround, type MachinesOptions } from './machine-effects.ts';
 import { newPods } from './new-pods.ts';
+import { checkStarts, type StartOptions } from './start-problems.ts';
 import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 
-export interface WhatIfOptions extends MachinesOptions {
+export interface WhatIfOptions extends MachinesOptions, StartOptions {
   /** When a silent machine counts as dead. */
   readonly deadAfterMs: number;
   /** How much later it has certainly stopped the pods of which there may be only one. */
@@ -95,13 +96,18 @@ async function scaling(
   const nowMs = options.clock.wallMs();
   const { pods, claims, refusal } = await newPods({ resource, workload, from, to, client: system, nowMs, signal });
   const rehearsal = await Rehearsal.open({ ...options, client: system }, signal);
-  const outcome = await rehearsal.adding(pods, claims);
+  const question = { ...options, pods, claims, nodes: rehearsal.nodes, client: system, signal };
+  const { outcome, ...unstarted } = await checkStarts(await rehearsal.adding(pods, claims), question);
   const { effects: onNew, cures } = effectsOnNew(outcome, pods);
   const refused = to - from - pods.length;
-  const effects = [...(refused > 0 ? [`${counted(refused, 'pod')} would not be created: ${refusal}`] : []), ...onNew];
+  const effects = [
+    ...(refused > 0 ? [`${counted(refused, 'pod')} would not be created: ${refusal}`] : []),
+    ...onNew,
+    ...unstarted.effects,
+  ];
   const harm: WhatIfAnswer['harm'] = effects.length > 0 ? 'some' : 'none';
   const told = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would be scheduled`];
-  const found = { about, effects: told, harm, pods: fatesOf(outcome, () => 0), cures };
+  const found = { about, effects: told, harm, pods: [...fatesOf(outcome, () => 0), ...unstarted.fates], cures };
   return { ...found, text: textOf(found, outcome, () => 0) };
 }
 

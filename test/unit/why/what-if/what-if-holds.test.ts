@@ -246,6 +246,54 @@ test('apply: roll-outs, new workloads and quotas end as foretold', async () => {
 
 const podApp = (pod: string) => (pod.split('/').at(-1)?.startsWith('new-') ? 'new' : appOf(pod));
 
+test('apply: a misspelt field is refused, as by kubectl', () =>
+  withWholeCluster(async (world) => {
+    const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a' } };
+    const { objects } = await tryApply(world, [{ ...pod, spec: { containers: [{ name: 'a', image: 'a', volumemounts: [] }] } }]);
+    assert.is(objects[0]?.change, 'refused');
+    assert.match(objects[0]?.why ?? '', 'volumemounts');
+  }));
+
+test('apply: pods that get a node and cannot start are not promised', () =>
+  withWholeCluster(async (world) => {
+    const allocatable = { 'ephemeral-storage': '100Gi' };
+    await world.client.patch(r.nodes, 'one', 'merge', { status: { allocatable } }, { subresource: 'status' });
+    const core = (kind: string, name: string, rest: object) => ({ apiVersion: 'v1', kind, metadata: { name }, ...rest });
+    const pod = (name: string, spec: object, container = {}) =>
+      core('Pod', name, { spec: { ...spec, containers: [{ name: 'a', image: 'web:1', ...container }] } });
+    const key = (name: string) => ({ env: [{ name: 'A', valueFrom: { secretKeyRef: { name: 'db', key: name } } }] });
+    const withClaim = (name: string, storage: string) => [
+      core('PersistentVolumeClaim', name, { spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } } }),
+      pod(name, { volumes: [{ name: 'd', persistentVolumeClaim: { claimName: name } }] }),
+    ];
+    const { pods, harm, text } = await tryApply(world, [
+      core('Secret', 'db', { stringData: { password: 'a' } }),
+      pod('missing', {}, { envFrom: [{ configMapRef: { name: 'nope' } }] }),
+      pod('optional', {}, { envFrom: [{ configMapRef: { name: 'nope', optional: true } }] }),
+      pod('right-key', {}, key('password')),
+      pod('wrong-key', {}, key('pasword')),
+      pod('sysctl', { securityContext: { sysctls: [{ name: 'kernel.msgmax', value: '1' }] } }),
+      ...withClaim('huge', '50Ti'),
+      ...withClaim('small', '1Gi'),
+    ]);
+    const why = Object.fromEntries(pods.map((one) => [one.pod.replace('default/', ''), one.why ?? one.fate]));
+    assert.match(why.sysctl ?? '', 'kernel.msgmax');
+    assert.equal(
+      { ...why, sysctl: '' },
+      {
+        missing: 'ConfigMap default/nope does not exist',
+        optional: 'moves',
+        'right-key': 'moves',
+        'wrong-key': 'Secret default/db has no key pasword',
+        sysctl: '',
+        huge: 'PVC default/huge requests 50Ti, but the largest disk of a node has 100Gi for volumes',
+        small: 'moves',
+      },
+    );
+    assert.is(harm, 'some');
+    assert.match(text, '1 new pod would not start: ConfigMap default/nope does not exist');
+  }));
+
 test('apply: objects that need each other, in one file', async () => {
   await withWholeCluster(async (world) => {
     const { client, store } = world;
