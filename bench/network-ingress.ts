@@ -141,7 +141,7 @@ function ownOf({ folder, save }: IngressBench, hosts: number): Contestant {
     {
       ...{ folder, socket: `${folder}/own.sock`, metricsSocket: `${folder}/metrics.sock`, inner: '/kontiki-bench' },
       scripts: fileURLToPath(new URL('../src/agent/ingress/', import.meta.url)),
-      ...{ balancers: [], accessLog: false },
+      ...{ balancers: [], accessLog: false, systemAuthorities: () => '' },
     },
   );
   for (const [name, text] of state.files) save(name, text);

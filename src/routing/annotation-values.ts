@@ -1,4 +1,5 @@
 /** Reads the values of annotations, and checks their form, since they end up in the server's configuration. Pure. */
+import { parseGoBool } from '../machinery/go-format.ts';
 import type { BackendProtocol, HeaderChange } from './model.ts';
 import { isRange } from './ranges.ts';
 import { addressIn, pageIn, templateIn } from './sign-in.ts';
@@ -22,6 +23,15 @@ export const set = <P extends Part, K extends keyof Draft[P]>(
     return found !== undefined;
   };
 };
+
+/** The controllers are written in Go, and take `True` and `1` too. */
+export const flag =
+  (use: (isOn: boolean, draft: Draft) => void): Reader =>
+  (value, draft) => {
+    const isOn = parseGoBool(value);
+    if (isOn !== undefined) use(isOn, draft);
+    return isOn !== undefined;
+  };
 
 export const matching = (form: RegExp) => (value: string) => (form.test(value) ? value : undefined);
 export const count = (value: string) => (/^\d{1,9}$/.test(value) ? Number(value) : undefined);
@@ -97,11 +107,9 @@ export const question: Reader = (value, { question: words }) => {
 };
 export const signInPage = set('question', 'page', (value) => (pageIn(value) ? value : undefined));
 
-export const toTls: Reader = (value, draft) => {
-  if (value === 'true') draft.toTls = true;
-  if (value === 'false') draft.toTls ??= false;
-  return true;
-};
+export const toTls = flag((isOn, draft) => {
+  draft.toTls = isOn || (draft.toTls ?? false);
+});
 
 const protocols: Record<string, BackendProtocol | 'http' | undefined> = {
   HTTP: 'http',

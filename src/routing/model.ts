@@ -88,6 +88,8 @@ export interface Treatment {
   key?: KeyDemand;
   /** Only for those whom another server lets in. */
   signIn?: SignIn;
+  /** The pages, in the order of their middlewares. */
+  errorPages?: ErrorPage[];
   requestHeaders?: HeaderChange[];
   responseHeaders?: HeaderChange[];
   /** The host that pods are asked for instead of the client's. */
@@ -169,9 +171,33 @@ export interface SignIn {
   };
 }
 
+export interface StatusRange {
+  first: number;
+  last: number;
+}
+
+/** Responses with these statuses get the headers and the body of a Service's page. */
+export interface ErrorPage {
+  server: AskedServer & { at: ServicePort };
+  statuses: StatusRange[];
+  /** The statuses that clients get instead. */
+  rewrites: (StatusRange & { to: number })[];
+  /** The page's path and query, with `{status}`, `{originalStatus}` and `{url}`. */
+  path: string;
+  /** It also replaces the refusals of the auth server. */
+  coversAuth?: true;
+}
+
+interface ServicePort {
+  namespace: string;
+  service: string;
+  /** The port's name or number. */
+  port: string | number;
+}
+
 export interface AskedServer {
   /** `here`: asks what is served at this port for the request's own host. */
-  at: { namespace: string; service: string; port: number } | { name: string; port: number } | { here: 80 | 443 };
+  at: ServicePort | { name: string; port: number } | { here: 80 | 443 };
   /** How the server is addressed. Left out: as the request's own host. */
   host?: string;
   /** Whether its certificate must be valid. Left out: no TLS. */

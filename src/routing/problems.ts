@@ -16,3 +16,6 @@ export type Cause =
   | { type: 'service'; name: string }
   /** The service has only these ports. */
   | { type: 'port'; service: string; ports: readonly number[] };
+
+/** Says what a refusal means for a middleware or plugin that no route may use yet. */
+export const deniedText = (refusal: string): string => `${refusal}. Routes that use it deny all requests`;

@@ -45,6 +45,8 @@ export interface Wishes extends PathWishes {
   canary?: CanaryWish;
   /** The annotations, or values of them, that are not known here. */
   ignored: string[];
+  /** Sentences about the fields of referenced objects that have no effect. */
+  ignoredFields: string[];
   /** The ignored wishes that should keep somebody out, so that nobody may come in. */
   closing: string[];
   /** Other reasons why nobody may come in. */
@@ -91,6 +93,7 @@ export const draftFor = (namespace: string): Draft => ({
   prefix: '',
   treatment: {},
   ignored: [],
+  ignoredFields: [],
   closing: [],
   refusals: [],
   cors: { ...corsDefaults },
@@ -137,6 +140,7 @@ export function finished(draft: Draft): Wishes {
   return {
     treatment,
     ignored,
+    ignoredFields: [...new Set(draft.ignoredFields)],
     closing,
     refusals,
     ...(toTls === undefined ? {} : { toTls }),

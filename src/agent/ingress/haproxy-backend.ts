@@ -3,15 +3,16 @@ import type { HeaderChange, Mirror, Proof, Redirect, RoutedBackend } from '../..
 import type { Rewrite } from '../../routing/paths.ts';
 import { keyLines, loginLines } from './haproxy-access.ts';
 import { corsLines } from './haproxy-cors.ts';
+import { errorPageLines } from './haproxy-error-pages.ts';
 import { bodyLines, compressionLines, limitLines, pathLines, redirectLines } from './haproxy-requests.ts';
-import { authoritiesFile, certificateFile, type HaproxySettings, nameRule } from './haproxy-settings.ts';
+import { authoritiesFile, certificateFile, type HaproxySettings, nameRule, systemAuthoritiesFile } from './haproxy-settings.ts';
 import { signInLines } from './haproxy-sign-in.ts';
 import { root } from './haproxy-streams.ts';
 import { format, inParts, pattern, word } from './haproxy-text.ts';
 
 /** What the line of each server ends with. */
 export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, folder: string): string {
-  const authorities = trust?.authorities ? `${folder}/${authoritiesFile(trust.authorities)}` : '@system-ca';
+  const authorities = `${folder}/${trust?.authorities ? authoritiesFile(trust.authorities) : systemAuthoritiesFile}`;
   const identity = trust?.identity ? ` crt ${folder}/${certificateFile(trust.identity)}` : '';
   const check = trust
     ? `ssl verify required ca-file ${authorities} sni str(${trust.host}) verifyhost ${trust.host}${identity}`
@@ -56,8 +57,10 @@ function requestLines(
     answer,
   } = treatment;
   const { folder } = settings;
+  const errorPages = errorPageLines(treatment.errorPages, settings);
   return [
     'balance roundrobin',
+    ...errorPages.first,
     ...(treatment.isChecked || answer ? [nameRule] : []),
     ...(treatment.isChecked ? checkLines : []),
     ...(treatment.namesClient ? clientLines : []),
@@ -84,6 +87,7 @@ function requestLines(
     ...(rewrite ? rewriteLines(rewrite) : []),
     ...(treatment.paths ?? []).flatMap(pathLines),
     ...(answer ? [answerLine(answer)] : []),
+    ...errorPages.last,
   ];
 }
 

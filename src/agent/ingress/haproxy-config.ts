@@ -6,9 +6,17 @@ import type { RoutedBackend, Routing, UserList } from '../../routing/model.ts';
 import type { ServiceBackend } from '../network/types.ts';
 import { keysFile, ownersFile } from './haproxy-access.ts';
 import { backendText, mirrorFrontend, optionsOf, plainLines } from './haproxy-backend.ts';
+import { errorPagesFile, errorPagesText } from './haproxy-error-pages.ts';
 import { frontendsText } from './haproxy-frontends.ts';
 import { tooLargeFile, tooLargeText } from './haproxy-requests.ts';
-import { authoritiesFile, certificateFile, type HaproxySettings, listFile, listText } from './haproxy-settings.ts';
+import {
+  authoritiesFile,
+  certificateFile,
+  type HaproxySettings,
+  listFile,
+  listText,
+  systemAuthoritiesFile,
+} from './haproxy-settings.ts';
 import {
   askedElsewhere,
   askedFrontend,
@@ -58,6 +66,7 @@ export function haproxyState(
   const { routes, certificates, userLists } = routing;
   const backends = [...routing.backends, ...askedServices(routing.backends)];
   const signIns = signInsText(backends);
+  const errorPages = errorPagesText(backends);
   const { exact, prefix, ...lookups } = lookupsOf(routes, `${folder}/${exactMap}`, `${folder}/${prefixMap}`);
   const checked = certificates.flatMap(({ clients }) => clients ?? []);
   const trusted = [...checked, ...backends.flatMap(({ treatment: { trust } }) => trust?.authorities ?? [])];
@@ -67,25 +76,27 @@ export function haproxyState(
   const files = new Map([
     [hashesFile, hashesText(userLists)],
     ...(signIns ? [[signInsFile, signIns] as const] : []),
+    ...(errorPages ? [[errorPagesFile, errorPages] as const] : []),
+    ...(backends.some(trustsSystem) ? [[systemAuthoritiesFile, settings.systemAuthorities()] as const] : []),
     ...(hasLimits ? [[tooLargeFile, tooLargeText] as const] : []),
     ...userLists.flatMap(ownerFiles),
     ...trusted.map((text) => [authoritiesFile(text), text] as const),
     ...routing.ports.flatMap(({ port, tls }) => (tls ? [[listFile(port), listText(certificates, port, folder)] as const] : [])),
   ]);
+  const scripts = [
+    ...(userLists.length > 0 ? [`${folder}/${hashesFile}`, `${settings.scripts}passwords.lua`] : []),
+    ...(signIns ? [`${folder}/${signInsFile}`, `${settings.scripts}sign-in.lua`] : []),
+    ...(errorPages ? [`${folder}/${errorPagesFile}`, `${settings.scripts}error-pages.lua`] : []),
+    ...(hasMirrors ? [`${settings.scripts}mirror.lua`] : []),
+    ...(hasLimits ? [`${settings.scripts}body-limit.lua`] : []),
+  ];
   return {
     text: [
-      head(settings, {
-        hasUsers: userLists.length > 0,
-        hasChecks: checked.length > 0,
-        hasSignIns: signIns !== '',
-        hasMirrors,
-        hasLimits,
-        headerBytes,
-      }),
+      head(settings, { scripts, hasChecks: checked.length > 0, headerBytes }),
       frontendsText(routing, lookups, settings, hereText(backends, settings)),
       ...userLists.map(usersText),
       hasMirrors ? mirrorFrontend(settings) : '',
-      signIns ? askedFrontend(settings) + resolversText(backends, settings) : '',
+      signIns || errorPages ? askedFrontend(settings) + resolversText(backends, settings) : '',
     ].join(''),
     backends: new Map(
       [
@@ -119,6 +130,9 @@ export function wholeText({ text, backends, servers, serverOptions }: HaproxySta
 
 export const mapText = (map: ReadonlyMap<string, string>) => [...map].map(([key, value]) => `${key} ${value}\n`).join('');
 
+const trustsSystem = ({ treatment: { trust, signIn } }: RoutedBackend) =>
+  (trust && !trust.authorities) || signIn?.server.tls === 'checked';
+
 /** Hashes that only passwords.lua knows. */
 const isApaches = (hash: string) => /^(\$apr1|\{)/.test(hash);
 
@@ -143,11 +157,9 @@ const hashesText = (lists: readonly UserList[]) =>
 const noSessions = '  tune.ssl.cachesize 0\n';
 
 interface Parts {
-  hasUsers: boolean;
+  /** The Lua files, in the order in which they are loaded. */
+  scripts: readonly string[];
   hasChecks: boolean;
-  hasSignIns: boolean;
-  hasMirrors: boolean;
-  hasLimits: boolean;
   headerBytes: number;
 }
 
@@ -167,10 +179,7 @@ const bufferBytes = (headerBytes: number) => Math.min(headerBytes, headerBytesMo
  * The kernel asks silent servers for a sign of life, so that a pod may take its time, but requests that wait for a machine which is cut off go
  * to another pod after 11 s. After a reload the old process serves its open connections, such as WebSockets, for at most 24 h or 50 reloads.
  */
-const head = (
-  { folder, ...settings }: HaproxySettings,
-  { hasUsers, hasChecks, hasSignIns, hasMirrors, hasLimits, headerBytes }: Parts,
-) => `global
+const head = (settings: HaproxySettings, { scripts, hasChecks, headerBytes }: Parts) => `global
 ${settings.uid === undefined ? '  user haproxy\n  group haproxy\n  unix-bind user haproxy' : `  uid ${settings.uid}\n  gid ${settings.uid}\n  unix-bind uid ${settings.uid}`}
   chroot /var/lib/haproxy
   stats socket ${settings.socket} mode 600 level admin expose-fd listeners
@@ -182,7 +191,7 @@ ${settings.uid === undefined ? '  user haproxy\n  group haproxy\n  unix-bind use
   tune.ssl.default-dh-param 2048
   tune.bufsize ${bufferBytes(headerBytes)}
   tune.http.maxhdr 1000
-${hasChecks ? noSessions : ''}${hasUsers ? `  lua-load-per-thread ${folder}/${hashesFile}\n  lua-load-per-thread ${settings.scripts}passwords.lua\n` : ''}${hasSignIns ? `  lua-load-per-thread ${folder}/${signInsFile}\n  lua-load-per-thread ${settings.scripts}sign-in.lua\n` : ''}${hasMirrors ? `  lua-load-per-thread ${settings.scripts}mirror.lua\n` : ''}${hasLimits ? `  lua-load-per-thread ${settings.scripts}body-limit.lua\n` : ''}
+${hasChecks ? noSessions : ''}${scripts.map((file) => `  lua-load-per-thread ${file}\n`).join('')}
 defaults
   mode http
   timeout connect 2s

@@ -18,8 +18,10 @@ export interface HaproxySettings {
   inner: string;
   /** The addresses of the machine's DNS servers. */
   nameservers?: readonly string[];
-  /** The folder with passwords.lua, sign-in.lua, mirror.lua and body-limit.lua. */
+  /** The folder with passwords.lua, sign-in.lua and the other scripts. */
   scripts: string;
+  /** The CAs (PEM) that the host trusts. Called only if a backend needs them. */
+  systemAuthorities: () => string;
   /** Addresses and ranges of balancers that say by the PROXY protocol for whom they connect. */
   balancers: readonly string[];
   /** Writes a line for each request to standard output. */
@@ -27,6 +29,8 @@ export interface HaproxySettings {
 }
 
 export const defaultCertificateFile = 'default.pem';
+/** The CAs that the host trusts. haproxy's own `@system-ca` is the directory of the distribution that built it, which others lack. */
+export const systemAuthoritiesFile = 'system-authorities.pem';
 export const certificateFile = (name: string) => `${name}.pem`;
 export const listFile = (port: number) => `certificates-${port}.txt`;
 export const isCertificateList = (file: string) => /^certificates-\d+\.txt$/.test(file);

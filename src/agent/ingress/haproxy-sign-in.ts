@@ -3,13 +3,16 @@ import { isIP } from 'node:net';
 import { unreachableRanges } from '../../lib/unreachable-addresses.ts';
 import { backendName } from '../../routing/backend-name.ts';
 import type { AskedServer, RequestPart, RoutedBackend, SignIn, Template } from '../../routing/model.ts';
-import type { HaproxySettings } from './haproxy-settings.ts';
+import { luaText } from './haproxy-lua.ts';
+import { type HaproxySettings, systemAuthoritiesFile } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
 import { bounded, format, word } from './haproxy-text.ts';
 
 /** What sign-in.lua knows of each sign-in. */
 export const signInsFile = 'sign-ins.lua';
 
+/** haproxy stops reading when less than its reserve for rewrites is free. */
+const fullBytes = 2_048;
 /** A server that takes longer lets nobody in. */
 const patienceSeconds = 10;
 
@@ -25,10 +28,10 @@ const parts: Record<RequestPart, string> = {
 const written = (text: Template) => text.map((one) => (typeof one === 'string' ? format(one) : `%[${parts[one.part]}]`)).join('');
 
 type Sockets = Pick<HaproxySettings, 'inner'>;
-const askedPath = ({ inner }: Sockets) => `${inner}-asked`;
+export const askedPath = ({ inner }: Sockets) => `${inner}-asked`;
 const herePath = ({ inner }: Sockets, port: number) => `${inner}-here-${port}`;
 
-const nameOf = (server: AskedServer) => backendName(['asked', ...Object.values(server.at)], server);
+export const askedServerName = (server: AskedServer) => backendName(['asked', ...Object.values(server.at)], server);
 const settingsName = (signIn: SignIn) => backendName(['sign-in'], signIn);
 
 /** Whoever is not let in by the script stays out, also when the script fails. */
@@ -49,9 +52,15 @@ export function signInLines(signIn: SignIn, sockets: Sockets): string[] {
 
 const signInsOf = (backends: readonly RoutedBackend[]) => backends.flatMap(({ treatment }) => treatment.signIn ?? []);
 
+/** The auth servers and the Services of error pages, each once. */
+function serversOf(backends: readonly RoutedBackend[]): AskedServer[] {
+  const all = backends.flatMap(({ treatment: { signIn, errorPages = [] } }) => [signIn ?? [], errorPages].flat());
+  return [...new Map(all.map(({ server }) => [askedServerName(server), server])).values()];
+}
+
 /** The services that are asked, as further backends. */
 export const askedServices = (backends: readonly RoutedBackend[]): RoutedBackend[] =>
-  unique(signInsOf(backends)).flatMap(({ server }) => {
+  serversOf(backends).flatMap((server) => {
     const { at, host, tls } = server;
     if (!('service' in at)) return [];
     const trust = tls === 'checked' && host ? { trust: { host: host.replace(/:\d+$/, '') } } : {};
@@ -61,25 +70,29 @@ export const askedServices = (backends: readonly RoutedBackend[]): RoutedBackend
       ...(tls ? { protocol: 'https' as const } : {}),
       ...trust,
     };
-    return { name: nameOf(server), ...at, treatment };
+    return { name: askedServerName(server), ...at, treatment };
   });
 
 /** Sections for all other servers that are asked, by name. */
-export function askedElsewhere(backends: readonly RoutedBackend[], sockets: Sockets): [string, string][] {
-  return unique(signInsOf(backends)).flatMap(({ server }): [string, string][] => {
+export function askedElsewhere(
+  backends: readonly RoutedBackend[],
+  settings: Sockets & Pick<HaproxySettings, 'folder'>,
+): [string, string][] {
+  return serversOf(backends).flatMap((server): [string, string][] => {
     if ('service' in server.at) return [];
-    const lines = 'here' in server.at ? [`server here unix@${herePath(sockets, server.at.here)}`] : linesOf(server, server.at);
-    return [[nameOf(server), [`timeout server ${patienceSeconds}s`, ...lines].map((line) => `  ${line}\n`).join('')]];
+    const lines =
+      'here' in server.at
+        ? [`server here unix@${herePath(settings, server.at.here)}`]
+        : linesOf(server, server.at, settings.folder);
+    return [[askedServerName(server), [`timeout server ${patienceSeconds}s`, ...lines].map((line) => `  ${line}\n`).join('')]];
   });
 }
 
-const unique = (all: readonly SignIn[]) => [...new Map(all.map((one) => [nameOf(one.server), one])).values()];
-
 /** Names are looked up for each question, and must not lead to what only this machine can reach. */
-function linesOf({ host = '', tls }: AskedServer, { name, port }: { name: string; port: number }): string[] {
+function linesOf({ host = '', tls }: AskedServer, { name, port }: { name: string; port: number }, folder: string): string[] {
   const sni = isIP(name) > 0 ? '' : ` sni str(${name})`;
   const check = {
-    checked: `ssl verify required ca-file @system-ca${sni} verifyhost ${name}`,
+    checked: `ssl verify required ca-file ${folder}/${systemAuthoritiesFile}${sni} verifyhost ${name}`,
     unchecked: `ssl verify none${sni}`,
   };
   return [
@@ -115,7 +128,10 @@ export function hereText(backends: readonly RoutedBackend[], sockets: Sockets): 
   return { binds: ports.map(bind).join(''), test: `{ so_id ${ports.map((port) => hereId + port).join(' ')} }` };
 }
 
-/** Takes questions from sign-in.lua, which reads answers whole: they must fit into the buffer. */
+/**
+ * Takes requests from sign-in.lua and error-pages.lua, which read responses whole: they must fit into the buffer. A response without a length
+ * ends with its connection, which haproxy does not mark as an end of message: it is whole if the wait ended before the buffer was full.
+ */
 export const askedFrontend = (sockets: Sockets) => `
 frontend asked
   bind unix@${root}${askedPath(sockets)} mode 600
@@ -123,7 +139,10 @@ frontend asked
   http-request set-method %[req.hdr(x-asked-method)] if { req.hdr(x-asked-method) -m found }
   http-request del-header x-asked- -m beg
   http-response wait-for-body time ${patienceSeconds}s
-  http-response deny deny_status 502 unless { internal.htx.has_eom -m bool }
+  acl has_length res.hdr(content-length) -m found
+  acl has_length res.hdr(transfer-encoding) -m found
+  http-response deny deny_status 502 unless { internal.htx.has_eom -m bool } || !has_length { internal.htx.free_data gt ${fullBytes} }
+  http-response set-header x-asked-complete yes
   use_backend %[var(txn.to)]
 `;
 
@@ -150,7 +169,7 @@ export function signInsText(backends: readonly RoutedBackend[]): string {
   const all = signInsOf(backends).map((signIn) => [
     settingsName(signIn),
     {
-      server: nameOf(signIn.server),
+      server: askedServerName(signIn.server),
       told: namesIn(signIn.told),
       ...(signIn.shown ? { shown: namesIn([...signIn.shown]) } : {}),
       ...(signIn.toldPattern ? { toldPattern: bounded(signIn.toldPattern) } : {}),
@@ -165,14 +184,3 @@ export function signInsText(backends: readonly RoutedBackend[]): string {
 const setOf = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, true]));
 /** The names in the form in which sign-in.lua compares them. */
 const namesIn = (names: readonly string[]) => setOf(names.map((name) => name.toLowerCase().replace(/[^a-z\d]/g, '-')));
-
-type LuaValue = string | true | { [key: string]: LuaValue };
-
-function luaText(value: LuaValue): string {
-  if (value === true) return 'true';
-  const escaped = (text: string) => [...Buffer.from(text)].map((byte) => `\\${String(byte).padStart(3, '0')}`).join('');
-  if (typeof value === 'string') return `"${value.replace(/[^\w./:-]+/gu, escaped)}"`;
-  return `{ ${Object.entries(value)
-    .map(([key, one]) => `[${luaText(key)}] = ${luaText(one)}`)
-    .join(', ')} }`;
-}

@@ -11,10 +11,12 @@ import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
+import { getCACertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { trustSystemAuthorities } from '../../lib/system-trust.ts';
 import { AgentError } from '../errors.ts';
 import { readOptional, writeReplacing } from '../host/atomic-file.ts';
 import { LastingProcess } from '../host/lasting-process.ts';
@@ -55,6 +57,8 @@ export interface HaproxyOptions {
   logger: Logger;
 }
 
+export class RejectedConfiguration extends AgentError {}
+
 export class Haproxy {
   readonly #options: HaproxyOptions;
   readonly #process: LastingProcess;
@@ -79,7 +83,7 @@ export class Haproxy {
     const inner = `/kontiki-${createHash('sha256').update(options.dataDir).digest('hex').slice(0, 12)}`;
     const folder = join(options.dataDir, 'ingress');
     const user = hasUser() ? {} : { uid: ownUid };
-    this.settings = { folder, socket, metricsSocket, inner, scripts, ipv6, ...user, ...traffic };
+    this.settings = { folder, socket, metricsSocket, inner, scripts, systemAuthorities, ipv6, ...user, ...traffic };
     this.#process = new LastingProcess({ file: join(options.dataDir, 'ingress.json'), executor: options.executor });
   }
 
@@ -106,6 +110,12 @@ export class Haproxy {
     this.#state = state;
     await writeReplacing(this.#keyFile, key);
     return 0;
+  }
+
+  /** What haproxy has against the state; undefined if it would take it. The running process is not affected. */
+  async complaintAbout(state: HaproxyState): Promise<string | undefined> {
+    await this.#write(state, keyOf(state));
+    return complaintAbout(join(this.settings.folder, configFile), this.#options.executor);
   }
 
   /** Whether haproxy runs. Also removes servers whose connections have ended. */
@@ -178,8 +188,8 @@ export class Haproxy {
     if (exitCode !== 0) throw new AgentError('CommandFailed', 'haproxy is not installed (apt-get install haproxy)', { program });
     // Debian's package brings it.
     await mkdir(root, { recursive: true });
-    await this.#write(state, key);
-    // A wrong configuration shows at once here. The limit of open files also limits connections. The last argument is the process's name.
+    await this.#check(state);
+    // The limit of open files also limits connections. The last argument is the process's name.
     const script = `ulimit -n $(ulimit -Hn); echo ready >&3; log=$1; shift; exec ${program} "$@" >>"$log" 2>>"$0" 3>&-`;
     const args = [this.#errorFile, this.#accessLog, '-W', '-f', join(this.settings.folder, configFile), '-L'];
     await this.#process.keep('sh', ['-c', script, ...args], '');
@@ -194,9 +204,8 @@ export class Haproxy {
   async #reload(state: HaproxyState, key: string): Promise<void> {
     const { clock, logger } = this.#options;
     this.#reloadedMs = clock.monotonicMs();
-    await this.#write(state, key);
     // When it is refused, the process goes on as it is, and must hear of new pods.
-    await this.#check();
+    await this.#check(state);
     this.#state = undefined;
     await this.#process.signal('SIGUSR2');
     await this.#started(key, state);
@@ -220,11 +229,11 @@ export class Haproxy {
     }
   }
 
-  /** A process that reloads a wrong configuration takes no further one. */
-  async #check(): Promise<void> {
-    const file = join(this.settings.folder, configFile);
-    const why = await complaintAbout(file, this.#options.executor);
-    if (why !== undefined) throw new AgentError('CommandFailed', `haproxy rejected its configuration: ${why}`, { program });
+  /** Writes the configuration and checks it: a process that reloads a wrong one takes no further one. */
+  async #check(state: HaproxyState): Promise<void> {
+    const why = await this.complaintAbout(state);
+    if (why !== undefined)
+      throw new RejectedConfiguration('CommandFailed', `haproxy rejected its configuration: ${why}`, { program });
   }
 
   /** Writes the complete configuration. */
@@ -286,6 +295,11 @@ function keyOf({ text, backends, files, certificates, maps, servers }: HaproxySt
     [...servers],
   ];
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
+}
+
+function systemAuthorities(): string {
+  trustSystemAuthorities();
+  return getCACertificates().join('\n');
 }
 
 const hasUser = () =>

@@ -38,9 +38,10 @@ import type { MachinePorts } from '../ports/machine-ports.ts';
 import { backendsOf, type Place } from '../services/frontends.ts';
 import { sliceIndex } from '../services/service-proxy.ts';
 import { datagramFrontends } from './datagrams.ts';
-import { Haproxy, type TrafficSettings } from './haproxy.ts';
+import { Haproxy, RejectedConfiguration, type TrafficSettings } from './haproxy.ts';
 import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
 import { HeldObjects } from './held-objects.ts';
+import { findRejectedParts, withoutParts } from './rejected-parts.ts';
 
 export interface IngressServerOptions {
   client: Client;
@@ -70,6 +71,14 @@ export interface IngressServerOptions {
   logger: Logger;
 }
 
+interface Routed {
+  /** The routing that haproxy takes: rejected parts deny their requests. */
+  routing: Routing;
+  state?: HaproxyState;
+  /** Finds the parts that haproxy rejects. */
+  findRejected?: () => ReturnType<typeof findRejectedParts>;
+}
+
 const lookMs = 1_000;
 /** The pause between looks while somebody waits until haproxy has a change. */
 const lookSoonMs = 10;
@@ -96,7 +105,9 @@ export class IngressServer {
   /** Most changes are of pods, for which the routes need not be computed again. */
   #changed: 'routes' | 'pods' | undefined = 'routes';
   /** The routes as last computed. Without a state, haproxy has nothing to serve. */
-  #routed: { routing: Routing; state?: HaproxyState } | undefined;
+  #routed: Routed | undefined;
+  /** The ids of the parts that haproxy has rejected. */
+  #rejected: ReadonlySet<string> = new Set();
   /** The keys of the services that the routes were computed from, also of missing ones. Changes of others do not matter. */
   readonly #needed = new Set<string>();
   #pauseEndsMs = 0;
@@ -186,7 +197,7 @@ export class IngressServer {
     this.#turn = this.#turn.then(async () => {
       if (this.#signal?.aborted) return;
       try {
-        await this.#keep();
+        await this.#keep().catch((error) => this.#keepWithoutRejected(error));
         this.#warned = undefined;
       } catch (error) {
         this.#changed = 'routes';
@@ -222,6 +233,18 @@ export class IngressServer {
     this.#applied = touches;
   }
 
+  async #keepWithoutRejected(error: unknown): Promise<void> {
+    // The same complaint again means that the search has already failed.
+    const isNew = error instanceof RejectedConfiguration && errorMessage(error) !== this.#warned;
+    const parts = isNew ? await this.#routed?.findRejected?.() : undefined;
+    if (!parts) throw error;
+    for (const { name, complaint } of parts.filter(({ id }) => !this.#rejected.has(id)))
+      this.#options.warn('IngressNotServed', `This node does not serve ${name}, which haproxy rejects: ${complaint}`);
+    this.#rejected = new Set(parts.map(({ id }) => id));
+    this.#changed = 'routes';
+    await this.#keep();
+  }
+
   /** Haproxy serves what the agent before this one knew. Without all objects it would turn their clients away for a moment. */
   #knowsEnough(): boolean {
     const isComplete =
@@ -239,7 +262,7 @@ export class IngressServer {
     return this.#options.services.get(namespace, name);
   };
 
-  async #route(): Promise<{ routing: Routing; state?: HaproxyState }> {
+  async #route(): Promise<Routed> {
     this.#needed.clear();
     const served = this.#ownIngresses();
     const { view: found } = this.#traefik;
@@ -263,7 +286,10 @@ export class IngressServer {
     if (ports.length === 0) return { routing };
     const resolver = await machineResolver(this.#options.resolvConf ?? '/etc/resolv.conf', { hostNetwork: true });
     const settings = { ...this.#haproxy.settings, nameservers: serversIn(resolver.text) };
-    return { routing, state: haproxyState({ ...routing, ports }, this.#requestedPods, settings) };
+    const stateOf = (served: Routing) => haproxyState({ ...served, ports }, this.#requestedPods, settings);
+    const accepted = withoutParts(routing, this.#rejected);
+    const findRejected = () => findRejectedParts(routing, (tried) => this.#haproxy.complaintAbout(stateOf(tried)));
+    return { routing: accepted, state: stateOf(accepted), findRejected };
   }
 
   #setDatagrams({ datagrams }: Routing): void {

@@ -9,7 +9,7 @@ end
 
 -- These belong to one connection or one body, and to nobody else's.
 local framing = setOf(
-  'connection keep-alive proxy-connection te trailer transfer-encoding upgrade content-length content-encoding expect host'
+  'connection keep-alive proxy-connection te trailer transfer-encoding upgrade content-length content-encoding expect host x-asked-complete'
 )
 -- They ask for a part of a page, or whether it has changed.
 local conditions = setOf('range if-range if-match if-none-match if-modified-since if-unmodified-since')
@@ -106,7 +106,12 @@ core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
   local client = core.httpclient()
   local url = 'http://asked' .. txn:get_var('txn.question')
   local isAnswered, answer = pcall(client.get, client, { url = url, headers = question(txn, signIn), dst = 'unix@' .. socket })
-  if not isAnswered or answer.status < 200 or answer.status >= 500 then return end
+  local function errorPage(status) return errorPageFor and errorPageFor(txn, status, true) end
+  if not isAnswered or answer.status < 200 or answer.status >= 500 then
+    local page = errorPage(503)
+    if page then txn:done(page) end
+    return
+  end
   if answer.status < 300 then
     introduce(txn, signIn, answer.headers)
     local cookies = cookiesIn(signIn, answer.headers)
@@ -115,7 +120,7 @@ core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
     return
   end
   local reply = refusal(txn, signIn, answer)
-  if reply then txn:done(txn:reply(reply)) end
+  if reply then txn:done(errorPage(reply.status) or txn:reply(reply)) end
 end, 2)
 
 core.register_action('sign-in-cookies', { 'http-res' }, function(txn)

@@ -4,7 +4,7 @@
  */
 import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/types.ts';
-import { classNameOf } from '../class-name.ts';
+import { classAnnotation, classNameOf } from '../class-name.ts';
 import { applyPlugins, type KongView, noKong } from '../kong/view.ts';
 import { applyMiddlewares, applyOptions, noTraefik, referenceOf, type TraefikView } from '../traefik/view.ts';
 import { type Draft, draftFor, finished, type Wishes } from '../wishes.ts';
@@ -49,11 +49,15 @@ function followTraefik(draft: Draft, traefik: TraefikView): void {
 
 const ofServices = dialects.filter((one) => one.ofServices);
 
+/** Whether a Service has annotations that an Ingress controller reads. */
+export const hasDialectAnnotations = ({ metadata }: KubeObject): boolean =>
+  Object.keys(metadata.annotations ?? {}).some((name) => ofServices.some(({ prefix }) => prefix.test(name)));
+
 /** Sets what the annotations say. */
 function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: readonly Dialect[]): void {
   for (const [name, text] of Object.entries(metadata.annotations ?? {})) {
     const dialect = known.find(({ prefix }) => prefix.test(name));
-    if (!dialect) continue;
+    if (!dialect || name === classAnnotation) continue;
     const short = name.replace(dialect.prefix, '');
     const value = text.trim();
     draft.prefix = name.slice(0, name.length - short.length);
@@ -82,3 +86,10 @@ export function wishesOf(ingress: Ingress, { traefik = noTraefik, kong = noKong 
   applyPlugins(draft, classNameOf(ingress), kong);
   return finished(draft);
 }
+
+/** `service`: the name of the Service that has them. Left out: the Ingress has. */
+export const ignoredText = (names: readonly string[], service?: string): string =>
+  `These annotations${service ? ` of Service ${service}` : ''} or their values are not supported and have no effect: ${names.join(', ')}`;
+
+export const closingText = (names: readonly string[]): string =>
+  `All requests are refused, because these annotations are not supported: ${names.join(', ')}`;

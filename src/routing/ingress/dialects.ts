@@ -3,6 +3,7 @@
  * documentation of ingress-nginx, HAProxy Ingress, HAProxy's own controller, NGINX's own controller, Traefik, Kong and Contour.
  */
 
+import { parseGoBool } from '../../machinery/go-format.ts';
 import * as v from '../annotation-values.ts';
 import { matching, type Reader, set } from '../annotation-values.ts';
 import { pluginsIn } from '../kong/view.ts';
@@ -25,10 +26,9 @@ export interface Dialect {
 
 const names = matching(/^[\w-]+( *, *[\w-]+)*$/);
 const forms: UsersForm[] = ['auth-file', 'auth-map'];
-const enableCors: Reader = (value, { treatment, cors }) => {
-  if (value === 'true') treatment.cors = cors;
-  return true;
-};
+const enableCors = v.flag((isOn, { treatment, cors }) => {
+  if (isOn) treatment.cors = cors;
+});
 const cors: Dialect['readers'] = {
   'enable-cors': enableCors,
   'cors-enable': enableCors,
@@ -40,21 +40,19 @@ const cors: Dialect['readers'] = {
   'cors-allow-methods': set('cors', 'methods', names),
   'cors-allow-headers': set('cors', 'headers', names),
   'cors-expose-headers': set('cors', 'exposed', matching(/^[\w*-]+( *, *[\w*-]+)*$/)),
-  'cors-allow-credentials': set('cors', 'credentials', (value) => value !== 'false'),
+  'cors-allow-credentials': set('cors', 'credentials', parseGoBool),
   'cors-max-age': set('cors', 'maxAgeSeconds', v.seconds),
 };
 
 /** What ingress-nginx, its older form and HAProxy Ingress have in common. */
 const shared: Dialect['readers'] = {
   ...cors,
-  'ssl-redirect': (value, wishes) => {
-    if (value === 'false') wishes.toTls ??= false;
-    return true;
-  },
-  'force-ssl-redirect': (value, wishes) => {
-    if (value === 'true') wishes.toTls = true;
-    return true;
-  },
+  'ssl-redirect': v.flag((isOn, wishes) => {
+    if (!isOn) wishes.toTls ??= false;
+  }),
+  'force-ssl-redirect': v.flag((isOn, wishes) => {
+    if (isOn) wishes.toTls = true;
+  }),
   'rewrite-target': (value, wishes) => {
     if (/^\/[\w./~$-]*$/.test(value)) wishes.rewrite = value;
     return wishes.rewrite !== undefined;
@@ -75,7 +73,6 @@ const shared: Dialect['readers'] = {
   'auth-realm': v.authRealm,
   'auth-tls-secret': v.clientAuthorities,
   'auth-tls-verify-client': v.clientCheck,
-  'auth-tls-verify-depth': () => true,
 };
 
 /** A line of a snippet that nobody misses: questions have these headers in any case, and variables for the sign-in page may be empty. */
@@ -87,10 +84,9 @@ const nginx: Dialect = {
   readers: {
     ...shared,
     // Paths with groups are read as such in any case.
-    'use-regex': (value, wishes) => {
-      if (value === 'true') wishes.regular = true;
-      return true;
-    },
+    'use-regex': v.flag((isOn, wishes) => {
+      if (isOn) wishes.regular = true;
+    }),
     'proxy-buffer-size': set('treatment', 'headerBytes', v.bytes),
     'proxy-connect-timeout': set('treatment', 'connectSeconds', v.seconds),
     'proxy-read-timeout': v.patience,
@@ -106,15 +102,12 @@ const nginx: Dialect = {
       v.listOf(value.replace(/,\s*$/, ''), (name) => /^[\w-]+$/.test(name)),
     ),
     'auth-request-redirect': set('question', 'returnsTo', templateIn),
-    'auth-always-set-cookie': set('question', 'always', (value) => value === 'true'),
+    'auth-always-set-cookie': set('question', 'always', parseGoBool),
     'auth-snippet': (value) => value.split('\n').every((line) => needless.test(line.trim())),
     'permanent-redirect': v.redirect(301),
     'temporal-redirect': v.redirect(302),
     'upstream-vhost': set('treatment', 'host', matching(/^[\w.-]+(:\d+)?$/)),
-    canary: (value, draft) => {
-      draft.canary.wanted = value === 'true';
-      return ['true', 'false'].includes(value);
-    },
+    canary: set('canary', 'wanted', parseGoBool),
     'canary-by-header': set('canary', 'header', matching(/^[\w-]+$/)),
     'canary-by-header-value': set('canary', 'headerValue', v.oneLine),
     'canary-by-cookie': set('canary', 'cookie', matching(/^[\w-]+$/)),
@@ -122,7 +115,7 @@ const nginx: Dialect = {
     'canary-weight-total': set('canary', 'total', (value) => v.count(value) || undefined),
   },
   harmless:
-    /^(auth-(realm|tls-(error-page|pass-certificate-to-upstream)|signin.*|cache.*|keepalive.*|snippet|request-redirect|proxy-set-headers|always-set-cookie)|enable-global-auth|limit-.*|global-rate-limit.*|modsecurity-.*|proxy-.*|connection-proxy-header|.*-redirect.*)$/,
+    /^(auth-(realm|tls-(error-page|pass-certificate-to-upstream|verify-depth)|signin.*|cache.*|keepalive.*|snippet|request-redirect|proxy-set-headers|always-set-cookie)|enable-global-auth|limit-.*|global-rate-limit.*|modsecurity-.*|proxy-.*|connection-proxy-header|.*-redirect.*)$/,
 };
 
 /** Older ones of ingress-nginx, HAProxy Ingress and Traefik. */
@@ -140,7 +133,7 @@ const old: Dialect = {
     'custom-response-headers': pairs('response'),
   },
   harmless:
-    /^(auth-(realm|remove-header|header-field|signin|headers-.*|tls-cert-header|tls-error-page)|limit-.*|rate-limit|secure-.*|content-security-policy|public-key|proxy-.*|.*-redirect.*)$/,
+    /^(auth-(realm|remove-header|header-field|signin|headers-.*|tls-cert-header|tls-error-page|tls-verify-depth)|limit-.*|rate-limit|secure-.*|content-security-policy|public-key|proxy-.*|.*-redirect.*)$/,
 };
 
 const haproxyIngress: Dialect = {
@@ -150,10 +143,9 @@ const haproxyIngress: Dialect = {
     'auth-type': v.authType('basic', 'any'),
     'auth-secret': v.usersSecret,
     'redirect-to': v.redirect(302),
-    'secure-backends': (value, { treatment }) => {
-      if (value === 'true') treatment.protocol ??= 'https';
-      return true;
-    },
+    'secure-backends': v.flag((isOn, { treatment }) => {
+      if (isOn) treatment.protocol ??= 'https';
+    }),
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
     'timeout-server': v.patience,
     headers: v.headers('request'),
@@ -163,7 +155,7 @@ const haproxyIngress: Dialect = {
     'response-add-headers': v.headers('response', 'add'),
   },
   harmless:
-    /^(auth-(realm|signin|method|headers-.*|external-placement|tls-cert-header|tls-error-page|tls-strict)|oauth-.+|waf-mode|limit-.*|secure-.*|source-address-intf|cert-signer|blue-green-.*|session-cookie-.*|.*-del-headers|proxy-.*|ssl-(always|options|ciphers?|cipher-suites|fingerprint).*)$/,
+    /^(auth-(realm|signin|method|headers-.*|external-placement|tls-cert-header|tls-error-page|tls-strict|tls-verify-depth)|oauth-.+|waf-mode|limit-.*|secure-.*|source-address-intf|cert-signer|blue-green-.*|session-cookie-.*|.*-del-headers|proxy-.*|ssl-(always|options|ciphers?|cipher-suites|fingerprint).*)$/,
   ofServices: true,
 };
 
@@ -195,10 +187,9 @@ const haproxy: Dialect = {
       draft.foreignSource = `${draft.prefix}src-ip-header`;
       return true;
     },
-    'server-ssl': (value, { treatment }) => {
-      if (value === 'true') treatment.protocol ??= 'https';
-      return true;
-    },
+    'server-ssl': v.flag((isOn, { treatment }) => {
+      if (isOn) treatment.protocol ??= 'https';
+    }),
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
     'timeout-server': v.patience,
     'cookie-persistence': set('treatment', 'cookie', matching(/^[\w-]+$/)),
@@ -238,10 +229,9 @@ const kong: Dialect = {
     methods: set('treatment', 'methods', (value) =>
       /^[A-Z]{1,20}( *, *[A-Z]{1,20}){0,20}$/.test(value) ? value.split(/ *, */) : undefined,
     ),
-    'strip-path': (value, wishes) => {
-      if (value === 'true') wishes.strips = true;
-      return true;
-    },
+    'strip-path': v.flag((isOn, wishes) => {
+      if (isOn) wishes.strips = true;
+    }),
     plugins: (value, { plugins }) => {
       const wanted = pluginsIn(value);
       plugins.push(wanted);
@@ -250,8 +240,8 @@ const kong: Dialect = {
     },
     'https-redirect-status-code': (value, draft) => {
       if (/^30[1278]$/.test(value)) draft.toTlsStatus = Number(value);
-      // Another status only makes Kong tell clients to use HTTPS.
-      return true;
+      // 426 makes Kong tell clients to use HTTPS.
+      return value === '426' || draft.toTlsStatus !== undefined;
     },
   },
   harmless:
@@ -288,10 +278,9 @@ const traefik: Dialect = {
   prefix: /^traefik\.ingress\.kubernetes\.io\//,
   readers: {
     'router.entrypoints': entryPoints,
-    'router.tls': (value, draft) => {
-      if (value === 'true') draft.only = 'https';
-      return true;
-    },
+    'router.tls': v.flag((isOn, draft) => {
+      if (isOn) draft.only = 'https';
+    }),
     'router.pathmatcher': (value, draft) => {
       if (value === 'Path') draft.exact = true;
       return ['Path', 'PathPrefix'].includes(value);
@@ -312,7 +301,7 @@ const traefik: Dialect = {
     ...old.readers,
   },
   harmless:
-    /^(router\.(priority|rulesyntax|observability\..*|tls\.(certresolver|domains\..*))|service\.(?!middlewares).*|auth-(realm|remove-header|header-field)|rate-limit|.*-redirect.*)$/,
+    /^(router\.(priority|rulesyntax|observability\..*|tls\.(certresolver|domains\..*))|service\.(?!middlewares).*|auth-(realm|remove-header|header-field|tls-verify-depth)|rate-limit|.*-redirect.*)$/,
   ofServices: true,
 };
 
@@ -320,10 +309,9 @@ const traefik: Dialect = {
 const plain: Dialect = {
   prefix: /^kubernetes\.io\/ingress\./,
   readers: {
-    'allow-http': (value, draft) => {
-      if (value === 'false') draft.only = 'https';
-      return true;
-    },
+    'allow-http': v.flag((isOn, draft) => {
+      if (!isOn) draft.only = 'https';
+    }),
   },
   harmless: /./,
 };

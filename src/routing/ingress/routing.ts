@@ -12,8 +12,9 @@ import type { ListeningPort, Route, RoutedBackend, RoutedCertificate, Routing, T
 import { pathOf, type Rewrite } from '../paths.ts';
 import type { RoutingProblem } from '../problems.ts';
 import { signInOf } from '../sign-in.ts';
+import { errorPageProblems } from '../traefik/error-pages.ts';
 import type { LoginWish, Wishes } from '../wishes.ts';
-import { type Referred, wishesOf } from './annotations.ts';
+import { closingText, ignoredText, type Referred, wishesOf } from './annotations.ts';
 import { canaryRoutes } from './canary.ts';
 import { HostClients, isWithin } from './clients.ts';
 
@@ -206,6 +207,10 @@ class Table implements IngressRouting {
       const message = `All requests to Service ${service.name} are refused: ${refusals.join('; ')}`;
       this.problems.push({ ingress, reason: 'AccessClosed', message });
     }
+    const ignored = wishes.ignored.slice(alone.ignored.length);
+    if (ignored.length > 0) this.#tellOnce({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored, service.name) });
+    for (const message of wishes.ignoredFields) this.#tellOnce({ ingress, reason: 'FieldIgnored', message });
+    for (const problem of errorPageProblems(wishes.treatment, this.#findService)) this.#tellOnce({ ingress, ...problem });
     const { login } = wishes;
     const asked = wishes.signIn && signInOf(wishes.signIn, this.#findService);
     if (asked?.problem) this.#tellOnce({ ingress, reason: 'SignInMissing', message: asked.problem });
@@ -237,14 +242,8 @@ class Table implements IngressRouting {
 
   #tellAnnotations(ingress: Ingress): void {
     const { ignored, closing, refusals } = this.#wishesOf(ingress);
-    if (ignored.length > 0) {
-      const message = `These annotations or their values are not supported and have no effect: ${ignored.join(', ')}`;
-      this.problems.push({ ingress, reason: 'AnnotationIgnored', message });
-    }
-    if (closing.length > 0) {
-      const message = `All requests are refused, because these annotations are not supported: ${closing.join(', ')}`;
-      this.problems.push({ ingress, reason: 'AccessClosed', message });
-    }
+    if (ignored.length > 0) this.problems.push({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored) });
+    if (closing.length > 0) this.problems.push({ ingress, reason: 'AccessClosed', message: closingText(closing) });
     if (refusals.length > 0) {
       const message = `All requests are refused: ${refusals.join('; ')}`;
       this.problems.push({ ingress, reason: 'AccessClosed', message });

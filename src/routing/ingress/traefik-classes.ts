@@ -6,7 +6,7 @@ import type { IngressRoute } from '../traefik/types.ts';
 import { ownClassOf } from './classes.ts';
 
 /** The controller in the IngressClass that Traefik's chart makes. */
-const traefikController = 'traefik.io/ingress-controller';
+export const traefikController = 'traefik.io/ingress-controller';
 
 /**
  * The class of a route that the cluster itself serves. Routes without a class are Traefik's own where it runs, which its class tells.

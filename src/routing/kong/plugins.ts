@@ -14,7 +14,7 @@ const anonymously = 'allows anonymous access, which is not supported';
 const realmIn = (realm: unknown, usual: string) => /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? usual;
 const groupsIn = (value: unknown) => (Array.isArray(value) ? { groups: textsIn(value) } : {});
 
-const periods = { second: 1, minute: 60, hour: 3_600, day: 86_400 };
+export const ratePeriods = { second: 1, minute: 60, hour: 3_600, day: 86_400 };
 const units: Record<string, number | undefined> = { bytes: 1, kilobytes: 2 ** 10, megabytes: 2 ** 20 };
 
 /** Lists of users get their names when all plugins were read. */
@@ -85,7 +85,7 @@ export const settings: Record<string, Setting | undefined> = {
   },
   /** Each machine counts for itself, each client by its address, and only in the shortest of several periods. */
   'rate-limiting': (config, { treatment }) => {
-    for (const [name, seconds] of Object.entries(periods)) {
+    for (const [name, seconds] of Object.entries(ratePeriods)) {
       const most = wholeIn(config[name]);
       if (!most) continue;
       treatment.rate = { most, seconds };
@@ -101,6 +101,8 @@ export const settings: Record<string, Setting | undefined> = {
   ),
 };
 
+export const hasNoEffect = (plugin: string): boolean => settings[plugin] === harmless;
+
 /** Whether it keeps nobody out. */
 export const isMild = (plugin: string) =>
-  settings[plugin] === harmless || ['rate-limiting', 'request-transformer', 'response-transformer'].includes(plugin);
+  hasNoEffect(plugin) || ['rate-limiting', 'request-transformer', 'response-transformer'].includes(plugin);

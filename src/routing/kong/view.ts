@@ -6,8 +6,10 @@ import type { KubeObject } from '../../machinery/types.ts';
 import { backendName } from '../backend-name.ts';
 import { classAnnotation } from '../class-name.ts';
 import type { ConsumersWish } from '../consumers.ts';
+import { deniedText } from '../problems.ts';
 import { fieldsIn } from '../values.ts';
-import type { Draft } from '../wishes.ts';
+import { type Draft, draftFor } from '../wishes.ts';
+import { ignoredKongFields, nameOfPlugin } from './ignored.ts';
 import { isMild, settings } from './plugins.ts';
 import type { KongConsumer, KongPlugin } from './types.ts';
 
@@ -52,9 +54,9 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
     const own = level.filter(({ plugin = '', disabled }) => !disabled && !known.has(plugin));
     for (const one of own) {
       const { plugin = '' } = one;
-      const what = `${one.metadata.namespace ? `KongPlugin ${one.metadata.namespace}/` : 'KongClusterPlugin '}${one.metadata.name}`;
       const problem = known.has(plugin) ? 'is configured more than once' : problemOf(one, draft);
-      if (problem) draft.refusals.push(`${what} cannot be applied: ${plugin} ${problem}`);
+      if (problem) draft.refusals.push(`${nameOfPlugin(one)} cannot be applied: ${plugin} ${problem}`);
+      else draft.ignoredFields.push(...ignoredKongFields(one));
       known.add(plugin);
     }
   }
@@ -84,6 +86,12 @@ function needed(name: string, draft: Draft, view: KongView): KongPlugin[] {
 const found = (name: string, namespace: string | undefined, { plugins, clusterPlugins }: KongView) =>
   plugins.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace) ??
   clusterPlugins.find(({ metadata }) => metadata.name === name);
+
+/** Why routes that use this plugin would deny all requests; at most one sentence. */
+export function pluginRefusals(plugin: KongPlugin): string[] {
+  const problem = !plugin.disabled && problemOf(plugin, { ...draftFor(''), consumers: { list: '', all: [] } });
+  return problem ? [deniedText(`${nameOfPlugin(plugin)} cannot be applied: ${plugin.plugin} ${problem}`)] : [];
+}
 
 function problemOf({ plugin = '', config, configFrom, configPatches }: KongPlugin, draft: Draft): string | undefined {
   const setting = Object.hasOwn(settings, plugin) ? settings[plugin] : undefined;

@@ -2,12 +2,15 @@
  * Does what Traefik's middlewares say. Whoever refers to one that cannot be done, or that is not there, lets nobody in. Pure. Source:
  * Traefik's documentation, "HTTP middlewares".
  */
+import { deniedText } from '../problems.ts';
 import { isRange } from '../ranges.ts';
 import * as e from '../replacements.ts';
 import { areOrigins, type Fields, fieldsIn, secondsIn, textIn, textsIn, wholeIn } from '../values.ts';
-import { admit, changeHeaders, type Draft } from '../wishes.ts';
+import { admit, changeHeaders, type Draft, draftFor } from '../wishes.ts';
+import { errorPages } from './error-pages.ts';
 import { forwardAuth } from './forward-auth.ts';
 import { corsOf, headersOf } from './headers.ts';
+import { ignoredTraefikFields } from './ignored.ts';
 import type { Middleware, Reference } from './types.ts';
 
 export type FindMiddleware = (namespace: string, name: string) => Middleware | undefined;
@@ -59,6 +62,12 @@ const settings: Record<string, Setting | undefined> = {
   digestAuth: cannot,
   forwardAuth: (fields, draft, { metadata }) => forwardAuth(fields, draft, metadata.namespace ?? ''),
   plugin: cannot,
+  // A wrong error page keeps nobody out, so the route stays open.
+  errors: (fields, draft, { metadata: { namespace = '', name } }) => {
+    const problem = errorPages(fields, draft, namespace);
+    if (problem) draft.ignoredFields.push(`Middleware ${namespace}/${name} has no effect: errors ${problem}`);
+    return undefined;
+  },
   redirectScheme: ({ scheme, port, permanent }, draft) => {
     const [to, at] = [textIn(scheme)?.toLowerCase(), textIn(port) || undefined];
     if ((to !== 'https' && to !== 'http') || (at && !/^\d{1,5}$/.test(at))) return 'has an unsupported scheme or port';
@@ -147,7 +156,6 @@ const settings: Record<string, Setting | undefined> = {
   circuitBreaker: harmless,
   contentType: harmless,
   encodedCharacters: harmless,
-  errors: harmless,
   grpcWeb: harmless,
   retry: harmless,
 };
@@ -160,6 +168,7 @@ export function apply(reference: Required<Reference>, find: FindMiddleware, draf
   const said = Object.entries(found?.spec ?? {});
   if (!found || said.length === 0) return void refuse(found ? 'is empty' : 'does not exist');
   if (depth > depthMax) return void refuse('is a chain that loops or is nested too deeply');
+  draft.ignoredFields.push(...ignoredTraefikFields('Middleware', found));
   for (const [key, value] of said) {
     if (key === 'chain') {
       const links = fieldsIn(value).middlewares;
@@ -173,4 +182,13 @@ export function apply(reference: Required<Reference>, find: FindMiddleware, draf
     const problem = setting ? setting(fieldsIn(value), draft, found) : 'is not a known middleware type';
     if (problem) refuse(`cannot be applied: ${key} ${problem}`);
   }
+}
+
+/** What has no effect in this middleware, and why routes that use it would deny all requests. The links of a chain are not followed. */
+export function middlewareProblems(middleware: Middleware): string[] {
+  const { name, namespace = '' } = middleware.metadata;
+  if (middleware.spec?.chain) return ignoredTraefikFields('Middleware', middleware);
+  const draft = draftFor(namespace);
+  apply({ namespace, name }, () => middleware, draft);
+  return draft.refusals.length > 0 ? draft.refusals.map(deniedText) : draft.ignoredFields;
 }

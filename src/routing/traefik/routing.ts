@@ -10,6 +10,8 @@ import { type Share, sharesBy } from '../shares.ts';
 import { signInOf } from '../sign-in.ts';
 import { type Draft, draftFor, finished, type Wishes } from '../wishes.ts';
 import { portsFor } from './entry-points.ts';
+import { errorPageProblems } from './error-pages.ts';
+import { ignoredTraefikFields } from './ignored.ts';
 import { alternativesOf } from './rules.ts';
 import type { IngressRoute, Reference, RoutedService, RouteRule } from './types.ts';
 import { applyMiddlewares, applyOptions, type TraefikView } from './view.ts';
@@ -83,6 +85,8 @@ class Table implements TraefikRouting {
   }
 
   add(route: IngressRoute): void {
+    for (const message of ignoredTraefikFields('IngressRoute', route))
+      this.problems.push({ route, reason: 'FieldIgnored', message });
     const hosts = (route.spec?.routes ?? []).flatMap((rule) => this.#addRule(route, rule));
     this.#addCertificate(route, [...new Set(hosts)]);
   }
@@ -113,6 +117,8 @@ class Table implements TraefikRouting {
       wishes.treatment.sources = [];
     }
     if (wishes.refusals.length > 0) tell('AccessClosed', `All requests are refused: ${wishes.refusals.join('; ')}`);
+    for (const message of wishes.ignoredFields) tell('FieldIgnored', message);
+    for (const { reason, message } of errorPageProblems(wishes.treatment, this.#findService)) tell(reason, message);
     if (wishes.login?.secret) {
       const { list, problem } = usersFor(wishes.login, this.#findSecret);
       if (problem) this.problems.push({ route, ...problem });

@@ -1,6 +1,7 @@
 /** Traefik's objects, as a server or controller sees them now. */
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Draft } from '../wishes.ts';
+import { ignoredTraefikFields } from './ignored.ts';
 import { apply } from './middlewares.ts';
 import type { IngressRoute, Middleware, Reference, TlsOption } from './types.ts';
 
@@ -38,6 +39,7 @@ export function applyOptions({ namespace, name }: Required<Reference>, { options
   const of = `TLSOption ${namespace}/${name}`;
   if (!found) draft.refusals.push(`${of} does not exist`);
   else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which are not supported`);
+  else draft.ignoredFields.push(...ignoredTraefikFields('TLSOption', found));
 }
 
 /**

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
+import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { haproxyState, mapText, wholeText } from '../../../src/agent/ingress/haproxy-config.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
@@ -54,6 +55,9 @@ const http = require('node:http'), https = require('node:https'), http2 = requir
 const copies = {};
 const answer = (service) => async (request, response) => {
   if (service === 'sign-in') return judge(request, response);
+  if (service === 'pages') response.setHeader('x-page', 'yes');
+  if (request.url.startsWith('/fail/')) response.statusCode = Number(request.url.slice(6, 9));
+  if (request.url === '/huge') return response.end('x'.repeat(200_000));
   if (request.url.startsWith('/mirror') && !request.url.endsWith('?open')) {
     let size = 0;
     try {
@@ -78,6 +82,11 @@ const judge = async (request, response) => {
   if (pathname === '/silent') return;
   if (pathname === '/ended') return request.socket.destroy();
   if (pathname === '/endless') return setInterval(() => response.write('x'.repeat(10_000)), 1);
+  // Neither has a length: the end of the connection ends the body.
+  const head = 'HTTP/1.1 ' + (user ? '200 OK' : '401 Unauthorized') + '\\r\\nconnection: close\\r\\n\\r\\n';
+  if (pathname === '/closes') return request.socket.write(head, () => setTimeout(() => request.socket.end('closed'), 20));
+  if (pathname === '/closes-never') return request.socket.write(head + 'x'.repeat(200_000));
+  if (pathname === '/cut') return request.socket.end('HTTP/1.1 200 OK\\r\\ncontent-length: 100\\r\\n\\r\\nshort');
   const asked = JSON.stringify({ method: request.method, path: request.url, size, headers: request.headers });
   response.setHeader('set-cookie', ['fresh=1; Path=/', 'more=2']);
   if (pathname.startsWith('/status/')) response.statusCode = Number(pathname.slice(8));
@@ -151,6 +160,7 @@ export async function askBy(
   requests: readonly Request[],
   serviceNames: readonly string[],
   authority: Authority,
+  systemAuthorities = rootCertificates[0]!,
 ): Promise<Answer[]> {
   const folder = mkdtempSync('/tmp/kontiki-gateway-');
   const scripts = fileURLToPath(new URL('../../../src/agent/ingress/', import.meta.url));
@@ -161,12 +171,13 @@ export async function askBy(
     inner: `/kontiki-test-${process.pid}`,
     scripts,
     nameservers: ['127.0.0.1'],
+    systemAuthorities: () => systemAuthorities,
   };
   const state = haproxyState(
     routing,
     ({ service, treatment: { protocol, trust } }) => {
       const port = servicePorts(service) + (protocol === 'h2c' ? 1 : trust || service === 'tls' ? 2 : 0);
-      return service ? [{ ip: '127.0.0.1', port }] : [];
+      return service && service !== 'down' ? [{ ip: '127.0.0.1', port }] : [];
     },
     { ...settings, balancers: [], accessLog: false },
   );

@@ -9,6 +9,7 @@ import { createExecutor } from '../../../src/agent/host/executor.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { complaintAbout } from '../../../src/agent/ingress/haproxy-complaints.ts';
 import { haproxyState, mapText, wholeText } from '../../../src/agent/ingress/haproxy-config.ts';
+import { findRejectedParts, withoutParts } from '../../../src/agent/ingress/rejected-parts.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
@@ -32,7 +33,8 @@ test.after(() => {
 
 function complaint(routing: Routing): Promise<string | undefined> {
   const sockets = { socket: `${folder}/s`, metricsSocket: `${folder}/m`, inner: '/i' };
-  const state = haproxyState(routing, () => [], { folder, ...sockets, scripts, balancers: [], accessLog: false });
+  const settings = { folder, ...sockets, scripts, balancers: [], accessLog: false, systemAuthorities: () => certificate.cert };
+  const state = haproxyState(routing, () => [], settings);
   const maps = [...state.maps].map(([name, map]) => [name, mapText(map)] as const);
   const pem = certificate.key + certificate.cert;
   for (const [name, text] of [...maps, ...state.files, ...state.certificates, ['default.pem', pem] as const])
@@ -241,6 +243,43 @@ test('a certificate may be for thousands of hosts', async () => {
 test('what haproxy has against a configuration is told', async () => {
   writeFileSync(file, 'global\n  no-such-word\n');
   assert.match((await complaintAbout(file, executor)) ?? '', /no-such-word/);
+});
+
+test('the parts that haproxy rejects are found, and deny their requests while all others are served', async () => {
+  const ingresses = Array.from({ length: 20 }, (_, index) => {
+    const backend = { service: { name: `web-${index}`, port: { number: 80 } } };
+    const rules = [{ host: `${index}.test`, http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }];
+    return { metadata: { name: `web-${index}`, namespace: 'default' }, spec: { rules } };
+  });
+  const routing = routingOf(ingresses as never, () => undefined);
+  // These stand for whatever the checks of src/routing overlook.
+  const broken = routing.backends.find(({ service }) => service === 'web-7')!;
+  broken.treatment = { methods: ['}'], host: 'a b c' };
+  routing.certificates.push({ name: 'default_damaged', pem: 'no certificate', hosts: ['3.test'] });
+  routing.routes.unshift({ ...routing.routes[0]!, when: [{ what: 'path', value: '(' }] });
+  assert.ok(await complaint(routing));
+  const parts = (await findRejectedParts(routing, complaint)) ?? [];
+  assert.equal(
+    parts.map(({ name }) => name),
+    ['the rules for Service default/web-7', 'the certificate in Secret default/damaged', 'the route for 0.test'],
+  );
+  const served = withoutParts(routing, new Set(parts.map(({ id }) => id)));
+  assert.is(await complaint(served), undefined);
+  const denying = served.backends.filter(({ treatment }) => treatment.answer).map(({ name }) => name);
+  assert.equal(
+    served.routes.filter(({ backend }) => denying.includes(backend)).map(({ host }) => host),
+    ['0.test', '7.test'],
+  );
+});
+
+test('no part is blamed when haproxy rejects everything', async () => {
+  assert.is(
+    await findRejectedParts(
+      routingOf([], () => undefined),
+      async () => 'out of memory',
+    ),
+    undefined,
+  );
 });
 
 test.run();

@@ -43,7 +43,7 @@ const ingresses = [
   }),
   ingress('own.test', {}, '/oauth2', 'sign-in'),
   ingress('loop.test', { 'auth-url': 'http://$host/auth' }),
-  ...['silent', 'ended', 'endless', 'status/302', 'status/404', 'status/500'].map((path) =>
+  ...['silent', 'ended', 'endless', 'closes', 'closes-never', 'cut', 'status/302', 'status/404', 'status/500'].map((path) =>
     ingress(`${path.replace('/', '-')}.test`, { 'auth-url': `${server}/${path}`, ...page }),
   ),
   ingress('away.test', { 'auth-url': 'http://away.default.svc/' }),
@@ -97,6 +97,10 @@ const cases: [Request, string][] = [
   [{ host: 'silent.test', headers: cookie }, '503'],
   [{ host: 'ended.test', headers: cookie }, '503'],
   [{ host: 'endless.test', headers: cookie }, '503'],
+  [{ host: 'closes.test', headers: cookie }, '200 web /'],
+  [{ host: 'closes.test' }, '302 https://login.test/start?rm=GET&rd=http://closes.test%2F'],
+  [{ host: 'closes-never.test', headers: cookie }, '503'],
+  [{ host: 'cut.test', headers: cookie }, '503'],
   [{ host: 'status-302.test', headers: cookie }, '503'],
   [{ host: 'status-404.test', headers: cookie }, '503'],
   [{ host: 'status-500.test', headers: cookie }, '503'],
@@ -167,6 +171,20 @@ test('another server decides who gets in', async () => {
   assert.is(answerOf('short.test').seen?.headers['x-other'], undefined);
   assert.equal(answerOf('plain.test').headers['set-cookie'], ['fresh=1; Path=/', 'more=2']);
   assert.is(answerOf('traefik.test', 302).text, 'Who are you?');
+});
+
+test("an auth server's certificate is verified by the host's CAs, wherever haproxy's distribution keeps them", async () => {
+  const authority = await testAuthority();
+  const verified = created('valid', { forwardAuth: { address: elsewhere('https', 'pods.test') } });
+  const view = { routes: [traefikRoute('valid.test', 'valid')], middlewares: [verified], options: [] } as unknown as TraefikView;
+  const web = { spec: { ports: [{ port: 80 }] }, metadata: {} } as Service;
+  const routing = traefikRouting(
+    view,
+    () => undefined,
+    (_, name) => (name === 'web' ? web : undefined),
+  );
+  const answers = await askBy(routing, [{ host: 'valid.test', headers: cookie }], services, authority, authority.ca);
+  assert.equal(answers.map(shown), ['200 web /']);
 });
 
 test.run();

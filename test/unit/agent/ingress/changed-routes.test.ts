@@ -7,6 +7,7 @@ import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 
 const settings = {
   ...{ folder: '/f', socket: '/s', metricsSocket: '/m', inner: '/i', scripts: '/x/', balancers: [], accessLog: false },
+  systemAuthorities: () => '',
 };
 const ingress = (name: string, annotations = {}) => {
   const backend = { service: { name, port: { number: 80 } } };

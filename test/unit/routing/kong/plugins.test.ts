@@ -92,7 +92,7 @@ test('addresses, sizes, headers and origins are treated as plugins say', () => {
       plugin('logs', 'http-log'),
     ],
   });
-  assert.equal(told, []);
+  assert.equal(told, ['FieldIgnored: KongPlugin default/logs has no effect: plugin http-log is not supported']);
   assert.equal(treatment, {
     ...{ sources: ['10.0.0.0/8'], denied: ['10.1.0.1'], bodyBytesMax: 2_048, host: 'inner.test' },
     requestHeaders: [

@@ -1,0 +1,57 @@
+-- Replaces error responses by the pages of a Service. Another file sets `errorPageLists`: what haproxy-error-pages.ts says of each, by name.
+
+-- These belong to one connection or one body, or ask for only a part of a page.
+local unforwarded = {}
+for name in ([[connection keep-alive proxy-connection te trailer transfer-encoding upgrade content-length expect
+  range if-range if-match if-none-match if-modified-since if-unmodified-since]]):gmatch('%S+') do unforwarded[name] = true end
+
+-- haproxy numbers the values of a header from 0, and takes them only from 1.
+local function forwarded(headers)
+  local found = {}
+  for name, values in pairs(headers) do
+    if not unforwarded[name] and not name:match('^x%-asked%-') then
+      found[name] = {}
+      for at = values[0] and 0 or 1, #values do table.insert(found[name], values[at]) end
+    end
+  end
+  return found
+end
+
+local function rangeOf(ranges, status)
+  for _, range in ipairs(ranges) do
+    if status >= range.first and status <= range.last then return range end
+  end
+end
+
+local function reply(txn, request, page, status)
+  local rewrite = rangeOf(page.rewrites, status)
+  local shown = rewrite and rewrite.to or status
+  local path = page.path:gsub('{(%a+)}', { status = shown, originalStatus = status, url = request.url })
+  request.headers['x-asked-server'] = { page.server }
+  local client = core.httpclient()
+  local isAnswered, answer = pcall(client.get, client, { url = 'http://asked' .. path, headers = request.headers, dst = 'unix@' .. request.socket })
+  -- Without that header it is haproxy's own error: the Service is down, or its page is too large.
+  if not isAnswered or not answer.headers or not answer.headers['x-asked-complete'] then return nil end
+  return txn:reply({ status = shown, headers = forwarded(answer.headers), body = answer.body })
+end
+
+-- The reply that takes the place of an error, or nil. As in Traefik, the last middleware sees the response first.
+function errorPageFor(txn, status, isOfAuth)
+  local request = txn:get_priv()
+  if not request then return nil end
+  for at = #request.pages, 1, -1 do
+    local page = request.pages[at]
+    if rangeOf(page.statuses, status) and (page.coversAuth or not isOfAuth) then return reply(txn, request, page, status) end
+  end
+end
+
+-- The request is gone when its response comes. Arguments: the name of the list, and the socket that leads to the Services.
+core.register_action('error-pages', { 'http-req' }, function(txn, name, socket)
+  local url = txn.f:pathq():gsub('[^%w._~-]', function(sign) return ('%%%02X'):format(sign:byte()) end)
+  txn:set_priv({ pages = errorPageLists[name], socket = socket, url = url, headers = forwarded(txn.http:req_get_headers()) })
+end, 2)
+
+core.register_action('error-page', { 'http-req', 'http-res' }, function(txn, status)
+  local page = errorPageFor(txn, tonumber(status) or txn.f:status())
+  if page then txn:done(page) end
+end, 1)

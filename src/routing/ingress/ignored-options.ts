@@ -1,0 +1,67 @@
+/** What the writer of a routing object is told at apply time. Objects that it references may come later, so only it is judged. Pure. */
+import type { Ingress, IngressClass } from '../../machinery/kind-types.ts';
+import type { KubeObject, Service } from '../../machinery/types.ts';
+import { ignoredKongFields } from '../kong/ignored.ts';
+import { kongGroup } from '../kong/types.ts';
+import { pluginRefusals } from '../kong/view.ts';
+import { ignoredTraefikFields } from '../traefik/ignored.ts';
+import { middlewareProblems } from '../traefik/middlewares.ts';
+import { traefikGroups } from '../traefik/types.ts';
+import { closingText, hasDialectAnnotations, ignoredText, wishesOf } from './annotations.ts';
+import { isServed, servicesOf } from './classes.ts';
+import { ownClassOfRoute, traefikController } from './traefik-classes.ts';
+
+export const routingGroups: readonly string[] = ['networking.k8s.io', kongGroup, ...traefikGroups];
+
+const kongController = 'ingress-controllers.konghq.com/kong';
+
+/** Ingresses and Services are those of the object's namespace. */
+export interface Surroundings {
+  classes(): readonly IngressClass[];
+  ingresses(): readonly Ingress[];
+  service(name: string): Service | undefined;
+}
+
+/** Nothing for objects that the original controller reads, because it runs in the cluster. */
+export function ignoredRoutingOptions(kind: string, object: KubeObject, around: Surroundings): string[] {
+  const runs = (controller: string) => around.classes().some(({ spec }) => spec?.controller === controller);
+  switch (kind) {
+    case 'Ingress':
+      return isServed(object as Ingress, around.classes()) ? ofIngress(object as Ingress, around) : [];
+    case 'Service':
+      return hasDialectAnnotations(object) ? ofUsedService(object as Service, around) : [];
+    case 'IngressRoute':
+      return ownClassOfRoute(object, around.classes()) ? ignoredTraefikFields(kind, object) : [];
+    case 'Middleware':
+      return runs(traefikController) ? [] : middlewareProblems(object);
+    case 'TLSOption':
+      return runs(traefikController) ? [] : ignoredTraefikFields(kind, object);
+    case 'KongPlugin':
+    case 'KongClusterPlugin':
+      return runs(kongController) ? [] : [...pluginRefusals(object), ...ignoredKongFields(object)];
+    default:
+      return [];
+  }
+}
+
+function ofIngress(ingress: Ingress, { service }: Surroundings): string[] {
+  const { ignored, closing } = wishesOf(ingress);
+  const services = servicesOf(ingress).flatMap((key) => service(key.slice(key.indexOf('/') + 1)) ?? []);
+  return [...sentences(ignored, closing), ...services.flatMap(ofService)];
+}
+
+function ofUsedService(service: Service, { ingresses, classes }: Surroundings): string[] {
+  const key = `${service.metadata.namespace}/${service.metadata.name}`;
+  return ingresses().some((one) => servicesOf(one).includes(key) && isServed(one, classes())) ? ofService(service) : [];
+}
+
+function ofService(service: Service): string[] {
+  const { name, namespace = '' } = service.metadata;
+  const { ignored, closing } = wishesOf({ metadata: { name, namespace } } as Ingress, {}, service);
+  return sentences(ignored, closing, name);
+}
+
+const sentences = (ignored: readonly string[], closing: readonly string[], service?: string) => [
+  ...(ignored.length > 0 ? [ignoredText(ignored, service)] : []),
+  ...(closing.length > 0 ? [closingText(closing)] : []),
+];

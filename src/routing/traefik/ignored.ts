@@ -1,0 +1,60 @@
+/** The fields of Traefik's objects that have no effect here. Whoever reads a further field adds it to its shape. Pure. */
+import type { KubeObject } from '../../machinery/types.ts';
+import { fields, ignoredFieldsText, type Shape, unreadFields } from '../unread-fields.ts';
+
+const reference = fields('name namespace');
+const allowList = { sourceRange: true, ipStrategy: fields('depth excludedIPs') } as const;
+
+/** Those that deny all requests count as read: that is not silent. */
+const middleware: Shape = {
+  ...fields('digestAuth plugin'),
+  addPrefix: fields('prefix'),
+  basicAuth: fields('secret realm removeHeader headerField'),
+  buffering: fields('maxRequestBodyBytes'),
+  chain: { middlewares: reference },
+  compress: {},
+  errors: { ...fields('status statusRewrites query'), service: fields('name namespace kind port scheme') },
+  forwardAuth: {
+    ...fields(`address trustForwardHeader authResponseHeaders authResponseHeadersRegex authRequestHeaders authSigninURL
+      addAuthCookiesToResponse preserveLocationHeader preserveRequestMethod forwardBody`),
+    tls: fields('insecureSkipVerify caSecret certSecret'),
+  },
+  headers: fields(`customRequestHeaders customResponseHeaders allowedHosts sslRedirect stsSeconds stsIncludeSubdomains stsPreload
+    forceSTSHeader frameDeny customFrameOptionsValue contentTypeNosniff browserXssFilter customBrowserXSSValue contentSecurityPolicy
+    contentSecurityPolicyReportOnly referrerPolicy permissionsPolicy featurePolicy accessControlAllowOriginList
+    accessControlAllowOriginListRegex accessControlAllowMethods accessControlAllowHeaders accessControlExposeHeaders
+    accessControlAllowCredentials accessControlMaxAge addVaryHeader`),
+  inFlightReq: fields('amount'),
+  ipAllowList: allowList,
+  ipWhiteList: allowList,
+  rateLimit: fields('average period burst'),
+  redirectRegex: fields('regex replacement permanent'),
+  redirectScheme: fields('scheme port permanent'),
+  replacePath: fields('path'),
+  replacePathRegex: fields('regex replacement'),
+  stripPrefix: fields('prefixes'),
+  stripPrefixRegex: fields('regex'),
+};
+
+const service = {
+  ...fields('name namespace kind port weight scheme'),
+  sticky: { cookie: fields('name') },
+  middlewares: reference,
+};
+
+const shapes = {
+  Middleware: middleware,
+  TLSOption: fields('clientAuth'),
+  IngressRoute: {
+    ...fields('ingressClassName entryPoints'),
+    routes: { ...fields('kind match priority syntax'), services: service, middlewares: reference },
+    tls: { secretName: true, options: reference },
+  },
+} satisfies Record<string, Shape>;
+
+export type TraefikKind = keyof typeof shapes;
+
+/** Returns at most one sentence. */
+export function ignoredTraefikFields(kind: TraefikKind, { metadata, spec }: KubeObject & { spec?: unknown }): string[] {
+  return ignoredFieldsText(`${kind} ${metadata.namespace}/${metadata.name}`, unreadFields(spec, shapes[kind], 'spec'));
+}
