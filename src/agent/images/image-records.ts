@@ -83,9 +83,9 @@ export class ImageRecords {
     }
   }
 
-  /** Records of earlier releases lack the image's `VOLUME`s. They stay unknown if the original config cannot be read. */
+  /** Records of earlier releases lack the image's `VOLUME`s and `HEALTHCHECK`. They stay unknown if the original config cannot be read. */
   async #withVolumes(record: ImageRecord): Promise<ImageRecord> {
-    if (record.config.volumes) return record;
+    if (record.config.volumes && record.config.healthcheck) return record;
     try {
       const { config } = JSON.parse(await readFile(this.#configFile(record.id), 'utf8')) as { config?: unknown };
       return { ...record, config: { ...runConfigOf(config), ...record.config } };

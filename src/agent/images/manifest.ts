@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import type { JsonObject } from '../../lib/json.ts';
+import { healthcheckOf } from '../../machinery/pods/image-inspection.ts';
 import type { AgentError } from '../errors.ts';
 import { machinePlatforms, type Platform, platformOf, unknownPlatform } from './platform.ts';
 import type { ImageConfig } from './types.ts';
@@ -184,6 +185,7 @@ export function runConfigOf(config: unknown): ImageConfig {
     user: text(run.User),
     stopSignal: text(run.StopSignal),
     volumes: Object.keys(run.Volumes ?? {}),
+    healthcheck: healthcheckOf(run.Healthcheck),
   };
 }
 

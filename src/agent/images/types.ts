@@ -1,5 +1,6 @@
 /** The image store, as the rest of the agent sees it. */
 import type { AgentError } from '../errors.ts';
+import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
 import type { IdMapping } from '../host/user-namespaces.ts';
 
 /** How an image wants to be run (the relevant parts of the OCI image config). */
@@ -12,6 +13,8 @@ export interface ImageConfig {
   stopSignal: string;
   /** The paths of its `VOLUME`s. Left out: unknown, which does not mean that it has none. */
   volumes?: string[];
+  /** Its `HEALTHCHECK`; the test is empty without one. Left out: unknown. */
+  healthcheck?: Healthcheck;
 }
 
 export interface Image {

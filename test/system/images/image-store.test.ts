@@ -78,6 +78,7 @@ test('a Docker archive is imported with its config, found by every form of its n
     user: '1000:1000',
     stopSignal: 'SIGQUIT',
     volumes: [],
+    healthcheck: { test: [] },
   });
   assert.ok((found?.sizeBytes ?? 0) > 100_000);
   for (const name of ['demo/web:1', 'docker.io/library/nginx', built.id, built.id.slice(7)]) {

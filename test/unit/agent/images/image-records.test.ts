@@ -20,7 +20,7 @@ test("a record of an earlier release gets its VOLUMEs from the image's config, o
     for (const [id, document] of Object.entries({ 'sha256:a': '{"config":{"Volumes":{"/db":{}}}}', 'sha256:b': '{"con' }))
       await earlier.add({ id, config, diffIds: [], layerBytes: [] }, Buffer.from(document), []);
     const records = await open();
-    assert.equal(records.get('sha256:a')?.config, { ...config, volumes: ['/db'] });
+    assert.equal(records.get('sha256:a')?.config, { ...config, volumes: ['/db'], healthcheck: { test: [] } });
     assert.equal(records.get('sha256:b')?.config, config);
   } finally {
     rmSync(directory, { recursive: true });
