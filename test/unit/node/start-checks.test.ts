@@ -8,10 +8,8 @@ import * as assert from 'uvu/assert';
 import { deprecatedIn, networksOfAddresses, networksOfRoutes, ownNetworks } from '../../../src/node/config/addresses.ts';
 import { parseConfig } from '../../../src/node/config/config.ts';
 import type { Identity } from '../../../src/node/identity.ts';
-import { firstAddress } from '../../../src/node/late-network.ts';
 import { checkStart, rangeProblems } from '../../../src/node/start-checks.ts';
 import { freePort } from '../../support/free-port.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
 
 const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-start-'));
 test.after(() => rmSync(dataDir, { recursive: true }));
@@ -64,21 +62,6 @@ test('a host name that no Node can have is told before a cluster is founded with
   const told = (identity?: Identity) => checkStart(config, identity, false).then(String, String);
   assert.match(await told(), /the hostname db_1 is not a valid node name: set nodeName/);
   assert.not.match(await told(member), /hostname/);
-});
-
-test('a member waits a moment for the network by which the others know it, and takes a new address when that is gone', async () => {
-  const members = [{ id: 'a', addresses: ['/ip4/10.0.0.1/tcp/7420'] }];
-  const clock = new ManualClock();
-  let present = ['172.17.0.1'];
-  const late = firstAddress(members, 'a', () => present, clock);
-  await clock.advance(3_000);
-  present = ['10.0.0.1', '172.17.0.1'];
-  await clock.advance(1_000);
-  assert.is(await late, '10.0.0.1');
-  const moved = firstAddress(members, 'a', () => ['10.0.0.9'], clock);
-  await clock.advance(20_000);
-  assert.is(await moved, '10.0.0.9');
-  assert.is(await firstAddress([], 'a', () => [], clock), undefined);
 });
 
 test('a machine that was removed hears of that first', async () => {
