@@ -4,6 +4,7 @@
  * port without a service end as unreachable. The addresses of an earlier agent are adopted.
  */
 import { canonical, familyOf } from '../../lib/addresses.ts';
+import { InTurn } from '../../lib/in-turn.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';
@@ -21,6 +22,8 @@ export class AddressAnnouncer {
   readonly #ip: IpTool;
   /** Keyed by address: its device. Undefined until those of an earlier agent are known. */
   #announced: Map<string, string> | undefined;
+  #wanted: readonly string[] = [];
+  readonly #turns = new InTurn();
 
   constructor(options: AddressAnnouncerOptions) {
     this.#options = options;
@@ -28,9 +31,26 @@ export class AddressAnnouncer {
   }
 
   /** Takes the complete list after every change. The pod network must have started. */
-  async set(addresses: readonly string[]): Promise<void> {
+  set(addresses: readonly string[]): Promise<void> {
+    this.#wanted = addresses;
+    return this.#turns.run('', () => this.#apply(false));
+  }
+
+  /** Restores what the kernel drops with a link flap or an address flush, and what a network manager resets. */
+  async repair(): Promise<void> {
+    if (this.#wanted.length > 0) await this.#turns.run('', () => this.#apply(true));
+  }
+
+  /** The kernel settings that the announced addresses depend on. `repair` restores them. */
+  sysctls(): string[] {
+    return [...new Set([...(this.#announced ?? [])].flatMap(([ip, device]) => Object.keys(settingsFor(device, ip))))];
+  }
+
+  async #apply(checksKernel: boolean): Promise<void> {
     const { executor } = this.#options;
-    this.#announced ??= await this.#found();
+    const kernel = checksKernel || !this.#announced ? await this.#read() : undefined;
+    this.#announced ??= kernel?.proxies ?? new Map<string, string>();
+    const addresses = this.#wanted;
     const wanted = new Set(addresses);
     for (const [ip, device] of [...this.#announced]) {
       if (wanted.has(ip)) continue;
@@ -38,7 +58,13 @@ export class AddressAnnouncer {
       await executor.run('ip', ['route', 'delete', route(ip), 'dev', bridgeName]);
       this.#announced.delete(ip);
     }
-    const added = addresses.filter((ip) => !this.#announced?.has(ip));
+    const isInKernel = (ip: string) => !kernel || (kernel.proxies.has(ip) && kernel.routed.has(ip));
+    const [kept, added] = [true, false].map((is) =>
+      addresses.filter((ip) => (this.#announced?.has(ip) === true && isInKernel(ip)) === is),
+    ) as [string[], string[]];
+    for (const [device, ips] of Map.groupBy(checksKernel ? kept : [], (ip) => kernel?.proxies.get(ip) as string)) {
+      await this.#configure(device, ips);
+    }
     if (added.length === 0) return;
     const links = await this.#ip.links();
     const byDevice = Map.groupBy(added, (ip) => linkTo(links, ip) ?? linkTo(links, this.#options.nodeIp));
@@ -49,35 +75,42 @@ export class AddressAnnouncer {
     }
   }
 
+  async #configure(ifname: string, ips: readonly string[]): Promise<void> {
+    const settings = new Map(ips.flatMap((ip) => Object.entries(settingsFor(ifname, ip))));
+    for (const [path, stdin] of settings) await this.#options.executor.check('tee', [path], { stdin });
+  }
+
   async #announce(link: Link, ips: readonly string[]): Promise<void> {
     const { executor } = this.#options;
     const { ifname } = link;
-    for (const family of new Set(ips.map(familyOf))) {
-      const version = family === 'IPv4' ? 'ipv4' : 'ipv6';
-      // The kernel would wait up to 0.8 s before each answer.
-      await executor.check('tee', [`/proc/sys/net/${version}/neigh/${ifname}/proxy_delay`], { stdin: '0' });
-      if (version === 'ipv6') await executor.check('tee', [`/proc/sys/net/ipv6/conf/${ifname}/proxy_ndp`], { stdin: '1' });
-    }
+    await this.#configure(ifname, ips);
     await this.#ip.batch(
       ips.flatMap((ip) => [`route replace ${route(ip)} dev ${bridgeName}`, `neighbour replace proxy ${ip} dev ${ifname}`]),
     );
     await tellNeighbours(executor, link, ips);
   }
 
-  async #found(): Promise<Map<string, string>> {
+  /** Our proxy entries with their devices, and the addresses that have a route to the bridge. */
+  async #read(): Promise<{ proxies: Map<string, string>; routed: Set<string> }> {
     const { executor, pool } = this.#options;
-    const found = new Map<string, string>();
+    const [proxies, routed] = [new Map<string, string>(), new Set<string>()];
     for (const version of ['-4', '-6']) {
       const entries = listed(await executor.check('ip', [version, '-j', 'neighbour', 'show', 'proxy']));
       if (entries.length === 0) continue;
       // The pool may have been another one then. Without the bridge there are no routes to it.
       const routes = await executor.run('ip', [version, '-j', 'route', 'show', 'dev', bridgeName]);
-      const routed = new Set(routes.exitCode === 0 ? listed(routes.stdout).map(({ dst }) => dst) : []);
-      for (const { dst, dev } of entries) if (dst && dev && (pool.has(dst) || routed.has(dst))) found.set(canonical(dst), dev);
+      for (const { dst } of routes.exitCode === 0 ? listed(routes.stdout) : []) if (dst) routed.add(dst);
+      for (const { dst, dev } of entries) if (dst && dev && (pool.has(dst) || routed.has(dst))) proxies.set(canonical(dst), dev);
     }
-    return found;
+    return { proxies, routed };
   }
 }
+
+/** The default of `proxy_delay` makes the kernel wait up to 0.8 s before each answer. */
+const settingsFor = (device: string, ip: string): Record<string, string> =>
+  familyOf(ip) === 'IPv4'
+    ? { [`/proc/sys/net/ipv4/neigh/${device}/proxy_delay`]: '0' }
+    : { [`/proc/sys/net/ipv6/neigh/${device}/proxy_delay`]: '0', [`/proc/sys/net/ipv6/conf/${device}/proxy_ndp`]: '1' };
 
 const listed = (text: string) => JSON.parse(text.trim() || '[]') as { dst?: string; dev?: string }[];
 const route = (ip: string) => `${ip}/${ip.includes(':') ? 128 : 32}`;

@@ -14,6 +14,15 @@ import { letRunFirst } from '../../lib/real-time.ts';
 /** What the kernel can measure. It may take it away a quarter of a second late. */
 const lifeSeconds = 1;
 
+/**
+ * The address goes on the loopback device: there no program takes it for the node's own, and network managers ignore its renewals. But with `arp_ignore` the
+ * kernel answers only for addresses of the interface that was asked. There the label hides it from the detection of the node's IP address.
+ */
+const assignIPv4 = `settings=/proc/sys/net/ipv4/conf
+read -r all <"$settings/all/arp_ignore"; read -r own <"$settings/$2/arp_ignore"
+[ "$all$own" != 00 ] || exec ip address replace "$1" dev lo valid_lft "$3" preferred_lft "$3" scope host
+exec ip address replace "$1" dev "$2" valid_lft "$3" preferred_lft "$3" label kontiki.vip`;
+
 export class Wire {
   readonly #options: { clock: Clock; logger: Logger };
   /** Only clusters that share an address need one. */
@@ -53,12 +62,19 @@ export class Wire {
 
   /** This machine has the address now, and for a second. */
   async keep(ip: string, link: Link): Promise<void> {
-    await new IpTool(await this.#run()).batch([`address replace ${placeOf(ip, link)} valid_lft ${lifeSeconds} ${marks(ip)}`]);
+    const executor = await this.#run();
+    const lifetime = `valid_lft ${lifeSeconds}`;
+    // NDP is answered only for addresses of the interface that was asked. A deprecated address is no source of the node's connections.
+    if (familyOf(ip) === 'IPv6') {
+      return new IpTool(executor).batch([`address replace ${hostCidr(ip)} dev ${link.ifname} ${lifetime} preferred_lft 0 nodad`]);
+    }
+    await executor.check('sh', ['-c', assignIPv4, 'sh', hostCidr(ip), link.ifname, String(lifeSeconds)]);
   }
 
   async giveUp(ip: string, link: Link): Promise<void> {
-    // The kernel may have done it.
-    await (await this.#run()).run('ip', ['address', 'delete', ...placeOf(ip, link).split(' ')]);
+    // It is on one of the two, or has expired.
+    const stdin = ['lo', link.ifname].map((device) => `address delete ${hostCidr(ip)} dev ${device}\n`).join('');
+    await (await this.#run()).run('ip', ['-force', '-batch', '-'], { stdin });
   }
 
   async tell(ip: string, link: Link): Promise<void> {
@@ -83,11 +99,4 @@ export class Wire {
   }
 }
 
-/**
- * The kernel answers ARP for addresses of all devices. At the loopback device nobody takes this one for the machine's own. By NDP it answers only
- * for those of the device that was asked.
- */
-const placeOf = (ip: string, { ifname }: Link) => (familyOf(ip) === 'IPv4' ? `${ip}/32 dev lo` : `${ip}/128 dev ${ifname}`);
-
-/** This machine's own connections do not come from the address. */
-const marks = (ip: string) => (familyOf(ip) === 'IPv4' ? `preferred_lft ${lifeSeconds} scope host` : 'preferred_lft 0 nodad');
+const hostCidr = (ip: string) => `${ip}/${familyOf(ip) === 'IPv4' ? 32 : 128}`;
