@@ -1,6 +1,7 @@
 /** The image store, as the rest of the agent sees it. */
-import type { AgentError } from '../errors.ts';
+
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
+import type { AgentError } from '../errors.ts';
 import type { IdMapping } from '../host/user-namespaces.ts';
 
 /** How an image wants to be run (the relevant parts of the OCI image config). */

@@ -3,7 +3,6 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { dirname } from 'node:path';
-import { mirrorPort } from '../../agent/mirror/mirror-process.ts';
 import { bridgeName } from '../../agent/network/bridge.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type Finding, problem, warning } from './finding.ts';
@@ -12,8 +11,6 @@ export interface HostSystem {
   kernel: string;
   /** The text of /proc/self/mountinfo. */
   mountinfo: string;
-  /** All rules of nftables. '' when they cannot be read. */
-  rules: string;
   /** What NetworkManager says of its devices: NAME:STATE in each line. '' without it. */
   managedDevices: string;
 }
@@ -25,18 +22,17 @@ const say = (program: string, ...words: string[]) =>
 const thisSystem = (): HostSystem => ({
   kernel: release(),
   mountinfo: readFileSync('/proc/self/mountinfo', 'utf8'),
-  rules: say('nft', 'list', 'ruleset'),
   managedDevices: existsSync('/run/NetworkManager') ? say('nmcli', '-t', '-f', 'DEVICE,STATE', 'device') : '',
 });
 
 /** The nftables rules of Services need this version; on an older one the node stays NotReady. */
 const oldestKernel = [5, 10] as const;
 
-type Examined = Pick<NodeConfig, 'dataDir' | 'cluster' | 'api' | 'peer'>;
+type Examined = Pick<NodeConfig, 'dataDir'>;
 
 /** Nothing when nothing is in the way. */
 export function examineHostSystem(config: Examined, system: HostSystem = thisSystem()): Finding[] {
-  return [examineVersion(system), examineMount(config, system), examineFirewall(config, system), examineDevices(system)].filter(
+  return [examineVersion(system), examineMount(config, system), examineDevices(system)].filter(
     (finding) => finding !== undefined,
   );
 }
@@ -66,33 +62,6 @@ function examineMount({ dataDir }: Examined, { mountinfo }: HostSystem): Finding
     if (folder === '/') return undefined;
     folder = dirname(folder);
   }
-}
-
-/** Both refuse what they do not know. Who has let the pods' network through has its range in a rule. */
-function examineFirewall({ cluster, api, peer }: Examined, { rules }: HostSystem): Finding | undefined {
-  const ranges = [cluster.podCidr, cluster.serviceCidr].flatMap((cidrs) => cidrs.split(',')).filter(Boolean);
-  if (ranges.some((range) => rules.includes(range) && isForeign(rules, range))) return undefined;
-  const ports = [api.port, peer.port, 10250, mirrorPort];
-  if (/^table inet firewalld /m.test(rules)) {
-    const sources = ranges.map((range) => `--add-source=${range}`).join(' ');
-    const open = [...ports.map((port) => `--add-port=${port}/tcp`), '--add-port=8472/udp'].join(' ');
-    const cure = `firewall-cmd --permanent --zone=trusted ${sources} && firewall-cmd --permanent ${open} && firewall-cmd --reload`;
-    return warning('firewall', 'firewalld may block traffic between pods and between nodes', cure);
-  }
-  if (/\bchain ufw-/.test(rules)) {
-    const routes = ranges.map(
-      (range) => `ufw allow from ${range} && ufw route allow from ${range} && ufw route allow to ${range}`,
-    );
-    const cure = [`ufw allow ${ports.join(',')}/tcp`, 'ufw allow 8472/udp', ...routes].join(' && ');
-    return warning('firewall', 'ufw may block traffic between pods and between nodes', cure);
-  }
-  return undefined;
-}
-
-/** A range also stands in our own tables. */
-function isForeign(rules: string, range: string): boolean {
-  const tables = rules.split(/^(?=table )/m);
-  return tables.some((table) => /^table (inet firewalld|ip6? filter) /.test(table) && table.includes(range));
 }
 
 function examineDevices({ managedDevices }: HostSystem): Finding | undefined {

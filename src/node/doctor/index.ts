@@ -10,6 +10,7 @@ import { examineBackupPlace } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
 import { examineDevices } from './devices.ts';
 import { type Finding, good, problem } from './finding.ts';
+import { examineFirewall, readFirewalls } from './firewall.ts';
 import { examineHostSystem } from './host-system.ts';
 import { examineKubeletPort } from './kubelet-port.ts';
 import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './machine.ts';
@@ -29,6 +30,7 @@ export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
     examineDisk(config),
     ...(await examineVolumeDisk(pathsOf(config.dataDir).agent)),
     ...examineHostSystem(config),
+    ...examineFirewall(config, readFirewalls(config), runningDaemon(pathsOf(config.dataDir)) !== undefined),
     ...(await examineStart(config)),
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
     ...(await examinePodNetwork(config.agent)),

@@ -8,7 +8,6 @@ const mount = (place: string, options: string) => `36 25 8:1 / ${place} ${option
 const usual: HostSystem = {
   kernel: '6.1.0-18-amd64',
   mountinfo: mount('/', 'rw,relatime'),
-  rules: `table ip kontiki {\n  set pods { elements = { ${config.cluster.podCidr} } }\n}\n`,
   managedDevices: '',
 };
 const about = (system: Partial<HostSystem>) => examineHostSystem(config, { ...usual, ...system }).map((finding) => finding.about);
@@ -28,15 +27,6 @@ test('a disk from which no program runs is named, unless the data folder lies on
   const mountinfo = `${usual.mountinfo}\n${mount('/var', 'rw,noexec')}`;
   assert.equal(about({ mountinfo }), ['data folder']);
   assert.equal(about({ mountinfo: `${mountinfo}\n${mount('/var/lib/kontiki', 'rw')}` }), []);
-});
-
-test('firewalls that refuse what they do not know are named until they know the pods', () => {
-  const firewalld = (inside = '') => `${usual.rules}table inet firewalld {\n  chain filter_FORWARD { ${inside} }\n}\n`;
-  assert.equal(about({ rules: firewalld() }), ['firewall']);
-  assert.equal(about({ rules: firewalld(`ip saddr ${config.cluster.podCidr} goto filter_FWD_trusted`) }), []);
-  const ufw = (inside = '') => `${usual.rules}table ip filter {\n  chain ufw-user-forward { ${inside} }\n}\n`;
-  assert.equal(about({ rules: ufw() }), ['firewall']);
-  assert.equal(about({ rules: ufw(`ip saddr ${config.cluster.podCidr} accept`) }), []);
 });
 
 test('a bridge that NetworkManager has taken over is named', () => {

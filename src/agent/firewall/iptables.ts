@@ -1,0 +1,48 @@
+/** Keeps our rules in one `filter` table. Each IP family has two, which both apply: that of iptables-nft and that of iptables-legacy. */
+import type { Family } from '../../lib/addresses.ts';
+import type { Executor } from '../host/types.ts';
+import { filterUpdate, ownRulesOf, parseFilterTable } from './iptables-rules.ts';
+import type { Openings } from './openings.ts';
+
+/** The legacy backend has a lock, which Docker holds now and then. */
+const lockTimeout = ['--wait', '5'];
+
+export class Iptables {
+  readonly #backend: 'nft' | 'legacy';
+  readonly #family: Family;
+  readonly #executor: Executor;
+  /** The rules as iptables listed them after our last change: each version has its own way to print them. */
+  #applied: { openings: Openings | undefined; rules: string } | undefined;
+
+  constructor(executor: Executor, backend: 'nft' | 'legacy', family: Family) {
+    this.#executor = executor;
+    this.#backend = backend;
+    this.#family = family;
+  }
+
+  /** Removes our rules if `openings` is undefined. Returns whether anything changed. The table must exist: listing a legacy table creates it. */
+  async reconcile(openings: Openings | undefined): Promise<boolean> {
+    const table = await this.#list();
+    const applied = this.#applied;
+    const isCurrent = applied !== undefined && applied.openings === openings && applied.rules === ownRulesOf(table);
+    const stdin = filterUpdate(table, this.#family, openings, isCurrent);
+    if (stdin === undefined) return false;
+    this.#applied = undefined;
+    await this.#run('-restore', ['--noflush'], stdin);
+    const after = await this.#list();
+    // A firewall that is reloading may have flushed them again already.
+    const isComplete = (after.chains.get('KONTIKI-FORWARD') ?? []).length > 0;
+    if (isComplete) this.#applied = { openings, rules: ownRulesOf(after) };
+    return true;
+  }
+
+  async #list() {
+    return parseFilterTable(await this.#run('', ['-S']));
+  }
+
+  /** What `iptables` alone means differs between hosts, so the backend's own program is called. */
+  #run(suffix: string, args: readonly string[], stdin?: string): Promise<string> {
+    const command = `${this.#family === 'IPv4' ? 'iptables' : 'ip6tables'}${suffix}`;
+    return this.#executor.check(`xtables-${this.#backend}-multi`, [command, ...lockTimeout, ...args], { stdin });
+  }
+}
