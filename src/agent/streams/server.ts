@@ -81,7 +81,8 @@ export class StreamsServer {
 
   constructor(options: StreamsServerOptions) {
     this.#options = options;
-    this.#server = createServer((request, response) => void this.answer(request, response));
+    // The command of an exec is in the URL. The API takes 1 MiB, and escaping may triple that.
+    this.#server = createServer({ maxHeaderSize: 4 * 1024 * 1024 }, (request, response) => void this.answer(request, response));
     this.#server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
     this.#server.requestTimeout = 0; // An image may take as long as it takes to arrive.
   }
