@@ -56,6 +56,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/volumes/local/volume-room.pl',
     'node/witness/return-pages.pl',
     'agent/ingress/body-limit.lua',
+    'agent/ingress/error-pages.lua',
     'agent/ingress/mirror.lua',
     'agent/ingress/passwords.lua',
     'agent/ingress/sign-in.lua',
