@@ -25,7 +25,7 @@ export const edges: Record<string, string> = {
   'src/lib/corruption.ts': 'LevelDB',
   'src/lib/system-trust.ts': 'OpenSSL',
   'src/machinery/bodies/yaml-text.ts': 'the YAML parser',
-  'src/node/doctor/host-system.ts': 'the languages of nftables and NetworkManager',
+  'src/node/doctor/firewall.ts': 'the languages of nftables and iptables',
   'src/node/leader/certificate-requests.ts': "Kubernetes' names for what a certificate may be used for",
 };
 
