@@ -44,6 +44,8 @@ export interface ImageStoreOptions {
   insecureRegistries: readonly string[];
   /** Left out: none. */
   registryMirrors?: RegistryMirrors;
+  /** The path of a registries.yaml, which need not exist. */
+  registriesFile?: string;
   /** The machines from which images are taken, too; left out: none. */
   machines?: OtherMachines;
   logger: Logger;

@@ -37,6 +37,8 @@ const levels = [
   ['v4', 'avx512bw avx512cd avx512dq avx512f avx512vl'],
 ] as const;
 
+const arm32 = ['arm/v7', 'arm/v6', 'arm/v5'];
+
 /**
  * The platforms that a machine can run, best first. Like other runtimes it prefers the plain image to those for newer processors; then
  * follow 32-bit and emulated platforms. Pure.
@@ -44,9 +46,10 @@ const levels = [
 export function platformsFor(architecture: string, flags: readonly string[], emulated: readonly string[]): Platform[] {
   const missing = levels.findIndex(([, needed]) => needed.split(' ').some((flag) => !flags.includes(flag)));
   const variants = levels.slice(0, missing < 0 ? levels.length : missing).map(([name]) => `amd64/${name}`);
-  const own = architecture === 'x64' ? ['amd64', ...variants.toReversed(), '386'] : [synonyms[architecture] ?? architecture];
-  const others = emulated.flatMap((name) => (name === 'arm' ? ['arm/v7', 'arm/v6', 'arm/v5'] : [synonyms[name] ?? name]));
-  return [...own, ...others].map((name) => `linux/${name}`);
+  const compatible = { x64: [...variants.toReversed(), '386'], arm64: ['arm/v8', ...arm32] };
+  const own = [synonyms[architecture] ?? architecture, ...(ownOf(compatible, architecture) ?? [])];
+  const others = emulated.flatMap((name) => (name === 'arm' ? arm32 : [synonyms[name] ?? name]));
+  return [...new Set([...own, ...others])].map((name) => `linux/${name}`);
 }
 
 const emulators = '/proc/sys/fs/binfmt_misc';

@@ -13,6 +13,7 @@ import { type FoundImage, ImageSearch, tagOrDigestOf } from './image-search.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
 import { formatReference, parseReference, type Reference, repositoryName } from './reference.ts';
 import { Endpoints, endpointsOf } from './registry/endpoints.ts';
+import { RegistriesFile } from './registry/registries-file.ts';
 import { SharedWork } from './shared-work.ts';
 import { openTo } from './sharing/lent-images.ts';
 import { type OtherMachines, patienceMs } from './sharing/other-machines.ts';
@@ -28,6 +29,7 @@ export interface PullsOptions {
   machines?: OtherMachines;
   insecureRegistries: readonly string[];
   registryMirrors?: RegistryMirrors;
+  registriesFile?: string;
   logger: Logger;
   clock: Clock;
 }
@@ -46,6 +48,7 @@ interface Origin {
 export class Pulls {
   readonly #options: PullsOptions;
   readonly #search: ImageSearch;
+  readonly #registries: RegistriesFile;
   /** Bytes received by current pulls, by reference. */
   readonly #received = new Map<string, number>();
   readonly #work = new SharedWork<PulledImage>();
@@ -53,6 +56,7 @@ export class Pulls {
 
   constructor(options: PullsOptions) {
     this.#options = options;
+    this.#registries = new RegistriesFile(options.registriesFile);
     const { records, marks, machines, clock } = options;
     this.#search = new ImageSearch({
       present: (name) => {
@@ -105,13 +109,13 @@ export class Pulls {
   }
 
   #registryOf(reference: Reference, credentials: Keyring): Endpoints {
-    const { clock, insecureRegistries, registryMirrors: mirrors = {} } = this.#options;
-    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, clock });
+    const { clock, logger, insecureRegistries, registryMirrors: mirrors = {} } = this.#options;
+    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries: this.#registries.read(), clock, logger });
   }
 
   #credentialsFor({ domain }: Reference, credentials: Keyring): (PullCredentials | undefined)[] {
     const { registryMirrors = {}, insecureRegistries } = this.#options;
-    return endpointsOf(domain, registryMirrors, insecureRegistries, credentials).map((one) => one.credentials);
+    return endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid()).map((one) => one.credentials);
   }
 
   async #pull(reference: Reference, keyring: Keyring, { pointsTo }: PullOptions, signal: AbortSignal): Promise<PulledImage> {

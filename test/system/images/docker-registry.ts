@@ -3,13 +3,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Serves `<folder>/registry` at `host`; answers when this resolves. */
-export async function startRegistry(folder: string): Promise<{ registry: ChildProcess; host: string }> {
+/** Serves `<folder>/registry` at `host`; answers when this resolves. `more` replaces sections of its configuration. */
+export async function startRegistry(folder: string, more: object = {}): Promise<{ registry: ChildProcess; host: string }> {
   const config = {
     version: 0.1,
     log: { level: 'info' },
     storage: { filesystem: { rootdirectory: join(folder, 'registry') } },
     http: { addr: '127.0.0.1:0' },
+    ...more,
   };
   writeFileSync(join(folder, 'registry.yml'), JSON.stringify(config));
   const registry = spawn('docker-registry', ['serve', join(folder, 'registry.yml')], { stdio: ['ignore', 'ignore', 'pipe'] });
@@ -17,7 +18,7 @@ export async function startRegistry(folder: string): Promise<{ registry: ChildPr
     let log = '';
     registry.stderr.on('data', (chunk) => {
       log += chunk;
-      const [, address] = /listening on ([^"]+)"/.exec(log) ?? [];
+      const [, address] = /listening on ([^",]+)[",]/.exec(log) ?? [];
       if (address) resolve(address);
     });
     registry.once('error', reject);

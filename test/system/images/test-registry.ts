@@ -47,7 +47,7 @@ export class TestRegistry {
   #answer(request: IncomingMessage, response: ServerResponse): void {
     this.requests.push(`${request.method === 'HEAD' ? 'HEAD ' : ''}${request.url}`);
     if (this.before(request, response)) return;
-    const [, kind, name = ''] = /^\/v2\/[a-z]+\/[a-z]+\/(manifests|blobs)\/([^?]+)/.exec(request.url ?? '') ?? [];
+    const [, kind, name = ''] = /^\/v2\/(?:[a-z]+\/){2,3}(manifests|blobs)\/([^?]+)/.exec(request.url ?? '') ?? [];
     const tagged = kind === 'manifests' ? this.tags.get(name) : undefined;
     const content = tagged?.bytes ?? this.blobs.get(name);
     if (!content) response.writeHead(404).end('{"errors":[]}');

@@ -3,12 +3,15 @@
  * wrong content, the next is tried; everything is checked against its digest.
  */
 import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import type { Descriptor } from '../manifest.ts';
 import { formatReference, type Reference } from '../reference.ts';
 import type { Keyring, RegistryMirrors } from '../types.ts';
+import { noRegistries, type Registries, registryOf } from './registries-file.ts';
 import { Registry, type RegistryEndpoint } from './registry.ts';
 import { Unreachable } from './registry-connections.ts';
+import type { Rewrite } from './rewrites.ts';
 
 export interface EndpointsOptions {
   reference: Reference;
@@ -16,7 +19,9 @@ export interface EndpointsOptions {
   /** host[:port] of registries that use plain HTTP. */
   insecureRegistries: readonly string[];
   credentials: Keyring;
+  registries: Registries;
   clock: Clock;
+  logger: Logger;
 }
 
 /** The endpoints of a registry, best first; the registry itself is last. An endpoint is repeated only with other credentials. Pure. */
@@ -25,21 +30,44 @@ export function endpointsOf(
   mirrors: RegistryMirrors,
   insecureRegistries: readonly string[],
   credentials: Keyring,
+  registries: Registries = noRegistries,
 ): RegistryEndpoint[] {
   const host = domain === 'docker.io' ? 'registry-1.docker.io' : domain;
   const origin = `${insecureRegistries.includes(domain) ? 'http' : 'https'}://${host}`;
-  const before = new Set(mirrors[domain] ?? mirrors['*'] ?? []);
-  before.delete(origin);
-  const withEach = (base: string, mirrorOf: string | undefined, host: string) => {
-    const known = credentials.get(host) ?? [];
-    return (known.length > 0 ? known : [undefined]).map((each) => ({ base, mirrorOf, credentials: each }));
-  };
-  const ofMirrors = [...before].flatMap((base) => withEach(base, domain, new URL(base).host));
-  return [...ofMirrors, ...withEach(origin, undefined, domain)];
+  const { configs } = registries;
+  // The entry for a registry comes before the wildcard of the other source.
+  const key = Object.hasOwn(mirrors, domain) || registries.mirrors.get(domain)?.endpoints.length ? domain : '*';
+  const { endpoints = [], rewrites = [] } = registries.mirrors.get(key) ?? {};
+  const ofConfig = (mirrors[key] ?? []).flatMap((base) => apiUrlsOf(base).map((api) => ({ base, api, rewrites: [] })));
+  const ofFile = endpoints.map((api) => ({ base: api.replace(/\/v2$/, ''), api, rewrites }));
+  const own = { base: origin, api: `${origin}/v2`, rewrites: [] };
+  const all: { base: string; api: string; rewrites: readonly Rewrite[] }[] = [...ofConfig, ...ofFile];
+  const before = all.filter(
+    (one, index) => one.rewrites.length > 0 || (one.api !== own.api && all.findIndex(({ api }) => api === one.api) === index),
+  );
+  return [...before, own].flatMap((place) => {
+    const name = place === own ? domain : registryOf(new URL(place.api).host);
+    const tls = configs.get(name)?.tls ?? configs.get('*')?.tls;
+    // The pod's own secrets come first.
+    const known = [...(credentials.get(name) ?? []), configs.get(name)?.credentials].filter((each) => each !== undefined);
+    const mirrorOf = place === own ? undefined : domain;
+    return (known.length > 0 ? known : [undefined]).map((each) => ({ ...place, mirrorOf, credentials: each, tls }));
+  });
+}
+
+/**
+ * The path of a mirror in `agent.registryMirrors` is a prefix, to which /v2 is added. A path that has /v2 is complete, as in k3s. With /v2 in
+ * its middle it can be either.
+ */
+function apiUrlsOf(base: string): string[] {
+  const { pathname } = new URL(base);
+  if (/^\/v2\/|\/v2$/.test(pathname)) return [base];
+  return pathname.includes('/v2/') ? [`${base}/v2`, base] : [`${base}/v2`];
 }
 
 interface Endpoint {
   base: string;
+  isMirror: boolean;
   registry: Registry;
 }
 
@@ -51,9 +79,10 @@ export class Endpoints {
 
   constructor(options: EndpointsOptions) {
     this.#options = options;
-    const { reference, mirrors, insecureRegistries, credentials, clock } = options;
-    this.#left = endpointsOf(reference.domain, mirrors, insecureRegistries, credentials).map((endpoint) => ({
+    const { reference, mirrors, insecureRegistries, credentials, registries, clock } = options;
+    this.#left = endpointsOf(reference.domain, mirrors, insecureRegistries, credentials, registries).map((endpoint) => ({
       base: endpoint.base,
+      isMirror: endpoint.mirrorOf !== undefined,
       registry: new Registry({ reference, endpoint, clock }),
     }));
   }
@@ -111,6 +140,9 @@ export class Endpoints {
     const others = this.#left.filter((other) => other !== endpoint && !(isAway && other.base === endpoint.base));
     if (others.length === 0) throw this.#failures.length === 1 ? error : this.#refuse(error);
     this.#left = others;
+    if (!endpoint.isMirror) return;
+    const fields = { code: 'RegistryMirrorFailed', mirror: endpoint.base, reference: formatReference(this.#options.reference), why };
+    this.#options.logger.warn(fields, 'failed to pull from a registry mirror; trying the next endpoint');
   }
 
   /** The image is named once for all endpoints. */

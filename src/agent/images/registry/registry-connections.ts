@@ -1,10 +1,34 @@
 /** HTTP requests to registries and their token services: trusted authorities, proxies, and the texts of connection errors. */
+import { readFile } from 'node:fs/promises';
 import type { Dispatcher } from 'undici';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { hasProxy, isLoopback } from '../../../lib/proxy.ts';
 import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
 
-let dispatcher: Promise<Dispatcher> | undefined;
+/** TLS settings of one registry. They also apply to its token service and its redirects, as in containerd. */
+export interface RegistryTls {
+  /** Trusted in addition to the host's CAs. */
+  caFile: string | undefined;
+  certFile: string | undefined;
+  keyFile: string | undefined;
+  skipVerify: boolean;
+}
+
+/** With more different TLS settings, all connections are opened anew. */
+const dispatchersMax = 64;
+const dispatchers = new Map<string, Dispatcher>();
+
+/** The files are read each time, since certificates are renewed in place. */
+async function dispatcherFor(tls: RegistryTls | undefined): Promise<Dispatcher> {
+  const { openDispatcher } = await import('./dispatcher.ts');
+  const [ca, cert, key] = await Promise.all([tls?.caFile, tls?.certFile, tls?.keyFile].map((file) => file && readFile(file, 'utf8')));
+  const options = tls && { ca, cert, key, rejectUnauthorized: !tls.skipVerify };
+  const id = JSON.stringify(options ?? null);
+  if (dispatchers.size >= dispatchersMax) dispatchers.clear();
+  const dispatcher = dispatchers.get(id) ?? openDispatcher(options);
+  dispatchers.set(id, dispatcher);
+  return dispatcher;
+}
 
 /** A failure that may be temporary. */
 export class Passing extends Error {
@@ -25,12 +49,11 @@ export class Passing extends Error {
 export class Unreachable extends Passing {}
 
 /** Works like fetch, but throws Unreachable, or Passing when the connection breaks. */
-export async function registryFetch(url: string | URL, init: RequestInit): Promise<Response> {
+export async function registryFetch(url: string | URL, init: RequestInit, tls?: RegistryTls): Promise<Response> {
   trustSystemAuthorities();
   try {
-    if (!hasProxy(process.env) && !isLoopback(new URL(url))) return await fetch(url, init);
-    dispatcher ??= import('./dispatcher.ts').then(({ openDispatcher }) => openDispatcher());
-    return await fetch(url, { ...init, dispatcher: await dispatcher } as RequestInit);
+    if (!tls && !hasProxy(process.env) && !isLoopback(new URL(url))) return await fetch(url, init);
+    return await fetch(url, { ...init, dispatcher: await dispatcherFor(tls) } as RequestInit);
   } catch (error) {
     const cause = causeOf(error);
     const why = `${new URL(url).origin}: ${failureText(cause)}`;
@@ -62,5 +85,5 @@ function failureText(cause: unknown): string {
     return 'the registry does not use TLS (to allow plain HTTP, add it to insecureRegistries in the configuration)';
   const message = errorMessage(cause) || code;
   if (!/ISSUER|SELF_SIGNED|VERIFY_LEAF/.test(code)) return message;
-  return `${message}: this node does not trust the certificate's CA (run update-ca-certificates, then restart the daemon)`;
+  return `${message}: this node does not trust the certificate's CA (set ca_file in registries.yaml; or run update-ca-certificates, then restart the daemon)`;
 }

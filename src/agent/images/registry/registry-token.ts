@@ -2,7 +2,7 @@
  * Authentication challenges of registries (RFC 9110, section 11.6.1), and the token services they refer to (distribution: token
  * authentication).
  */
-import { bodyOf, Passing, registryFetch } from './registry-connections.ts';
+import { bodyOf, Passing, type RegistryTls, registryFetch } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 
 export interface Challenge {
@@ -27,6 +27,9 @@ export function parseChallenges(header: string): Challenge[] {
   return challenges;
 }
 
+/** The user name of credentials whose password is an OAuth refresh token, as in Docker's credential helpers. */
+export const identityTokenUser = '<token>';
+
 export interface TokenRequest {
   /** realm, and service and scope if given. */
   parameters: Record<string, string>;
@@ -34,6 +37,9 @@ export interface TokenRequest {
   scope: string;
   /** A Basic Authorization header, if there are credentials. */
   basic: string | undefined;
+  /** Sent instead of `basic` (distribution: OAuth2 token authentication). */
+  refreshToken?: string | undefined;
+  tls?: RegistryTls | undefined;
   insecure: boolean;
   nowMs: number;
   signal: AbortSignal;
@@ -43,16 +49,20 @@ const answerBytesMax = 1024 * 1024;
 
 /** The token, or why there is none. Throws Passing for temporary failures. */
 export async function requestToken(request: TokenRequest): Promise<{ token: string } | { why: string }> {
-  const { parameters, scope, basic, insecure, nowMs, signal } = request;
+  const { parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal } = request;
   const url = URL.parse(parameters.realm ?? '');
   if (!url) return { why: 'the registry requires a token, but its challenge has no valid realm' };
   // Never send a password unencrypted because a registry asks for it.
   if (url.protocol !== 'https:' && !(insecure && url.protocol === 'http:')) {
     return { why: `the registry's token service does not use TLS (${url.origin})` };
   }
-  if (parameters.service) url.searchParams.set('service', parameters.service);
-  url.searchParams.set('scope', parameters.scope ?? scope);
-  const response = await registryFetch(url, { headers: basic ? { authorization: basic } : {}, signal });
+  const form = refreshToken && new URLSearchParams({ grant_type: 'refresh_token', refresh_token: refreshToken, client_id: 'kontiki' });
+  const query = form || url.searchParams;
+  if (parameters.service) query.set('service', parameters.service);
+  query.set('scope', parameters.scope ?? scope);
+  // A redirect would repeat the body, and with it the token, at another server.
+  const init: RequestInit = form ? { method: 'POST', body: form, redirect: 'manual' } : { headers: basic ? { authorization: basic } : {} };
+  const response = await registryFetch(url, { ...init, signal }, tls);
   if (!response.ok) {
     const { status } = response;
     const reason = await reasonOf(response);

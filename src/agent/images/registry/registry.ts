@@ -11,13 +11,18 @@ import { AgentError } from '../../errors.ts';
 import { type Descriptor, digestOf, manifestBytesMax, manifestTypes } from '../manifest.ts';
 import { formatReference, type Reference } from '../reference.ts';
 import type { PullCredentials } from '../types.ts';
-import { bodyOf, Passing, registryFetch, Unreachable } from './registry-connections.ts';
+import { bodyOf, Passing, type RegistryTls, registryFetch, Unreachable } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
-import { parseChallenges, requestToken } from './registry-token.ts';
+import { identityTokenUser, parseChallenges, requestToken } from './registry-token.ts';
+import { type Rewrite, rewritten } from './rewrites.ts';
 
 export interface RegistryEndpoint {
-  /** http(s)://host[:port][/prefix], to which /v2/… is added. */
+  /** The endpoint's name in messages: http(s)://host[:port][/path]. */
   base: string;
+  /** The URL to which the repository is added, usually `base` with /v2. */
+  api: string;
+  rewrites: readonly Rewrite[];
+  tls: RegistryTls | undefined;
   /** The registry that is mirrored, if this is a mirror. */
   mirrorOf: string | undefined;
   /** The mirror's own credentials, never those of the mirrored registry. */
@@ -42,7 +47,9 @@ const stallMs = 30_000;
 
 export class Registry {
   readonly #options: RegistryOptions;
+  readonly #repository: string;
   #base: string;
+  #api: string;
   #authorization: string | undefined;
   /** It has already worked during this pull, so retrying is worthwhile. */
   #served = false;
@@ -50,6 +57,8 @@ export class Registry {
   constructor(options: RegistryOptions) {
     this.#options = options;
     this.#base = options.endpoint.base;
+    this.#api = options.endpoint.api;
+    this.#repository = rewritten(options.reference.path, options.endpoint.rewrites);
   }
 
   /**
@@ -129,8 +138,9 @@ export class Registry {
 
   /** Registries on the machine itself often have no TLS, and need none. False: there is nothing else to try. */
   #takePlainHttp(): boolean {
-    if (!this.#base.startsWith('https:') || !isLoopback(new URL(this.#base))) return false;
+    if (this.#options.endpoint.tls?.skipVerify === false || !this.#base.startsWith('https:') || !isLoopback(new URL(this.#base))) return false;
     this.#base = this.#base.replace('https:', 'http:');
+    this.#api = this.#api.replace('https:', 'http:');
     return true;
   }
 
@@ -165,7 +175,7 @@ export class Registry {
       const { mirrorOf } = this.#options.endpoint;
       // A mirror of several registries needs this to know which one is meant; others ignore it.
       const whose = mirrorOf === undefined ? '' : `?ns=${encodeURIComponent(mirrorOf)}`;
-      const url = `${this.#base}/v2/${this.#options.reference.path}/${path}${whose}`;
+      const url = `${this.#api}/${this.#repository}/${path}${whose}`;
       let response = await this.#send(method, url, accept, stall.signal);
       if (response.status === 401) {
         await response.body?.cancel();
@@ -182,7 +192,7 @@ export class Registry {
   #send(method: string, url: string, accept: string, signal: AbortSignal): Promise<Response> {
     const headers: Record<string, string> = { accept, 'accept-encoding': 'identity' };
     if (this.#authorization) headers.authorization = this.#authorization;
-    return registryFetch(url, { method, headers, signal });
+    return registryFetch(url, { method, headers, signal }, this.#options.endpoint.tls);
   }
 
   async #checkStatus(response: Response): Promise<void> {
@@ -204,16 +214,16 @@ export class Registry {
 
   /** The Authorization header that answers the registry's challenge. */
   async #authorize(header: string, signal: AbortSignal): Promise<string | undefined> {
-    const { endpoint, reference } = this.#options;
-    const { credentials } = endpoint;
+    const { credentials, tls } = this.#options.endpoint;
     const insecure = this.#base.startsWith('http:');
     const challenges = parseChallenges(header);
     const basic = credentials && `Basic ${Buffer.from(`${credentials.username}:${credentials.password}`).toString('base64')}`;
     const bearer = challenges.find(({ scheme }) => scheme === 'bearer');
     if (!bearer) return basic;
-    const scope = `repository:${reference.path}:pull`;
+    const scope = `repository:${this.#repository}:pull`;
+    const refreshToken = credentials?.username === identityTokenUser ? credentials.password : undefined;
     const nowMs = this.#options.clock.wallMs();
-    const answer = await requestToken({ parameters: bearer.parameters, scope, basic, insecure, nowMs, signal });
+    const answer = await requestToken({ parameters: bearer.parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal });
     if ('token' in answer) return `Bearer ${answer.token}`;
     throw this.#refuseImage(answer.why);
   }
