@@ -21,11 +21,11 @@ export function configText(existing: string, keys: NodeKeys, file: string): stri
 }
 
 /** Undefined if it is not YAML. */
-export function contentOf(text: string): Record<string, unknown> | undefined {
+function contentOf(text: string): Record<string, unknown> | undefined {
   try {
     return { ...(readYaml(text).value as object | null) };
   } catch {
-    // The callers report it in their own words.
+    // The caller reports it.
     return undefined;
   }
 }

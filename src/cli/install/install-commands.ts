@@ -2,18 +2,44 @@
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { configVariable } from '../../node/config/config.ts';
+import { configVariable, type NodeKeys } from '../../node/config/config.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../machines/node-options.ts';
 import { guardReplicas, reset } from '../machines/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
-import { demandMachine, install, removeFiles, removeService } from './install.ts';
+import {
+  demandMachine,
+  type Installed,
+  install,
+  isInstalled,
+  keepsOptions,
+  removeFiles,
+  removeService,
+  serviceOptions,
+} from './install.ts';
+import { preflight } from './preflight.ts';
+import type { Joined } from './service-files.ts';
+import { removeUnpackedBuilds } from './unpacked-builds.ts';
 
 interface InstallOptions extends GivenToken, NodeOptions {
   join?: string;
   witness?: boolean;
+}
+
+/** `member add` sets the two variables: see remote-install.ts. */
+async function checkAndInstall(join: Joined | undefined, keys: NodeKeys): Promise<Installed> {
+  demandMachine();
+  const { KONTIKI_REACHED_AT: reachedAt, KONTIKI_FIRST_UNPACK: isFirstUnpack } = process.env;
+  // The service has its own configuration.
+  delete process.env[configVariable];
+  try {
+    return await install(join, keepsOptions(join) ? keys : await preflight(join, keys, serviceOptions(), reachedAt));
+  } catch (error) {
+    if (isFirstUnpack && !isInstalled()) await removeUnpackedBuilds('/var/cache/kontiki');
+    throw error;
+  }
 }
 
 export function addInstallCommands(program: Command): void {
@@ -28,10 +54,8 @@ export function addInstallCommands(program: Command): void {
         throw new CliError('Usage', '--witness requires --join: a witness cannot bootstrap a cluster');
       const file = joining?.tokenFile;
       const token = joining?.token ?? (file === undefined ? undefined : await readGivenToken(file));
-      const { program: path, init } = await install(
-        joining && { address: joining.address, witness: options.witness, ...(token ? { token } : {}) },
-        nodeKeysOf(options),
-      );
+      const join = joining && { address: joining.address, witness: options.witness, ...(token ? { token } : {}) };
+      const { program: path, init } = await checkAndInstall(join, nodeKeysOf(options));
       stdout.write(`${path} is running, and starts at boot (${init})\n`);
     });
   program

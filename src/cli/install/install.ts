@@ -1,16 +1,20 @@
 /** Puts the program and its service on this machine, and takes both away. */
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
+import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { systemClock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
-import { installedConfig, type NodeKeys } from '../../node/config/config.ts';
+import { installedConfig, loadConfig, type NodeKeys, type NodePaths, pathsOf } from '../../node/config/config.ts';
+import { remembered } from '../../node/config/remembered.ts';
 import { readIfExists } from '../../node/disk/durable-file.ts';
 import { ensureRootOwns, installFile, installProgram } from '../../node/disk/installed-file.ts';
 import { besideProgram } from '../../node/disk/own-program.ts';
+import { forgetFailure, recordedFailure, untilDaemonAnswers } from '../machines/daemon-start.ts';
 import { CliError } from '../terminal/errors.ts';
 import { configText } from './config-file.ts';
+import { runitDirectory, runningInit } from './running-init.ts';
 import {
   environmentFile,
   environmentText,
@@ -29,49 +33,142 @@ const ownFile = process.env.KONTIKI_FILE;
 const isDebians = import.meta.url.startsWith('file:///usr/lib/kontiki/');
 /** The first that can be written. */
 const programFolders = ['/usr/local/bin', '/opt/bin'];
-/** Where the services lie that runit runs. */
-const runitFolders = ['/var/service', '/run/runit/service', '/etc/service', '/service'];
+/** The wait for a first start. Then `install` reports that the daemon is not ready, and leaves it running. systemd waits by itself, without a limit. */
+const firstStartMs = 180_000;
+/** A member may have to wait for a quorum. After this time without a failure, its start counts as a success. */
+const laterStartMs = 15_000;
+
+interface File {
+  path: string;
+  text: string;
+  mode: number;
+}
+
+/** It has no `text` if it did not exist. */
+type FormerFile = Pick<File, 'path'> & Partial<File>;
 
 export interface Installed {
   program: string;
   init: Init;
 }
 
-/** The service manager that runs. */
-export function runningInit(exists = existsSync): Init | undefined {
-  if (exists('/run/systemd/system')) return 'systemd';
-  if (exists('/run/openrc')) return 'openrc';
-  return exists('/etc/sv') || exists('/run/runit') || exists('/etc/runit') ? 'runit' : undefined;
+const programPaths = programFolders.map((folder) => join(folder, 'kontiki'));
+
+export const isInstalled = (): boolean => programPaths.some((path) => existsSync(path));
+
+/** The content of the service's environment file. */
+export function serviceOptions(): string {
+  const init = runningInit();
+  return (init && readText(environmentFile[init])) ?? '';
 }
 
-/** Starts the daemon, too. Throws CliError when something of it cannot be done, and says what to do. */
+/** Whether the service keeps options that we do not know, such as --config. Then its data may be anywhere. */
+export const keepsOptions = (join: Joined | undefined): boolean =>
+  !join && /^[^#\n]*KONTIKI_OPTIONS=.*--/m.test(serviceOptions());
+
+/**
+ * Starts the daemon, too. If that fails on a host that is no member, the service and its files are taken back. Throws CliError with the
+ * daemon's own reason.
+ */
 export async function install(join: Joined | undefined, keys: NodeKeys = {}): Promise<Installed> {
   demandMachine();
   const init = runningInit();
-  const environment = environmentText(join, join && init && readEnvironment(environmentFile[init]));
+  const environment = environmentText(join, serviceOptions());
+  const isKnown = !keepsOptions(join);
+  const { dataDir } = loadConfig();
+  const isMember = () => remembered(dataDir) !== undefined;
+  const wasMember = isMember();
+  const configured = configFiles(keys);
+  const absent = programPaths.filter((path) => !existsSync(path));
   const program = ownFile ? await placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
-  await configure(keys);
   if (!init) {
+    await writeAll(configured);
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
     throw new CliError(
       'CommandFailed',
-      `no supported init system found (systemd, OpenRC or runit); configure this host to run this command as root at boot:\n${line}`,
+      `no supported init system is running (systemd, OpenRC or runit); configure this host to run this command as root at boot:\n${line}`,
     );
   }
-  if (!isDebians)
-    for (const { path, text, isProgram } of serviceFiles(init, program)) await write(path, text, isProgram ? 0o755 : 0o644);
-  if (environment) await write(environmentFile[init], environment, 0o600);
-  for (const command of serviceCommands(init, runitFolder()).start) run(command);
-  return { program, init };
+  const service = isDebians ? [] : serviceFiles(init, program).map((file) => ({ ...file, mode: file.isProgram ? 0o755 : 0o644 }));
+  const hadService = service.every(({ path }) => existsSync(path));
+  const options = [...configured, ...(environment ? [{ path: environmentFile[init], text: environment, mode: 0o600 }] : [])];
+  const [formerService, formerOptions] = [await writeAll(service), await writeAll(options)];
+  const commands = serviceCommands(init, runitDirectory());
+  // The daemon of an earlier attempt would fail for its old options. A service that does not run has nothing to interrupt.
+  if (hadService && (configured.length > 0 || (isKnown && !wasMember))) commands.interrupt.forEach(failureOf);
+  const waitMs = init === 'systemd' || !isKnown ? 0 : wasMember ? laterStartMs : firstStartMs;
+  const { failure, isReady } = await start(commands.start, pathsOf(dataDir), waitMs);
+  if (failure === undefined) {
+    if (isReady || wasMember) return { program, init };
+    throw new CliError('NotReady', `the daemon is not ready after ${waitMs / 1_000} s, and keeps trying; see: kontiki logs`);
+  }
+  if (wasMember) await restore(formerOptions);
+  if (isKnown && !isMember()) {
+    // A service that never started may refuse to stop.
+    commands.stop.forEach(failureOf);
+    // The service manager has retried meanwhile, with success.
+    if (isMember()) commands.start.forEach(run);
+    else {
+      await restore([...formerService, ...formerOptions]);
+      if (absent.includes(program)) rmSync(program, { force: true });
+      if (init === 'runit' && !hadService) await removeScratch('/etc/sv/kontiki');
+      if (init === 'systemd')
+        for (const words of [['daemon-reload'], ['reset-failed', 'kontiki']]) failureOf(['systemctl', ...words]);
+    }
+  }
+  forgetFailure();
+  throw new CliError('CommandFailed', `the daemon failed to start: ${failure}`);
 }
 
-async function configure(keys: NodeKeys): Promise<void> {
-  if (Object.keys(keys).length === 0) return;
-  const existing = readEnvironment(installedConfig) ?? '';
+/** `waitMs`: 0 if the commands wait for the daemon themselves. */
+async function start(
+  commands: string[][],
+  paths: NodePaths,
+  waitMs: number,
+): Promise<{ failure?: string | undefined; isReady: boolean }> {
+  forgetFailure();
+  const since = `@${Math.floor(systemClock.wallMs() / 1_000)}`;
+  for (const command of commands) {
+    const failure = failureOf(command);
+    if (failure !== undefined)
+      return { failure: recordedFailure() ?? `${failure}\n${journalSince(since)}`.trim(), isReady: false };
+  }
+  const isReady = waitMs === 0 || (await untilDaemonAnswers(paths, waitMs, () => recordedFailure() !== undefined));
+  return { failure: isReady ? undefined : recordedFailure(), isReady };
+}
+
+/** The last words of a daemon that could not record its failure. Empty without systemd. */
+function journalSince(since: string): string {
+  const words = ['--unit', 'kontiki', '--since', since, '--output', 'cat', '--lines', '8', '--quiet', '--no-pager'];
+  return spawnSync('journalctl', words, { encoding: 'utf8' }).stdout ?? '';
+}
+
+/** The configuration file, if `keys` change it. */
+function configFiles(keys: NodeKeys): File[] {
+  if (Object.keys(keys).length === 0) return [];
+  const { text: existing = '', mode = 0o644 } = fileAt(installedConfig);
   const text = configText(existing, keys, installedConfig);
-  // The file may hold credentials, and then has a stricter mode.
-  const mode = statSync(installedConfig, { throwIfNoEntry: false })?.mode ?? 0o644;
-  if (text !== existing) await write(installedConfig, text, mode & 0o777);
+  // The mode is kept, since the file may hold credentials.
+  return text === existing ? [] : [{ path: installedConfig, text, mode }];
+}
+
+/** Resolves with what was there before. */
+async function writeAll(files: readonly File[]): Promise<FormerFile[]> {
+  const former = files.map(({ path }) => fileAt(path));
+  for (const { path, text, mode } of files) await write(path, text, mode);
+  return former;
+}
+
+function fileAt(path: string): FormerFile {
+  const text = readText(path);
+  return text === undefined ? { path } : { path, text, mode: statSync(path).mode & 0o777 };
+}
+
+async function restore(files: readonly FormerFile[]): Promise<void> {
+  for (const { path, text, mode = 0o600 } of files) {
+    if (text === undefined) rmSync(path, { force: true });
+    else await write(path, text, mode);
+  }
 }
 
 /** Ends the daemon. Containers run on until `kontiki reset`. */
@@ -80,16 +177,16 @@ export function removeService(): void {
   if (isDebians) throw new CliError('Usage', 'Kontiki was installed from the Debian package; remove it with: apt purge kontiki');
   const init = runningInit();
   if (!init || !existsSync(serviceFiles(init, '')[0]?.path ?? '')) return;
-  for (const command of serviceCommands(init, runitFolder()).stop) run(command);
+  for (const command of serviceCommands(init, runitDirectory()).stop) run(command);
 }
 
 /** What `install` has written. */
 export async function removeFiles(): Promise<void> {
   const services = inits.flatMap((init) => [...serviceFiles(init, '').map(({ path }) => path), environmentFile[init]]);
-  const places = programFolders.map((folder) => join(folder, 'kontiki'));
-  const programs = places.flatMap((place) => [place, ...besideProgram.map((suffix) => `${place}${suffix}`)]);
+  const programs = programPaths.flatMap((place) => [place, ...besideProgram.map((suffix) => `${place}${suffix}`)]);
   // Whoever runs it keeps what is open.
   for (const path of [...services, ...programs]) rmSync(path, { force: true });
+  forgetFailure();
   await removeScratch('/etc/sv/kontiki');
   for (const cache of cacheDirectories) await removeUnpackedBuilds(cache);
 }
@@ -135,9 +232,7 @@ function canWrite(folder: string): boolean {
   }
 }
 
-const runitFolder = () => runitFolders.find((folder) => existsSync(folder));
-
-function readEnvironment(path: string): string | undefined {
+function readText(path: string): string | undefined {
   try {
     return readIfExists(path);
   } catch (error) {
@@ -158,8 +253,22 @@ async function write(path: string, text: string, mode: number): Promise<void> {
   }
 }
 
-function run([program = '', ...words]: string[]): void {
-  const { status, error } = spawnSync(program, words, { stdio: ['ignore', 'inherit', 'inherit'] });
-  if (status !== 0)
-    throw new CliError('CommandFailed', `${program} ${words.join(' ')}: ${error ? errorMessage(error) : `exit code ${status}`}`);
+function run(command: string[]): void {
+  const failure = failureOf(command);
+  if (failure !== undefined) throw new CliError('CommandFailed', failure);
+}
+
+/** Runs a command. Undefined if it succeeds. */
+function failureOf([program = '', ...words]: string[]): string | undefined {
+  // Its output goes to a file, since a daemon that it starts would keep a pipe open.
+  const file = `/run/kontiki.output.${process.pid}`;
+  const output = openSync(file, 'w', 0o600);
+  try {
+    const { status, error } = spawnSync(program, words, { stdio: ['ignore', output, output] });
+    if (status === 0) return undefined;
+    return `${program} ${words.join(' ')}: ${error ? errorMessage(error) : readText(file)?.trim() || `exit code ${status}`}`;
+  } finally {
+    closeSync(output);
+    rmSync(file, { force: true });
+  }
 }

@@ -100,8 +100,17 @@ mkdir -p /var/log/kontiki
 exec svlogd -tt /var/log/kontiki
 `;
 
-/** Commands that have the service start now and at each boot, and those that end it. `folder`: runit's, with the services that run. */
-export function serviceCommands(init: Init, folder = '/var/service'): { start: string[][]; stop: string[][] } {
+export interface ServiceCommands {
+  /** Start the service now and at each boot. */
+  start: string[][];
+  /** Stop and disable it. */
+  stop: string[][];
+  /** End a running daemon, so that after `start` one runs with the current options. */
+  interrupt: string[][];
+}
+
+/** `folder`: runit's, with the services that run. */
+export function serviceCommands(init: Init, folder = '/var/service'): ServiceCommands {
   if (init === 'systemd')
     return {
       start: [
@@ -109,6 +118,7 @@ export function serviceCommands(init: Init, folder = '/var/service'): { start: s
         ['systemctl', 'enable', '--now', 'kontiki'],
       ],
       stop: [['systemctl', 'disable', '--now', 'kontiki']],
+      interrupt: [['systemctl', 'stop', 'kontiki']],
     };
   if (init === 'openrc')
     return {
@@ -120,6 +130,7 @@ export function serviceCommands(init: Init, folder = '/var/service'): { start: s
         ['rc-service', 'kontiki', 'stop'],
         ['rc-update', 'del', 'kontiki', 'default'],
       ],
+      interrupt: [],
     };
   return {
     start: [['ln', '-sfn', '/etc/sv/kontiki', `${folder}/kontiki`]],
@@ -127,6 +138,7 @@ export function serviceCommands(init: Init, folder = '/var/service'): { start: s
       ['sv', 'force-stop', `${folder}/kontiki`],
       ['rm', `${folder}/kontiki`],
     ],
+    interrupt: [['sv', 'restart', `${folder}/kontiki`]],
   };
 }
 

@@ -1,12 +1,16 @@
 /** Brings the program to other machines by ssh, and has each join the cluster. */
+
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { Slots } from '../../lib/slots.ts';
 import * as r from '../../machinery/resources.ts';
-import type { NodeKeys } from '../../node/config/config.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
-import { installRemotely } from './remote-install.ts';
+import { type Expected, hostProblem, nameOf } from './host-checks.ts';
+import { nodeArguments } from './node-options.ts';
+import { connect } from './remote-install.ts';
+import { passwordSource } from './root-session.ts';
+import { lastLines } from './ssh-session.ts';
 
 /** All at once would share one line out of this machine. */
 const atOnce = 4;
@@ -14,15 +18,16 @@ const readyMs = 180_000;
 const pollMs = 500;
 const ownArchitecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
 
-export interface Joining {
+export interface Joining extends Omit<Expected, 'architecture'> {
   /** The machines only vote. */
   witness?: boolean | undefined;
-  keys?: NodeKeys;
+  /** The result of `reachableHosts`. */
+  reachable?: ReadonlyMap<string, string>;
   address: string;
   token: string;
 }
 
-/** `targets`: as ssh takes them. `file`: the one file for their processor. Resolves with the names of the new nodes. Throws CliError for all that failed. */
+/** `targets`: as `sshDestination` takes them. `file`: the one file for their processor. Resolves with the names of the new nodes. Throws CliError for all that failed. */
 export async function addBySsh(
   targets: readonly string[],
   file: string | undefined,
@@ -35,20 +40,37 @@ export async function addBySsh(
       'Usage',
       'this kontiki is not a release binary, so it cannot be copied: pass one with --file (npm run package builds packages/ARCH/kontiki)',
     );
+  const { witness, keys = {}, address, token, reachable } = joining;
+  const options = [...(witness ? ['--witness'] : []), '--join', address, ...nodeArguments(keys)];
+  const members = [...(joining.members ?? [])];
+  const askPassword = passwordSource();
+  const { signal } = new AbortController();
+  // Prompts for passwords, ours and those of ssh, share one terminal.
+  const logins = new Slots(process.stdin.isTTY ? 1 : atOnce);
   const addOne = async (target: string) => {
-    const name = await installRemotely(target, { ...joining, program, architecture: file ? undefined : ownArchitecture });
+    const host = await logins.run(signal, () => connect(target, program, options, askPassword));
+    const problem = hostProblem(host.facts, { architecture: file ? undefined : ownArchitecture, keys, members });
+    if (problem) {
+      await host.close();
+      throw new CliError('CommandFailed', `${lastLines(problem)}\nNothing was changed on it.`);
+    }
+    // Hosts from one image have the same name.
+    members.push({ id: target, name: nameOf(host.facts, keys) });
+    if (process.stderr.isTTY)
+      void logins.run(signal, async () => process.stderr.write(`${target}: installing Kontiki and joining\n`));
+    const name = await host.install(token, reachable?.get(target));
     // A witness is no node.
-    if (!joining.witness) await untilReady(name, access);
+    if (!witness) await untilReady(name, access);
     return name;
   };
   const slots = new Slots(atOnce);
-  const { signal } = new AbortController();
   const results = await Promise.allSettled(targets.map((target) => slots.run(signal, () => addOne(target))));
   const failed = results.flatMap((result, index) =>
     result.status === 'rejected' ? [`${targets[index]}: ${errorMessage(result.reason)}`] : [],
   );
-  if (failed.length > 0) throw new CliError('CommandFailed', failed.join('\n'));
-  return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  const names = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  if (failed.length > 0) throw new CliError('CommandFailed', [...failed, ...names.map((name) => `${name} is ready`)].join('\n'));
+  return names;
 }
 
 async function untilReady(name: string, access: AccessOptions): Promise<void> {

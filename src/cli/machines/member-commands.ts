@@ -4,6 +4,7 @@ import { version } from '../../lib/version.ts';
 import type { NodeKeys } from '../../node/config/config.ts';
 import type { TokenView } from '../../node/members/tokens.ts';
 import type { MemberView } from '../../node/members/voting/administration.ts';
+import { parseToken } from '../../node/records/join-token.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
@@ -24,8 +25,14 @@ interface ShowOptions extends AccessOptions {
 interface AddOptions extends ShowOptions, NodeOptions {
   nodes: string;
   file?: string;
+  dial?: string;
   witness?: boolean;
   worker?: boolean;
+}
+
+interface Offer {
+  address: string;
+  token: string;
 }
 
 interface ChangeOptions extends AccessOptions {
@@ -71,13 +78,17 @@ export function addMemberCommands(program: Command): void {
   );
 
   const adding =
-    'add nodes over SSH, or print a join command. HOSTS are SSH destinations; without any, prints the command to run on the new node';
+    'add nodes over SSH, or print a join command. HOSTS are SSH destinations, [user@]host[:port]; without any, prints the command to run on the new node';
   withNodeOptions(withOutput(withAccess(member.command('add [hosts...]').description(adding))))
     .option('--nodes <number>', 'how many nodes may join with the printed command', '1')
     .option('--witness', 'join as a witness, the tiebreaker for two nodes')
     .option('--worker', workerHelp)
+    .option(
+      '--dial <address>',
+      'host or host:port of the new node, for the cluster to connect to; use it if the cluster is behind NAT',
+    )
     .option('--file <file>', 'release binary to install, for hosts of another architecture; default: this binary')
-    .action(async (targets: string[], { nodes, file, witness, worker, ...options }: AddOptions) => {
+    .action(async (targets: string[], { nodes, file, witness, worker, dial, ...options }: AddOptions) => {
       const isJson = wantsJson(options);
       if (witness && worker) throw new CliError('Usage', '--witness and --worker are mutually exclusive');
       const keys = nodeKeysOf(options);
@@ -88,16 +99,15 @@ export function addMemberCommands(program: Command): void {
           '--node-name, --node-ip and --node-external-ip apply to one node: add the nodes one at a time',
         );
       const body = { machines, ...(worker && { forWorkers: true }) };
-      const offer = await callCluster<{ address: string; token: string }>(options, 'POST', '/members/add', body);
       if (targets.length > 0) {
-        const { addBySsh } = await import('./by-ssh.ts');
-        const names = await withProgress(
-          'installing Kontiki and joining',
-          addBySsh(targets, file, { ...offer, witness, keys }, options),
-        );
+        if (dial !== undefined) throw new CliError('Usage', '--dial is for the printed command; SSH hosts are dialed without it');
+        const names = await addHosts(targets, body, { ...options, file, witness }, keys);
         if (isJson) print(names);
         else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
-      } else if (isJson) print({ address: offer.address, token: offer.token });
+        return;
+      }
+      const offer = await callCluster<Offer>(options, 'POST', '/members/add', { ...body, ...(dial && { dial: [dial] }) });
+      if (isJson) print({ address: offer.address, token: offer.token });
       else process.stdout.write(joinCommand(offer, witness, keys));
     });
   const force = 'proceed even if one more node failure would then lose quorum';
@@ -156,11 +166,33 @@ export function addMemberCommands(program: Command): void {
   );
 }
 
+async function addHosts(
+  targets: readonly string[],
+  request: object,
+  { file, witness, ...access }: AccessOptions & { file?: string | undefined; witness?: boolean | undefined },
+  keys: NodeKeys,
+): Promise<string[]> {
+  const { addBySsh } = await import('./by-ssh.ts');
+  const { reachableHosts } = await import('./reachability.ts');
+  const members = await callCluster<MemberView[]>(access, 'GET', '/members');
+  const reachable = await reachableHosts(targets);
+  // If the cluster is behind NAT, the hosts cannot connect to it.
+  const dial = [...reachable.values()].map((address) => (address.includes(':') ? `[${address}]` : address));
+  const offer = await callCluster<Offer>(access, 'POST', '/members/add', { ...request, dial });
+  try {
+    return await addBySsh(targets, file, { ...offer, witness, keys, members, reachable }, access);
+  } catch (error) {
+    // If this fails too, the token expires by itself, and the first error matters more.
+    await callCluster(access, 'POST', '/tokens/revoke', { id: parseToken(offer.token).id }).catch(() => undefined);
+    throw error;
+  }
+}
+
 /**
  * The command as one line for any shell. Standard input, as the environment, is not in the list of processes, and neither is what the shell
  * itself says.
  */
-export const joinCommand = ({ address, token }: { address: string; token: string }, witness = false, keys: NodeKeys = {}) =>
+export const joinCommand = ({ address, token }: Offer, witness = false, keys: NodeKeys = {}) =>
   `echo ${token} | kontiki install ${[...(witness ? ['--witness'] : []), ...nodeArguments(keys), '--join', address].join(' ')} --token-file -\n`;
 
 /** A witness that does not vote waits until it is needed. */

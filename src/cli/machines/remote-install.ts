@@ -1,99 +1,109 @@
-/**
- * Installs Kontiki on another host in one SSH session. The login shell there may be any shell and may print anything, so nothing that it prints
- * becomes part of a command, and only text between our own markers counts as the answer.
- */
-import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+/** Checks another host and installs Kontiki on it, in one SSH session. */
 import { stat } from 'node:fs/promises';
-import { pipeline } from 'node:stream/promises';
+import { systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import type { NodeKeys } from '../../node/config/config.ts';
+import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { CliError } from '../terminal/errors.ts';
-import { nodeArguments } from './node-options.ts';
+import type { HostFacts } from './host-checks.ts';
+import { type AskPassword, openRootSession } from './root-session.ts';
+import { lastLines, type SshSession } from './ssh-session.ts';
 
-/** Only the end of a longer output is kept. */
-const outputMax = 2 ** 22;
-/** The number of lines, from the end, that an error quotes. */
-const quotedLinesMax = 10;
 const statusTriesMax = 180;
-
-export interface RemoteInstall {
-  /** The path of the single binary. */
-  program: string;
-  /** What `uname -m` must print there. Undefined: anything. */
-  architecture?: string | undefined;
-  witness?: boolean | undefined;
-  keys?: NodeKeys;
-  address: string;
-  token: string;
-}
-
-const asRoot = 'if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi';
+/** The host is given up after these times. The installation includes the rest of the upload, and the first start. */
+const factsMs = 60_000;
+const installMs = 900_000;
+const cleanupMs = 10_000;
 
 /**
- * Standard input has a line with the token, then the binary. It travels as one line, since csh allows no line break in quotes.
- * The cleanup is not recursive, and is armed only when this session has created the directory.
+ * It reports facts, and then reads a line with the token, one with the address at which the cluster reaches it, and the binary. Private keys
+ * stay on the host. The cleanup is not recursive, and is armed only when this session has created the directory.
  */
 const script = `
-  id=$1 bytes=$2 architecture=$3; shift 3;
-  answer() { printf "<%s %s>%s</%s>" "$id" "$1" "$2" "$id"; exit; };
-  [ "$architecture" = any ] || [ "$architecture" = "$(uname -m)" ] || answer architecture "$(uname -m)";
+  bytes=$1; shift;
+  say host "$(uname -m) $(date +%s) $(uname -n)";
+  say config "$(cat /etc/kontiki/config.yaml 2>/dev/null)";
+  say identity "$(grep -E '^  "(id|member)":' /var/lib/kontiki/identity.json 2>/dev/null)";
+  say note "$(grep -o '"identity":{"id":"[^"]*"' /var/lib/kontiki.member.json 2>/dev/null)";
+  read -r token && read -r KONTIKI_REACHED_AT || exit;
+  [ -e /var/cache/kontiki ] || export KONTIKI_FIRST_UNPACK=1;
+  export KONTIKI_REACHED_AT;
   directory=\${TMPDIR:-/tmp}/kontiki-$id;
   file=$directory/kontiki;
   output=$(mkdir -m 700 -- "$directory" 2>&1) || answer failed "$output";
   clean() { rm -f -- "$file"; rmdir -- "$directory"; };
   trap clean EXIT;
   trap exit HUP INT PIPE TERM;
-  read -r token;
-  output=$(cat 2>&1 >"$file") || answer failed "cannot write $file: $output";
-  [ "$(wc -c <"$file")" -eq "$bytes" ] || answer incomplete "";
+  receive() { if [ -t 0 ]; then head -c "$bytes"; else cat; fi; };
+  output=$(receive 2>&1 >"$file") || answer failed "cannot write $file: $output";
+  [ "$(wc -c <"$file")" -eq "$bytes" ] || answer failed "the upload is incomplete";
   output=$(printf %s "$token" | sh "$file" install "$@" --token-file - 2>&1) || answer failed "$output";
   tries=0;
-  until output=$(sh "$file" status -o json 2>/dev/null); do
+  until output=$(sh "$file" status -o json 2>/dev/null </dev/null); do
     tries=$((tries + 1));
-    [ $tries -lt ${statusTriesMax} ] || answer failed "$(sh "$file" status 2>&1)";
+    [ $tries -lt ${statusTriesMax} ] || answer failed "$(sh "$file" status 2>&1 </dev/null)";
     sleep 1;
   done;
-  answer status "$output"`.replaceAll(/\n */g, ' ');
+  answer status "$output"`;
 
-/** One word for sh, fish and csh alike. Inside single quotes fish still interprets backslashes, and csh exclamation marks. */
-function quoted(word: string): string {
-  if (/\p{Cc}/u.test(word)) throw new CliError('Usage', `${JSON.stringify(word)} contains a control character`);
-  return `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
+/** A host on which nothing has been changed yet. */
+export interface RemoteHost {
+  facts: HostFacts;
+  /** `reachedAt`: its IP address at which the cluster can connect to it. Resolves with the node's name when its daemon answers. Throws CliError. */
+  install(token: string, reachedAt: string | undefined): Promise<string>;
+  close(): Promise<void>;
 }
 
-/** `target`: as ssh takes it. Resolves with the name of the new node when its daemon answers. Throws CliError. */
-export async function installRemotely(target: string, work: RemoteInstall): Promise<string> {
-  const { program, architecture = 'any', witness, address, token } = work;
+/** `program`: the path of the single binary. `options`: those of `kontiki install`. Throws CliError. */
+export async function connect(
+  target: string,
+  program: string,
+  options: readonly string[],
+  askPassword: AskPassword,
+): Promise<RemoteHost> {
   const { size } = await stat(program);
-  const id = randomBytes(12).toString('hex');
-  const options = [...(witness ? ['--witness'] : []), ...nodeArguments(work.keys ?? {}), '--join', address];
-  const words = ['sh', '-c', asRoot, 'sh', 'sh', '-c', script, 'sh', id, String(size), architecture, ...options];
-  const { code, stdout, stderr } = await runSsh(target, words.map(quoted).join(' '), async function* () {
-    yield `${token}\n`;
-    yield* createReadStream(program);
-  });
-  const [, kind, text = ''] = new RegExp(`<${id} (\\w+)>(.*)</${id}>`, 's').exec(stdout) ?? [];
-  switch (kind) {
-    case 'status':
-      return nodeNameIn(text);
-    case 'architecture':
-      throw new CliError(
-        'Usage',
-        `it has a different CPU architecture (${lastLines(text)}): pass a release binary for it with --file`,
-      );
-    case 'incomplete':
+  const session = await openRootSession(target, script, [String(size), ...options], askPassword);
+  const install: RemoteHost['install'] = async (token, reachedAt) => {
+    session.send(`${token}\n${reachedAt ?? 'none'}`);
+    await session.upload(program);
+    const { kind, text } = await session.next(installMs);
+    await session.close(cleanupMs);
+    if (kind === 'status') return nodeNameIn(text);
+    if (kind === 'failed')
       throw new CliError(
         'CommandFailed',
-        `the upload of ${program} is incomplete; does a startup file of the login shell read standard input?`,
+        lastLines(text).replace(/^kontiki: /m, '') || 'kontiki install failed without a message',
       );
-    case 'failed':
-      throw new CliError('CommandFailed', lastLines(text) || 'kontiki install failed without a message');
-    default: {
-      const cause = `the installation did not complete (ssh exited with ${code}); it needs root or passwordless sudo, and a login shell that runs commands`;
-      throw new CliError('CommandFailed', `${lastLines(`${stdout}\n${stderr}`)}\n${cause}`.trim());
-    }
+    throw new CliError('CommandFailed', `the installation did not complete: ${text}`);
+  };
+  try {
+    return { facts: await factsOf(session), install, close: () => session.close() };
+  } catch (error) {
+    await session.close();
+    throw error;
+  }
+}
+
+async function factsOf(session: SshSession): Promise<HostFacts> {
+  const read = async (wanted: string) => {
+    const { kind, text } = await session.next(factsMs);
+    if (kind !== wanted) throw new CliError('CommandFailed', `cannot inspect the host: ${lastLines(text)}`);
+    return text;
+  };
+  const [architecture = '', seconds, hostname = ''] = lastLines(await read('host')).split(' ');
+  const aheadMs = Number(seconds) * 1_000 - systemClock.wallMs();
+  const config = configIn(await read('config'));
+  const idIn = (text: string) => /"id": ?"(\w+)"/.exec(text)?.[1];
+  const identity = await read('identity');
+  const memberId = /"member": true/.test(identity) ? idIn(identity) : undefined;
+  return { architecture, hostname, aheadMs, config, memberId, formerId: idIn(await read('note')) };
+}
+
+function configIn(text: string): HostFacts['config'] {
+  try {
+    return readYaml(text).value ?? {};
+  } catch {
+    // `kontiki install` reports it, with the line.
+    return {};
   }
 }
 
@@ -106,25 +116,4 @@ function nodeNameIn(status: string): string {
   }
   if (typeof nodeName === 'string' && /^\w[\w.-]*$/.test(nodeName)) return nodeName;
   throw new CliError('CommandFailed', 'Kontiki is installed, but its status has no valid node name; see: kontiki member list');
-}
-
-/** The end of a remote text, without the control characters that would drive the user's terminal. */
-function lastLines(text: string): string {
-  const lines = text.split('\n').map((line) => line.replaceAll(/\p{Cc}/gu, ' ').trim());
-  return lines.filter(Boolean).slice(-quotedLinesMax).join('\n');
-}
-
-/** ssh asks for passwords on the terminal by itself. */
-async function runSsh(target: string, command: string, input: () => AsyncIterable<string | Buffer>) {
-  // A remote terminal, which RequestTTY may ask for, would alter the binary and echo the token.
-  const child = spawn('ssh', ['-T', '--', target, command]);
-  const texts = { stdout: '', stderr: '' };
-  for (const name of ['stdout', 'stderr'] as const)
-    child[name].setEncoding('utf8').on('data', (text: string) => {
-      texts[name] = (texts[name] + text).slice(-outputMax);
-    });
-  // If the input is cut short, by either side, the answer says why.
-  pipeline(input, child.stdin).catch(() => undefined);
-  const code = await new Promise<number | null>((resolve, reject) => child.once('error', reject).once('close', resolve));
-  return { code, ...texts };
 }

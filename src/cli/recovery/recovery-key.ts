@@ -1,12 +1,11 @@
 /** The recovery key, for commands that read backups: from a file, the environment, or whoever sits at the terminal. */
 import { readFileSync, statSync } from 'node:fs';
-import { createInterface } from 'node:readline/promises';
-import { Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { errorMessage } from '../../lib/errors.ts';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../lib/places/encryption.ts';
 import { bytesOf } from '../../node/recovery/backup.ts';
 import { CliError } from '../terminal/errors.ts';
+import { askHidden } from '../terminal/hidden-input.ts';
 import type { SnapshotSource } from './snapshot-source.ts';
 
 export interface RecoveryKeyOptions {
@@ -34,7 +33,8 @@ async function find(file: string | undefined): Promise<readonly string[]> {
   const given = process.env[variable];
   if (file !== undefined) return keysIn(textOf(file), file);
   if (given) return keysIn(given, variable);
-  if (process.stdin.isTTY && process.stderr.isTTY) return keysIn(await typed(), 'your input');
+  if (process.stdin.isTTY && process.stderr.isTTY)
+    return keysIn(await askHidden('The backup is encrypted. Recovery key: '), 'your input');
   throw new CliError(
     'RecoveryKeyMissing',
     `the backup is encrypted: pass its recovery key file with --recovery-key, or set ${variable}`,
@@ -52,20 +52,6 @@ function textOf(file: string): string {
     return readFileSync(file, 'utf8');
   } catch (error) {
     throw new CliError('Usage', `cannot read the recovery key: ${errorMessage(error)}`, {}, error);
-  }
-}
-
-/** Reads what a person types without showing it. */
-async function typed(): Promise<string> {
-  process.stderr.write('The backup is encrypted. Recovery key: ');
-  const nowhere = new Writable({ write: (_piece, _encoding, done) => done() });
-  const terminal = createInterface({ input: process.stdin, output: nowhere, terminal: true });
-  terminal.on('SIGINT', () => process.kill(process.pid, 'SIGINT'));
-  try {
-    return await terminal.question('');
-  } finally {
-    terminal.close();
-    process.stderr.write('\n');
   }
 }
 

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runningInit } from '../../../../src/cli/install/install.ts';
+import { runningInit } from '../../../../src/cli/install/running-init.ts';
 import { environmentText, inits, serviceFiles } from '../../../../src/cli/install/service-files.ts';
 
 for (const init of inits.filter((init) => init !== 'systemd')) {
@@ -40,10 +40,15 @@ test('an address or a token that the shell would interpret is refused', () => {
 });
 
 test('the service manager that runs counts, whatever else is installed', () => {
-  const machine = (...there: string[]) => runningInit((path) => there.includes(String(path)));
+  const machine = (...there: string[]) =>
+    runningInit(
+      (path) => there.includes(String(path)),
+      () => there.find((path) => path === '/etc/service'),
+    );
   assert.is(machine('/run/systemd/system', '/etc/sv'), 'systemd');
   assert.is(machine('/run/openrc', '/etc/sv'), 'openrc');
-  assert.is(machine('/etc/sv'), 'runit');
+  assert.is(machine('/etc/sv', '/etc/runit'), undefined);
+  assert.is(machine('/etc/sv', '/etc/service'), 'runit');
   assert.is(machine(), undefined);
 });
 

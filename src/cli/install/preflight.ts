@@ -1,0 +1,90 @@
+/** What `kontiki install` checks before it changes anything. */
+import { canonical } from '../../lib/addresses.ts';
+import { ownAddresses } from '../../node/config/addresses.ts';
+import { loadDaemonConfig, type NodeConfig, type NodeKeys, pathsOf } from '../../node/config/config.ts';
+import { endpointOf } from '../../node/config/endpoint.ts';
+import { addressesOf, chooseNodeIp } from '../../node/config/node-ip.ts';
+import { type Remembered, remembered } from '../../node/config/remembered.ts';
+import { readIdentity, removedMessage } from '../../node/identity.ts';
+import { runningDaemon } from '../../node/machine-lock.ts';
+import { checkFamilies } from '../../node/members/entering/founding-check.ts';
+import { parseToken } from '../../node/records/join-token.ts';
+import { checkStart } from '../../node/start-checks.ts';
+import { answerOf } from '../machines/reachability.ts';
+import { CliError } from '../terminal/errors.ts';
+import type { Joined } from './service-files.ts';
+
+/**
+ * Resolves with the keys to configure. `serviceOptions`: the service's environment file. `reachedAt` comes from `member add`: the IP address at
+ * which the cluster can connect to this host, or `none`. Throws with cause and fix.
+ */
+export async function preflight(
+  join: Joined | undefined,
+  keys: NodeKeys,
+  serviceOptions: string,
+  reachedAt?: string,
+): Promise<NodeKeys> {
+  const config = loadDaemonConfig(undefined, keys);
+  const paths = pathsOf(config.dataDir);
+  const identity = readIdentity(paths);
+  if (identity?.removed) throw new CliError('Usage', removedMessage(identity.nodeName));
+  const endpoint = join && endpointOf(join.address);
+  if (join && !endpoint) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');
+  const member = remembered(config.dataDir);
+  if (member) {
+    await checkMember(config, member, keys, join, serviceOptions);
+    return keys;
+  }
+  if (join?.token) parseToken(join.token);
+  await chooseNodeIp(config, join?.address);
+  // The service of an earlier attempt holds the ports.
+  if (runningDaemon(paths) === undefined)
+    await checkStart({ ...config, witness: config.witness || join?.witness === true }, identity, join !== undefined);
+  if (!join) checkFamilies(config);
+  // Without `member add`, it is unknown whether the cluster connects to this host instead.
+  if (!endpoint || reachedAt === undefined || (await answerOf(endpoint.host, endpoint.port)) === 'open') return keys;
+  if (reachedAt === 'none') {
+    const cause = `this host cannot connect to ${join?.address}, and the cluster cannot connect to its port ${config.peer.port}`;
+    throw new CliError(
+      'CommandFailed',
+      `${cause}: open that TCP port in one direction, in the firewalls of the hosts and between them`,
+    );
+  }
+  const isBehindNat = config.nodeExternalIp === undefined && !ownAddresses().includes(reachedAt);
+  if (isBehindNat) return { ...keys, nodeExternalIp: reachedAt };
+  // The daemon listens only on its node IP.
+  const isElsewhere =
+    config.nodeExternalIp === undefined && config.nodeIp !== reachedAt && !config.isNodeIpGiven && !config.nodeInterface;
+  return isElsewhere ? { ...keys, nodeIp: reachedAt } : keys;
+}
+
+async function checkMember(
+  config: NodeConfig,
+  member: Remembered,
+  keys: NodeKeys,
+  join: Joined | undefined,
+  serviceOptions: string,
+): Promise<void> {
+  if (join) {
+    const known = [...member.own, ...member.others];
+    const isKnown = (await addressesOf(join.address)).some((address) => known.includes(address));
+    // Without a token, --join tells a member the new address of its own cluster. With the same address as before, the command is only repeated.
+    const isOwnCluster = member.others.length > 0 && (!join.token || serviceOptions.includes(`--join ${join.address}"`));
+    if (!isKnown && !isOwnCluster) {
+      const cure =
+        'to erase its membership and its containers, run: kontiki uninstall (with the Debian package: systemctl stop kontiki; kontiki reset)';
+      throw new CliError(
+        'Usage',
+        `this host is node ${member.nodeName} of another cluster, which has no node at ${join.address}; ${cure}`,
+      );
+    }
+  }
+  if (config.nodeName !== member.nodeName)
+    throw new CliError(
+      'Usage',
+      `this host has joined as ${member.nodeName}, and a node cannot be renamed: pass --node-name ${member.nodeName}`,
+    );
+  if (keys.nodeIp && !ownAddresses().includes(canonical(keys.nodeIp)))
+    throw new CliError('Usage', `--node-ip ${keys.nodeIp} is not a local IP address; this host has ${ownAddresses().join(', ')}`);
+  if (keys.nodeInterface) await chooseNodeIp(config);
+}

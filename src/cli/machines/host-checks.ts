@@ -1,0 +1,49 @@
+/** What `member add` checks before it uploads anything to a host. Pure. */
+import type { NodeKeys } from '../../node/config/config.ts';
+
+/** Tokens and certificates tolerate more, but a cluster raises an alert much earlier. A host that is further off is refused. */
+const clockOffsetMsMax = 60_000;
+
+export interface HostFacts {
+  /** The output of `uname -m`. */
+  architecture: string;
+  hostname: string;
+  /** How far its clock is ahead of ours. */
+  aheadMs: number;
+  /** The content of its configuration file. */
+  config: { nodeName?: unknown; dataDir?: unknown };
+  /** Its peer ID, if it is a member of some cluster. */
+  memberId?: string | undefined;
+  /** The peer ID that it had before its data directory was lost. */
+  formerId?: string | undefined;
+}
+
+export interface Expected {
+  /** Undefined: any. */
+  architecture?: string | undefined;
+  keys?: NodeKeys;
+  members?: readonly { id: string; name: string }[];
+}
+
+export const nameOf = ({ config, hostname }: HostFacts, keys: NodeKeys = {}): string =>
+  keys.nodeName ?? String(config.nodeName ?? hostname.toLowerCase());
+
+/** Why the host cannot join, with the fix. */
+export function hostProblem(facts: HostFacts, { architecture, keys, members = [] }: Expected): string | undefined {
+  if (architecture !== undefined && facts.architecture !== architecture)
+    return `it has a different CPU architecture (${facts.architecture}): pass a release binary for it with --file`;
+  if (Math.abs(facts.aheadMs) > clockOffsetMsMax) {
+    const offset = `${Math.round(Math.abs(facts.aheadMs) / 1_000)} s ${facts.aheadMs > 0 ? 'ahead of' : 'behind'}`;
+    return `its clock is ${offset} this host's: synchronize both clocks, for example with: timedatectl set-ntp true`;
+  }
+  // The IDs were read from the default data directory. With another one, `kontiki install` and the cluster do these checks.
+  if (facts.config.dataDir !== undefined && facts.config.dataDir !== '/var/lib/kontiki') return undefined;
+  const id = facts.memberId ?? facts.formerId;
+  if (members.some((member) => member.id === id)) return undefined;
+  if (facts.memberId !== undefined)
+    return 'it belongs to another cluster, or was removed from this one. To erase its membership and its containers, run on it: kontiki uninstall (with the Debian package: systemctl stop kontiki; kontiki reset)';
+  const name = nameOf(facts, keys);
+  if (members.some((member) => member.name === name))
+    return `the node name ${name} is taken: pass --node-name, or change the hostname. If this host replaces that node, first run: kontiki member remove ${name}`;
+  return undefined;
+}

@@ -1,0 +1,139 @@
+/**
+ * One SSH session with a script of ours. The login shell may be any shell and may print anything, so nothing that it prints becomes part of a
+ * command, and only text between our own markers counts as a message: `<ID KIND>TEXT</ID>`.
+ */
+import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
+import { promisify } from 'node:util';
+import { systemClock } from '../../lib/clock.ts';
+import { deferred } from '../../lib/deferred.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { CliError } from '../terminal/errors.ts';
+
+/** Only the end of a longer output is kept. */
+const outputMax = 2 ** 20;
+/** The number of lines, from the end, that an error quotes. */
+const quotedLinesMax = 10;
+const configLookupMs = 10_000;
+
+export interface Message {
+  kind: string;
+  text: string;
+}
+
+/** The arguments of ssh for a destination. Besides what ssh takes, that may be `[user@]host:port` or `[user@][IPv6]:port`. Pure. */
+export function sshDestination(target: string): string[] {
+  const [, user = '', ipv6, host = ipv6, port] = /^(?!ssh:\/\/)(.*@)?(?:\[([^\]]+)\]|([^:@]+))(?::([^:]*))?$/.exec(target) ?? [];
+  if (host === undefined) return ['--', target];
+  if (port !== undefined && !(/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535))
+    throw new CliError('Usage', `${target}: the SSH port must be a number from 1 to 65535`);
+  return [...(port === undefined ? [] : ['-p', port]), '--', `${user}${host}`];
+}
+
+/** The hostname or address behind a destination, which may be an alias in ssh's configuration. Undefined if ssh does not tell. */
+export async function sshHostname(target: string): Promise<string | undefined> {
+  const asked = promisify(execFile)('ssh', ['-G', ...sshDestination(target)], { timeout: configLookupMs });
+  asked.child.stdin?.end();
+  // The session reports what is wrong with ssh or its configuration.
+  const answer = await asked.catch(() => undefined);
+  return /^hostname (\S+)$/m.exec(answer?.stdout ?? '')?.[1];
+}
+
+/** One word for sh, fish and csh alike. Inside single quotes fish still interprets backslashes, and csh exclamation marks. */
+function quoted(word: string): string {
+  if (/\p{Cc}/u.test(word)) throw new CliError('Usage', `${JSON.stringify(word)} contains a control character`);
+  return `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
+}
+
+/** The end of a remote text, without the control characters that would drive the user's terminal. */
+export function lastLines(text: string): string {
+  const lines = text.split('\n').map((line) => line.replaceAll(/\p{Cc}/gu, ' ').trim());
+  return lines.filter(Boolean).slice(-quotedLinesMax).join('\n');
+}
+
+export class SshSession {
+  readonly id = randomBytes(12).toString('hex');
+  readonly #child: ChildProcessWithoutNullStreams;
+  /** The output that no message has consumed yet. */
+  readonly #unread = { stdout: '', stderr: '' };
+  readonly #closed = deferred<void>();
+  #end: string | undefined;
+  #wake = () => {};
+
+  /** `command` gets the ID. ssh asks for its own passwords on the local terminal. */
+  constructor(target: string, command: (id: string) => string[], hasTerminal: boolean) {
+    // RequestTTY must not decide this: a terminal that the script does not expect would alter the binary and echo the token.
+    const options = hasTerminal ? ['-tt', '-e', 'none'] : ['-T'];
+    this.#child = spawn('ssh', [...options, ...sshDestination(target), command(this.id).map(quoted).join(' ')]);
+    for (const name of ['stdout', 'stderr'] as const)
+      this.#child[name].setEncoding('utf8').on('data', (text: string) => {
+        this.#unread[name] = (this.#unread[name] + text).slice(-outputMax);
+        this.#wake();
+      });
+    // If the input is cut short, the last message or the output says why.
+    this.#child.stdin.on('error', () => undefined);
+    this.#child.once('error', (error) =>
+      this.#finish(errorCode(error) === 'ENOENT' ? 'ssh is not installed' : errorMessage(error)),
+    );
+    this.#child.once('close', (code, signal) => this.#finish(`ssh exited with ${code ?? signal}`));
+  }
+
+  /**
+   * The next message. Output that ends with `prompt` counts as one of the kind `password`. At the end of the session, or after `timeoutMs`, the
+   * kind is `ended`, with the remaining output.
+   */
+  async next(timeoutMs: number, prompt?: RegExp): Promise<Message> {
+    const timer = systemClock.setTimer(timeoutMs, () => this.#finish(`no response for ${timeoutMs / 1_000} s`));
+    let message = this.#take(prompt);
+    while (!message && !this.#end) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+      message = this.#take(prompt);
+    }
+    timer.cancel();
+    return (
+      message ?? { kind: 'ended', text: `${lastLines(`${this.#unread.stdout}\n${this.#unread.stderr}`)} (${this.#end})`.trim() }
+    );
+  }
+
+  #finish(how: string): void {
+    this.#end ??= how;
+    this.#closed.resolve();
+    this.#wake();
+  }
+
+  #take(prompt: RegExp | undefined): Message | undefined {
+    for (const name of ['stdout', 'stderr'] as const) {
+      const found = new RegExp(`<${this.id} (\\w+)>(.*?)</${this.id}>`, 's').exec(this.#unread[name]);
+      if (!found) continue;
+      this.#unread[name] = this.#unread[name].slice(found.index + found[0].length);
+      return { kind: found[1] ?? '', text: found[2] ?? '' };
+    }
+    if (!prompt?.test(this.#unread.stdout)) return undefined;
+    this.#unread.stdout = '';
+    return { kind: 'password', text: '' };
+  }
+
+  send(line: string): void {
+    this.#child.stdin.write(`${line}\n`);
+  }
+
+  /** Ends the input. If the upload breaks off, the script says so, or the session ends. */
+  async upload(file: string): Promise<void> {
+    await pipeline(createReadStream(file), this.#child.stdin).catch(() => undefined);
+  }
+
+  /** The script gets `waitMs` to clean up. */
+  async close(waitMs = 0): Promise<void> {
+    const timer = systemClock.setTimer(waitMs, () => this.#finish('closed'));
+    this.#child.stdin.end();
+    await this.#closed.promise;
+    timer.cancel();
+    this.#child.kill();
+    // A multiplexing master that ssh has left behind may hold the pipes open.
+    for (const stream of [this.#child.stdout, this.#child.stderr]) stream.destroy();
+  }
+}
