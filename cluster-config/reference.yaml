@@ -96,6 +96,9 @@ agent:
   #cgroupRoot: kontiki
   # Registries (host or host:port) that use plain HTTP. Registries on localhost need no entry.
   #insecureRegistries: [registry.example.com:5000]  # example
+  # Registry mirrors, rewrites, credentials and CAs, in the format of k3s' registries.yaml. The file need not exist, and is
+  # read for every pull.
+  #registriesFile: /etc/kontiki/registries.yaml
   # Mirrors for each registry, tried in order before the registry itself: host, host:port or URL (http:// for plain HTTP).
   # docker.io is the registry of image names without a host; "*" matches all unlisted registries. A mirror receives credentials
   # only from pull secrets that name it.

@@ -27,6 +27,8 @@ export interface AgentOptions {
   dataDir: string;
   /** Unix socket of the API on this machine. */
   apiSocket: string;
+  /** Unix socket at which the daemon opens streams to other nodes. Left out: volumes replicate over TCP only. */
+  streamsSocket?: string;
   /** Unix socket that the agent serves. */
   agentSocket: string;
   /** The daemon's TCP ports, which the agent opens in the host firewall. */
@@ -46,6 +48,8 @@ export interface AgentOptions {
   /** The socket of another container runtime, which speaks CRI: unix:///run/containerd/containerd.sock. Left out: the built-in one. */
   runtimeEndpoint?: string;
   insecureRegistries: string[];
+  /** A path only: it has passwords, and every user can read these options. */
+  registriesFile?: string;
   registryMirrors?: RegistryMirrors;
   /** Left out: images are neither given to other machines nor taken from them. */
   sharedImages?: SharedImages;

@@ -30,6 +30,7 @@ export function agentOptions(config: NodeConfig, paths: NodePaths): AgentOptions
     // It may be a link to a larger disk, and the agent finds its mounts only by their real place.
     dataDir: realFolder(paths.agent),
     apiSocket: paths.apiSocket,
+    streamsSocket: paths.streamsSocket,
     agentSocket: paths.agentSocket,
     controlSocket: paths.controlSocket,
     daemonPorts: { api: config.api.port, peer: config.peer.port },
@@ -41,6 +42,7 @@ export function agentOptions(config: NodeConfig, paths: NodePaths): AgentOptions
     runtime,
     ...(config.agent.runtimeEndpoint && { runtimeEndpoint: config.agent.runtimeEndpoint }),
     insecureRegistries,
+    registriesFile: config.agent.registriesFile,
     registryMirrors: mirrorSettings(config.agent),
     ...(sharedImages.enabled && {
       sharedImages: {

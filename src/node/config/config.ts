@@ -75,6 +75,7 @@ export interface NodeConfig {
     runtimeEndpoint?: string;
     cgroupRoot: string;
     insecureRegistries: string[];
+    registriesFile: string;
     registryMirrors: Record<string, string[]>;
     sharedImages: { enabled: boolean; megabytesPerSecond: number };
     systemReserved: { cpu: string; memory: string };
