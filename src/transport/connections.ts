@@ -1,9 +1,10 @@
 /**
  * Keeps track of connections and their owners. A connection belongs to a member when its peer was one at the time it opened.
  * Strangers' connections can only be used to ask to join: they are few and short, and end when idle. So do those of guests (guests.ts), a while
- * later. When two members have dialed each other, both connections stay open, and both sides prefer the same one.
+ * later. When two members have dialed each other, both connections stay open, and both sides prefer the same one. A relayed
+ * connection is closed once a direct one has taken its place.
  */
-import type { Connection } from '@libp2p/interface';
+import type { Connection, Stream } from '@libp2p/interface';
 import { TransportError } from './errors.ts';
 import type { PeerId } from './types.ts';
 
@@ -13,11 +14,15 @@ const strangerIdleMs = 15_000;
 /** Guests may use their connections more slowly, as between two layers of an image, but not for ever. */
 const guestIdleMs = 60_000;
 const guestMsMax = 3_600_000;
+/** Streams that are open when a direct connection replaces a relayed one may finish. After this time they are reset. */
+export const drainMsMax = 600_000;
 
 interface Stranger {
   connection: Connection;
   openedMs: number;
   asks: number;
+  /** Called when no question is left. */
+  waiting: (() => void)[];
 }
 
 interface Guest {
@@ -33,6 +38,8 @@ export interface ConnectionsOptions {
   nowMs: () => number;
   /** Called when a member's connection has opened. */
   onOpen: (peer: PeerId) => void;
+  /** Whether the link to that member is up on a direct connection. */
+  isLinkDirect: (peer: PeerId) => boolean;
 }
 
 export class Connections {
@@ -42,6 +49,9 @@ export class Connections {
   readonly #guests = new Map<Connection, Guest>();
   /** Addresses that are being dialed to ask something there. */
   readonly #asked: string[] = [];
+  readonly #awaited = new Set<{ peer: PeerId; take: (connection: Connection) => void }>();
+  /** Members' relayed connections, with the time at which each was last the best one. */
+  readonly #relayed = new Map<Connection, number>();
 
   constructor(options: ConnectionsOptions) {
     this.#options = options;
@@ -54,21 +64,37 @@ export class Connections {
 
   opened(connection: Connection): void {
     const peer = connection.remotePeer.toString();
+    this.#add(peer, connection);
+    if (connection.direction !== 'inbound') return;
+    for (const awaited of [...this.#awaited]) if (awaited.peer === peer) awaited.take(connection);
+  }
+
+  /** Calls `take` with each connection that this peer opens, until the signal aborts. */
+  onInbound(peer: PeerId, take: (connection: Connection) => void, signal: AbortSignal): void {
+    const awaited = { peer, take };
+    this.#awaited.add(awaited);
+    signal.addEventListener('abort', () => this.#awaited.delete(awaited), { once: true });
+  }
+
+  #add(peer: PeerId, connection: Connection): void {
     const isForAsking = this.#isForAsking(connection);
     if (!this.#options.isMember(peer) || isForAsking) {
       const nowMs = this.#options.nowMs();
       if (this.#options.isGuest(peer) && !isForAsking)
         this.#guests.set(connection, { connection, openedMs: nowMs, usedMs: nowMs });
-      else this.#strangers.set(connection, { connection, openedMs: nowMs, asks: 0 });
+      else this.#strangers.set(connection, { connection, openedMs: nowMs, asks: 0, waiting: [] });
       return;
     }
     const connections = this.#members.get(peer) ?? new Set();
     this.#members.set(peer, connections.add(connection));
+    if (!connection.direct) this.#relayed.set(connection, this.#options.nowMs());
     this.#options.onOpen(peer);
   }
 
   closed(connection: Connection): void {
+    for (const done of this.#strangers.get(connection)?.waiting ?? []) done();
     this.#strangers.delete(connection);
+    this.#relayed.delete(connection);
     this.#guests.delete(connection);
     const peer = connection.remotePeer.toString();
     const connections = this.#members.get(peer);
@@ -91,14 +117,15 @@ export class Connections {
   }
 
   /**
-   * The connection to use. When both sides have dialed, both choose the newest one that the peer with the smaller id has dialed.
+   * The connection to use: a direct one if possible. When both sides have dialed, both choose the newest one that the peer with the smaller id has dialed.
    */
   preferred(peer: PeerId): Connection | undefined {
     const smaller = this.#options.id < peer ? 'outbound' : 'inbound';
     let best: Connection | undefined;
     for (const connection of this.#members.get(peer) ?? []) {
       if (connection.status !== 'open') continue;
-      if (!best || connection.direction === smaller || best.direction !== smaller) best = connection;
+      if (best && best.direct !== connection.direct) best = best.direct ? best : connection;
+      else if (!best || connection.direction === smaller || best.direction !== smaller) best = connection;
     }
     return best;
   }
@@ -133,6 +160,20 @@ export class Connections {
     if (!stranger) return;
     stranger.asks--;
     stranger.openedMs = this.#options.nowMs();
+    if (stranger.asks === 0) for (const done of stranger.waiting.splice(0)) done();
+  }
+
+  /** A connection that this stranger has opened, and that a question keeps open. */
+  asking(peer: PeerId): Connection | undefined {
+    const isAsking = ({ connection, asks }: Stranger) =>
+      asks > 0 && connection.status === 'open' && connection.direction === 'inbound' && connection.remotePeer.toString() === peer;
+    return [...this.#strangers.values()].findLast(isAsking)?.connection;
+  }
+
+  /** Resolves when no question uses this connection of a stranger. */
+  async unasked(connection: Connection): Promise<void> {
+    const stranger = this.#strangers.get(connection);
+    if (stranger && stranger.asks > 0) await new Promise<void>((resolve) => stranger.waiting.push(resolve));
   }
 
   /** Must be called every second. */
@@ -147,6 +188,11 @@ export class Connections {
       if (nowMs - guest.usedMs <= guestIdleMs && nowMs - guest.openedMs <= guestMsMax) continue;
       abortConnection(guest.connection, new TransportError('NotConnected', 'the guest connection expired'));
     }
+    for (const [connection, bestMs] of [...this.#relayed]) {
+      if (!this.#options.isLinkDirect(connection.remotePeer.toString())) this.#relayed.set(connection, nowMs);
+      else if (!connection.streams.some(isInUse) || nowMs - bestMs > drainMsMax)
+        abortConnection(connection, new TransportError('StreamReset', 'a direct connection has replaced the relayed one'));
+    }
   }
 
   #isForAsking(connection: Connection): boolean {
@@ -160,6 +206,9 @@ export class Connections {
     for (const connection of [...this.#strangers.keys(), ...this.#guests.keys()]) abortConnection(connection, reason);
   }
 }
+
+/** Gossipsub never closes its streams, and opens new ones on another connection by itself. */
+const isInUse = ({ protocol }: Stream) => !protocol?.startsWith('/meshsub/');
 
 /** Removes the peer id from the end of a multiaddr. */
 export function withoutPeer(address: string): string {

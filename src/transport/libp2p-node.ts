@@ -5,9 +5,10 @@
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
 import { identify } from '@libp2p/identify';
-import type { Connection, Libp2p, Logger, PrivateKey, Stream, Topology } from '@libp2p/interface';
-
+import type { Connection, Libp2p, Logger, PrivateKey, Stream, Topology, Upgrader } from '@libp2p/interface';
+import type { Multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
+import { assert } from '../lib/assert.ts';
 import { eagerTcp } from './eager-tcp.ts';
 import { envelopeId } from './envelope.ts';
 import { TransportError } from './errors.ts';
@@ -27,11 +28,34 @@ export interface NodeOptions {
 
 const nothing = () => undefined;
 /** libp2p logs only with the variable DEBUG. Without it, it would still make three loggers for each stream. */
-const noLog: Logger = Object.assign(() => undefined, { error: nothing, trace: nothing, enabled: false, newScope: () => noLog });
+export const noLog: Logger = Object.assign(() => undefined, {
+  error: nothing,
+  trace: nothing,
+  enabled: false,
+  newScope: () => noLog,
+});
+
+/** The parts of libp2p below its dial queue. */
+export interface Internals {
+  upgrader: Upgrader;
+  transportManager: { dial(address: Multiaddr, options: { signal: AbortSignal }): Promise<Connection> };
+}
+
+export interface CreatedNode {
+  node: Node;
+  internals: Internals;
+  meetGossip: (connection: Connection) => void;
+}
+
+/** How long one address is dialed, with the handshake. */
+export const addressDialTimeoutMs = 3000;
+/** Further dials wait. */
+export const parallelDialsMax = 64;
 
 /** Does not start the node, so that handlers can be added first. */
-export async function createNode(options: NodeOptions): Promise<{ node: Node; meetGossip: (connection: Connection) => void }> {
+export async function createNode(options: NodeOptions): Promise<CreatedNode> {
   const gossipTopologies: Topology[] = [];
+  let internals: Internals | undefined;
   const node = await createLibp2p({
     start: false,
     ...(process.env.DEBUG ? {} : { logger: { forComponent: () => noLog } }),
@@ -59,8 +83,8 @@ export async function createNode(options: NodeOptions): Promise<{ node: Node; me
     connectionManager: {
       // Twice as many as members, because two may dial each other at the same time.
       maxConnections: 2_560,
-      maxParallelDials: 64,
-      addressDialTimeout: 3000,
+      maxParallelDials: parallelDialsMax,
+      addressDialTimeout: addressDialTimeoutMs,
       dialTimeout: 6000,
       // All peers of a cluster may have the same address, behind a NAT or in a test.
       inboundConnectionThreshold: 512,
@@ -74,14 +98,16 @@ export async function createNode(options: NodeOptions): Promise<{ node: Node; me
     },
     services: {
       identify: identify({ protocolPrefix: 'kontiki' }),
-      pubsub: (components: GossipSubComponents) => {
+      pubsub: (components: GossipSubComponents & Internals) => {
+        internals = components;
         listInOnePass(components.connectionManager);
         return gossipsub(gossipOptions)(membersOnly(components, options.isMember, (topology) => gossipTopologies.push(topology)));
       },
     },
   });
   const meetGossip = (connection: Connection) => void gossipTopologies[0]?.onConnect?.(connection.remotePeer, connection);
-  return { node, meetGossip };
+  assert(internals, 'libp2p has created its services');
+  return { node, internals, meetGossip };
 }
 
 /**

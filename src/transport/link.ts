@@ -1,6 +1,7 @@
 /**
  * The link to one member. It dials the member, opens the long-lived streams and watches them, and starts again when they are
- * lost, as long as the peer is a member. The peer with the smaller id dials first; the other one waits a moment for that.
+ * lost, as long as the peer is a member. The peer with the smaller id dials first; the other one waits a moment for that. A link
+ * on a relayed connection moves to a direct one as soon as that opens, and stays up meanwhile.
  */
 import type { Connection } from '@libp2p/interface';
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -28,7 +29,9 @@ const dialEveryMs = 10;
 const patientDialEveryMs = 50;
 /** How long the peer with the greater id waits for the other one to dial. */
 const courtesyMs = 300;
-const setupTimeoutMs = 5000;
+export const setupTimeoutMs = 5000;
+/** The frames on a relayed connection have so many ticks to arrive after the link has moved. Later ones are lost. */
+const drainTicks = 3;
 
 export interface LinkOptions {
   peer: PeerId;
@@ -47,9 +50,19 @@ export interface LinkOptions {
   abortAll: (reason: Error) => void;
   /** Called when the link becomes able to send, or unable. */
   onChange: (connected: boolean) => void;
+  /** Called when the link has moved from a relayed connection to a direct one. */
+  onMove?: () => void;
 }
 
 type Writers = ReadonlyMap<Purpose, FrameWriter>;
+
+const firstEnded = (writers: Writers) => Promise.race([...writers.values()].map((writer) => writer.ended));
+
+function closeAll(writers: Writers, reason: Error): void {
+  for (const writer of writers.values()) writer.close(reason);
+}
+
+const asError = (reason: unknown) => (reason instanceof Error ? reason : new TransportError('StreamReset', errorMessage(reason)));
 
 export class Link {
   readonly #options: LinkOptions;
@@ -58,6 +71,8 @@ export class Link {
   #connection: Connection | undefined;
   #wake: (() => void) | undefined;
   #refused = false;
+  /** The writers on the relayed connection that the link has left. */
+  #draining: { writers: Writers; ticks: number } | undefined;
 
   constructor(options: LinkOptions) {
     this.#options = options;
@@ -92,6 +107,7 @@ export class Link {
   /** Must be called every second. One stream that asks for signs of life is enough for a connection. */
   tick(isPatient: boolean): void {
     for (const [purpose, writer] of this.#writers ?? []) writer.tick(purpose === 'gossip', isPatient);
+    if (this.#draining && ++this.#draining.ticks > drainTicks) this.#endDraining();
   }
 
   stop(reason: Error): void {
@@ -119,28 +135,59 @@ export class Link {
 
   /** Handles one connection from start to end. Returns why it ended. */
   async #session(signal: AbortSignal): Promise<unknown> {
-    let connection: Connection | undefined;
-    const writers = new Map<Purpose, FrameWriter>();
+    this.#connection = undefined;
     let reason: unknown;
     try {
-      connection = await this.#anyConnection(signal);
-      this.#connection = connection;
-      await this.#open(connection, writers, signal);
-      this.#writers = writers;
+      this.#connection = await this.#anyConnection(signal);
+      this.#writers = await this.#open(this.#connection, signal);
       this.#refused = false;
       this.#options.onChange(true);
-      reason = await abortable(Promise.race([...writers.values()].map((writer) => writer.ended)), signal);
+      if (!this.#connection.direct) await this.#moveToDirect(this.#writers, signal);
+      reason = await abortable(firstEnded(this.#writers), signal);
     } catch (error) {
       reason = error;
     }
-    const error = reason instanceof Error ? reason : new TransportError('StreamReset', errorMessage(reason));
+    const error = asError(reason);
     if (error instanceof TransportError && error.code === 'NotMember') this.#refused = true;
-    const wasConnected = this.#writers !== undefined;
+    const writers = this.#writers;
     this.#writers = undefined;
-    for (const writer of writers.values()) writer.close(error);
-    if (connection) this.#release(connection, error);
-    if (wasConnected) this.#options.onChange(false);
+    if (writers) closeAll(writers, error);
+    this.#endDraining();
+    if (this.#connection) this.#release(this.#connection, error);
+    if (writers) this.#options.onChange(false);
     return reason;
+  }
+
+  /** Resolves when the link has moved, or when the relayed connection has ended. */
+  async #moveToDirect(relayed: Writers, signal: AbortSignal): Promise<void> {
+    const { existing, onMove, logger, peer } = this.#options;
+    const ended = firstEnded(relayed).then(() => undefined);
+    let tried: Connection | undefined;
+    for (;;) {
+      const opened = deferred<Connection>();
+      this.#wake = () => {
+        const connection = existing();
+        if (connection?.direct && connection !== tried) opened.resolve(connection);
+      };
+      this.#wake();
+      tried = await abortable(Promise.race([ended, opened.promise]), signal);
+      this.#wake = undefined;
+      if (!tried) return;
+      try {
+        this.#writers = await this.#open(tried, signal);
+        this.#connection = tried;
+        this.#draining = { writers: relayed, ticks: 0 };
+        return onMove?.();
+      } catch (error) {
+        logger.debug({ peer, error: errorMessage(error) }, 'the direct connection is unusable; the link stays relayed');
+        this.#release(tried, asError(error));
+      }
+    }
+  }
+
+  #endDraining(): void {
+    if (this.#draining) closeAll(this.#draining.writers, new TransportError('StreamReset', 'the link has moved'));
+    this.#draining = undefined;
   }
 
   #release(connection: Connection, error: Error): void {
@@ -187,15 +234,22 @@ export class Link {
     }
   }
 
-  async #open(connection: Connection, writers: Map<Purpose, FrameWriter>, signal: AbortSignal): Promise<void> {
+  async #open(connection: Connection, signal: AbortSignal): Promise<Writers> {
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(setupTimeoutMs)]);
-    await Promise.all(
-      purposes.map(async (purpose) => {
-        const writer = new FrameWriter(await connection.newStream(frameProtocol(purpose), { signal: bounded }));
-        writers.set(purpose, writer);
-        await abortable(writer.accepted, bounded);
-      }),
-    );
+    const writers = new Map<Purpose, FrameWriter>();
+    try {
+      await Promise.all(
+        purposes.map(async (purpose) => {
+          const writer = new FrameWriter(await connection.newStream(frameProtocol(purpose), { signal: bounded }));
+          writers.set(purpose, writer);
+          await abortable(writer.accepted, bounded);
+        }),
+      );
+      return writers;
+    } catch (error) {
+      closeAll(writers, asError(error));
+      throw error;
+    }
   }
 
   #pause(delayMs: number): Promise<void> {

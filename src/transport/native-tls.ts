@@ -4,7 +4,8 @@
  * would cost a record, a write, and work on the other side; yamux sends a header of twelve bytes and the data separately. Here
  * Node's TLS reads and writes the socket, and the pieces of one send become one write.
  */
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import {
   type ConnectionOptions,
   connect,
@@ -29,9 +30,9 @@ import { identityCertificate, peerOfCertificate } from './certificate.ts';
 import { TransportError } from './errors.ts';
 import { SecuredStream } from './secured-stream.ts';
 
-/** The parts of a connection from @libp2p/tcp that are used here. */
+/** The parts of a connection from @libp2p/tcp or relayed-connection.ts that are used here. */
 interface SocketConnection extends MessageStream {
-  socket: Socket;
+  socket: Duplex;
   sendReset(): void;
   readBuffer: Pieces & { consume(bytes: number): void };
 }
@@ -110,8 +111,8 @@ async function secure(
 }
 
 /** Takes the socket away from a connection. Data that the connection has already read is put back and comes first. */
-function takeSocket({ socket, readBuffer }: SocketConnection): Socket {
-  assert(socket, 'only TCP connections are supported');
+function takeSocket({ socket, readBuffer }: SocketConnection): Duplex {
+  assert(socket, 'only TCP and relayed connections are supported');
   socket.pause();
   socket.removeAllListeners('data');
   if (readBuffer.byteLength > 0) {
@@ -125,13 +126,15 @@ function takeSocket({ socket, readBuffer }: SocketConnection): Socket {
  * Ends encryption before resetting the socket. In the opposite order, Node (24) reads freed memory. Encryption ends by destroying
  * the socket, which is when it must be reset, so that the other side sees a broken connection instead of an end.
  */
-function reset(socket: Socket, encrypted: TLSSocket): void {
+function reset(socket: Duplex, encrypted: TLSSocket): void {
   // What was sent before the reset leaves before it.
   encrypted.uncork();
-  socket.destroy = () => {
-    Reflect.deleteProperty(socket, 'destroy');
-    return socket.resetAndDestroy();
-  };
+  if (socket instanceof Socket) {
+    socket.destroy = () => {
+      Reflect.deleteProperty(socket, 'destroy');
+      return socket.resetAndDestroy();
+    };
+  }
   encrypted.destroy();
 }
 

@@ -12,23 +12,28 @@ import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
+import { type Answer, ask } from './asker.ts';
 import { Answerer, type AskHandler, askOver, askProtocol, askTimeoutMs } from './asking.ts';
-import { abortConnection, Connections, withoutPeer } from './connections.ts';
+import { Connections, withoutPeer } from './connections.ts';
 import { EnvelopeWriter, readEnvelope } from './envelope.ts';
 import { TransportError } from './errors.ts';
 import { readFrames, refuseFrames, type SignOfLife } from './frame-stream.ts';
 import { dialTimeoutMs, Guests } from './guests.ts';
 import { readIdentity } from './identity.ts';
-import { createNode, type Node } from './libp2p-node.ts';
+import { type CreatedNode, createNode, type Node } from './libp2p-node.ts';
 import { frameProtocol, Link, purposes } from './link.ts';
+import { Paths } from './paths.ts';
+import { relaysOf } from './relayed-connection.ts';
 import { type ServiceHandler, Services, serviceProtocol, serviceStreamsMax } from './services.ts';
-import type { GossipHandler, PeerAddress, PeerId, Purpose } from './types.ts';
+import type { GossipHandler, PeerAddress, PeerId, Purpose, TransportMember } from './types.ts';
 
 export interface TransportOptions {
   /** Ed25519 key in libp2p's protobuf form, as from generateIdentity. */
   privateKey: Uint8Array;
   /** Multiaddrs, for example /ip4/10.0.0.2/tcp/7420. Port 0 takes any free port. */
   listen: string[];
+  /** Further multiaddrs at which others reach this peer, such as the external address of 1:1 NAT. */
+  announce?: string[];
   logger: Logger;
   clock?: Clock;
   random?: Random;
@@ -52,13 +57,15 @@ export class Transport {
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #members = new Map<PeerId, PeerAddress>();
+  readonly #members = new Map<PeerId, TransportMember>();
   readonly #links = new Map<PeerId, Link>();
   /** The members whose links can send. */
   readonly #connected = new Set<PeerId>();
   readonly #connections: Connections;
   readonly #guests: Guests;
   readonly #services: Services;
+  readonly #paths: Paths;
+  readonly #announced: readonly string[];
   readonly #servicesForGuests = new Set<string>();
   readonly #answerer: Answerer;
   readonly #envelopes: EnvelopeWriter;
@@ -68,24 +75,25 @@ export class Transport {
   #isPatientWith: (peer: PeerId) => boolean = () => false;
   readonly #connectionHandlers: ((peer: PeerId, connected: boolean) => void)[] = [];
   readonly #ticker: RepeatingTask;
-  #node: Node | undefined;
-  #meetGossip: ((connection: Connection) => void) | undefined;
+  #libp2p: CreatedNode | undefined;
   #closed = false;
   #addresses: { found: string[]; readMs: number } = { found: [], readMs: Number.NEGATIVE_INFINITY };
 
-  constructor({ privateKey, logger, clock = systemClock, random = systemRandom }: TransportOptions) {
+  constructor({ privateKey, announce = [], logger, clock = systemClock, random = systemRandom }: TransportOptions) {
     this.id = readIdentity(privateKey).id;
     this.#logger = logger;
     this.#clock = clock;
     this.#random = random;
+    this.#announced = announce;
     const nowMs = () => clock.monotonicMs();
-    this.#guests = new Guests({ nowMs, dial: (peer, signal) => this.#dial(peer, signal) });
+    this.#guests = new Guests({ nowMs, dial: (peer, signal) => this.#paths.dialGuest(peer, signal) });
     this.#connections = new Connections({
       id: this.id,
       isMember: (peer) => this.#members.has(peer),
       isGuest: (peer) => this.#guests.has(peer),
       nowMs,
       onOpen: (peer) => this.#links.get(peer)?.wake(),
+      isLinkDirect: (peer) => this.#linkTo(peer)?.direct === true,
     });
     this.#services = new Services(
       logger,
@@ -93,6 +101,18 @@ export class Transport {
         this.#connections.isMembers(connection) ||
         (this.#connections.isGuests(connection) && this.#servicesForGuests.has(service)),
     );
+    this.#paths = new Paths({
+      id: this.id,
+      libp2p: () => this.#created,
+      services: this.#services,
+      members: this.#members,
+      connected: this.#connected,
+      linkTo: (peer) => this.#linkTo(peer),
+      isGuest: (peer) => this.#guests.has(peer),
+      clock,
+      random,
+      logger,
+    });
     this.#answerer = new Answerer(logger);
     this.#envelopes = new EnvelopeWriter(this.id, clock.wallMs());
     this.#ticker = new RepeatingTask({
@@ -104,14 +124,13 @@ export class Transport {
   }
 
   async start(privateKey: Uint8Array, listen: string[]): Promise<void> {
-    const { node, meetGossip } = await createNode({
+    this.#libp2p = await createNode({
       privateKey: readIdentity(privateKey).key,
       listen,
       isMember: (connection) => this.#connections.isMembers(connection),
       admit: (peer) => !this.#closed && this.#connections.admits(peer),
     });
-    this.#node = node;
-    this.#meetGossip = meetGossip;
+    const { node } = this.#libp2p;
     node.addEventListener('connection:open', (event) => this.#connections.opened(event.detail));
     node.addEventListener('connection:close', (event) => this.#connections.closed(event.detail));
     for (const purpose of purposes) {
@@ -129,13 +148,13 @@ export class Transport {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#addresses.readMs > addressesMs) {
       const found = this.#started.getMultiaddrs().map((address) => withoutPeer(address.toString()));
-      this.#addresses = { found, readMs: nowMs };
+      this.#addresses = { found: [...new Set([...found, ...this.#announced])], readMs: nowMs };
     }
     return this.#addresses.found;
   }
 
   /** Sets who may connect, and keeps connections to all of them. Others can only ask to join. */
-  setMembers(members: PeerAddress[]): void {
+  setMembers(members: TransportMember[]): void {
     if (this.#closed) return;
     const next = new Map(members.filter(({ id }) => id !== this.id).map((member) => [member.id, member]));
     for (const id of [...this.#members.keys()]) if (!next.has(id)) this.#removeMember(id);
@@ -143,8 +162,10 @@ export class Transport {
       const moved = this.#members.get(id)?.addresses.join() !== member.addresses.join();
       this.#members.set(id, member);
       const link = this.#links.get(id);
-      if (!link) this.#links.set(id, this.#newLink(id));
-      else if (moved) link.wake();
+      if (!link) {
+        this.#paths.add(id);
+        this.#links.set(id, this.#newLink(id));
+      } else if (moved) link.wake();
     }
   }
 
@@ -187,6 +208,12 @@ export class Transport {
       connection ? [[peer, withoutPeer(connection.remoteAddr.toString())] as const] : [],
     );
     return new Map(ends);
+  }
+
+  /** The members that the link to a member passes: none if it is direct. Undefined without a link. */
+  relaysTo(peer: PeerId): PeerId[] | undefined {
+    const connection = this.#linkTo(peer);
+    return connection && relaysOf(connection);
   }
 
   /** Drops all connections to a member and dials it again at once. Everything open on them is reset. */
@@ -276,21 +303,15 @@ export class Transport {
     this.#services.handle(service, handler);
   }
 
-  /** Asks a peer of which only the address is known, and which need not know this peer. Used to join. */
-  async ask(address: string, request: Uint8Array, signal: AbortSignal): Promise<{ from: PeerId; answer: Uint8Array }> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]);
-    const dial = () => this.#started.dial(multiaddr(address), { signal: bounded, force: true });
-    const connection = await this.#connections.dialToAsk(address, dial).catch((error: unknown) => {
-      bounded.throwIfAborted();
-      throw new TransportError('AskFailed', `cannot reach ${address}: ${errorMessage(error)}`, { address }, error);
-    });
-    this.#connections.askStarted(connection);
-    try {
-      return { from: connection.remotePeer.toString(), answer: await askOver(connection, request, bounded, this.#logger) };
-    } finally {
-      this.#connections.askEnded(connection);
-      abortConnection(connection, new TransportError('AskFailed', 'the request has completed'));
-    }
+  /**
+   * Asks a peer that need not know this one, such as to join. With `peer`, its link or a connection that it opens is used if the address cannot be
+   * dialed.
+   */
+  ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer> {
+    const dial = async (to: string, until: AbortSignal) => this.#started.dial(multiaddr(to), { signal: until, force: true });
+    const linkTo = (member: PeerId) => this.#linkTo(member);
+    const options = { connections: this.#connections, dial, linkTo, clock: this.#clock, logger: this.#logger };
+    return ask(options, { address, peer }, request, signal);
   }
 
   /** The same over the existing connection to a member. Rejects with TransportError 'NotConnected' without one. */
@@ -311,17 +332,26 @@ export class Transport {
     const reason = new TransportError('Closed', 'the transport is closed');
     await this.#ticker.stop();
     for (const link of this.#links.values()) link.stop(reason);
+    for (const peer of this.#links.keys()) this.#paths.remove(peer, reason);
     this.#links.clear();
     this.#connected.clear();
     this.#members.clear();
     this.#services.closeAll(reason);
     this.#connections.abortAll(reason);
-    await this.#node?.stop();
+    await this.#libp2p?.node.stop();
+  }
+
+  get #created(): CreatedNode {
+    assert(this.#libp2p, 'the transport has started');
+    return this.#libp2p;
   }
 
   get #started(): Node {
-    assert(this.#node, 'the transport has started');
-    return this.#node;
+    return this.#created.node;
+  }
+
+  #linkTo(peer: PeerId): Connection | undefined {
+    return this.#links.get(peer)?.connection;
   }
 
   #newLink(peer: PeerId): Link {
@@ -334,23 +364,24 @@ export class Transport {
       lost: () => this.#links.size - this.#connected.size,
       isPatient: () => this.#isPatientWith(peer),
       existing: () => this.#connections.preferred(peer),
-      dial: (signal) => this.#dial({ id: peer, addresses: this.#members.get(peer)?.addresses ?? [] }, signal),
+      dial: (signal) => this.#paths.dialMember(peer, signal),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),
       onChange: (connected) => {
         // The link of a member that was removed ends a moment later, when it may have a new one.
-        if (this.#links.get(peer) === link) this.#connected[connected ? 'add' : 'delete'](peer);
-        this.#logger.info({ peer }, connected ? 'connected to peer' : 'lost the connection to peer');
+        if (this.#links.get(peer) === link) {
+          this.#connected[connected ? 'add' : 'delete'](peer);
+          this.#paths.linkChanged(peer);
+        }
+        const relays = link.connection?.direct === false && { relays: relaysOf(link.connection) };
+        this.#logger.info({ peer, ...relays }, connected ? 'connected to peer' : 'lost the connection to peer');
         for (const handler of this.#connectionHandlers) handler(peer, connected);
+      },
+      onMove: () => {
+        this.#paths.linkChanged(peer);
+        this.#logger.info({ peer }, 'the connection to the peer is direct now');
       },
     });
     return link;
-  }
-
-  async #dial({ id, addresses }: PeerAddress, signal: AbortSignal): Promise<Connection> {
-    if (addresses.length === 0) throw new TransportError('NotConnected', `no address of peer ${id} is known`, { peer: id });
-    const targets = addresses.map((address) => multiaddr(`${address}/p2p/${id}`));
-    // `force` prevents libp2p from reusing a connection from the time when the peer was a stranger.
-    return await this.#started.dial(targets, { signal, force: true });
   }
 
   #removeMember(id: PeerId): void {
@@ -358,13 +389,18 @@ export class Transport {
     this.#members.delete(id);
     this.#links.get(id)?.stop(reason);
     this.#links.delete(id);
+    this.#paths.remove(id, reason);
     this.#connected.delete(id);
     this.#connections.abortMember(id, reason);
     this.dismiss(id);
   }
 
   async #acceptFrames(purpose: Purpose, stream: Stream, connection: Connection): Promise<void> {
-    if (!this.#connections.isMembers(connection)) return await refuseFrames(stream);
+    if (!this.#connections.isMembers(connection)) {
+      // The refusal makes the other side close the connection.
+      await this.#connections.unasked(connection);
+      return await refuseFrames(stream);
+    }
     const from = connection.remotePeer.toString();
     const sign = readFrames(
       stream,
@@ -415,7 +451,7 @@ export class Transport {
     for (const [peer, link] of this.#links) {
       link.tick(this.#isPatientWith(peer));
       const connection = link.connected ? this.#connections.preferred(peer) : undefined;
-      if (connection) this.#meetGossip?.(connection);
+      if (connection) this.#created.meetGossip(connection);
     }
     for (const peer of this.#signs.keys()) this.#sign(this.#isPatientWith(peer) ? 'patient' : 'alone', peer);
     this.#connections.tick();

@@ -8,6 +8,13 @@ export interface PeerAddress {
   addresses: string[];
 }
 
+export interface TransportMember extends PeerAddress {
+  /** It is asked to relay only when no other member can. */
+  isLastResort?: boolean;
+  /** This peer looks for no relay to it, and leaves that to the member. */
+  findsOwnRelay?: boolean;
+}
+
 /** What a long-lived stream of frames is for. There is one stream for each pair of peers, purpose and direction. */
 export type Purpose = 'consensus' | 'gossip';
 

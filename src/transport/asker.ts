@@ -1,0 +1,87 @@
+/**
+ * Asks a peer outside of a link. A peer behind NAT cannot be dialed, but it keeps dialing the members that it knows. So the question takes
+ * whichever connection to it comes first.
+ */
+import type { Connection } from '@libp2p/interface';
+import { type Clock, delay } from '../lib/clock.ts';
+import { errorCode, errorMessage } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import { askOver, askTimeoutMs } from './asking.ts';
+import { abortConnection, type Connections } from './connections.ts';
+import { TransportError } from './errors.ts';
+import type { PeerId } from './types.ts';
+
+/** A member redials a lost one within this time (link.ts). A peer that has not connected by then is unreachable. */
+const inboundWaitMs = 3_000;
+
+export interface AskerOptions {
+  connections: Connections;
+  dial: (address: string, signal: AbortSignal) => Promise<Connection>;
+  /** The connection of a member's link, while that is up. */
+  linkTo: (peer: PeerId) => Connection | undefined;
+  clock: Clock;
+  logger: Logger;
+}
+
+export interface Answer {
+  from: PeerId;
+  answer: Uint8Array;
+}
+
+/** `peer`: who is expected at the address. Another peer may answer there. Rejects with TransportError 'AskFailed', or the signal's reason. */
+export async function ask(
+  options: AskerOptions,
+  { address, peer }: { address: string; peer: PeerId | undefined },
+  request: Uint8Array,
+  signal: AbortSignal,
+): Promise<Answer> {
+  const { connections, linkTo, logger } = options;
+  const bounded = AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]);
+  const existing = peer === undefined ? undefined : (linkTo(peer) ?? connections.asking(peer));
+  const connection = existing ?? (await connect(options, address, peer, bounded));
+  if (existing) connections.askStarted(existing);
+  try {
+    return { from: connection.remotePeer.toString(), answer: await askOver(connection, request, bounded, logger) };
+  } finally {
+    connections.askEnded(connection);
+    if (!existing && connection.direction === 'outbound') close(connection);
+  }
+}
+
+const close = (connection: Connection) =>
+  abortConnection(connection, new TransportError('AskFailed', 'the request has completed'));
+
+/** The caller must call `askEnded` for the result. */
+async function connect(
+  options: AskerOptions,
+  address: string,
+  peer: PeerId | undefined,
+  signal: AbortSignal,
+): Promise<Connection> {
+  const { connections, dial, clock } = options;
+  const startedMs = clock.monotonicMs();
+  const over = new AbortController();
+  const { promise, resolve, reject } = Promise.withResolvers<Connection>();
+  const take = (connection: Connection) => {
+    over.abort();
+    connections.askStarted(connection);
+    resolve(connection);
+  };
+  if (peer !== undefined) connections.onInbound(peer, take, over.signal);
+  connections
+    .dialToAsk(address, () => dial(address, signal))
+    .then(
+      (connection) => (over.signal.aborted ? close(connection) : take(connection)),
+      async (error: unknown) => {
+        // A refusal comes from a host that can be dialed.
+        const leftMs =
+          peer === undefined || errorCode(error) === 'ECONNREFUSED' ? 0 : startedMs + inboundWaitMs - clock.monotonicMs();
+        // The wait ends early when the peer connects or the caller gives up.
+        if (leftMs > 0) await delay(clock, leftMs, AbortSignal.any([over.signal, signal])).catch(() => undefined);
+        over.abort();
+        const message = `cannot reach ${address}: ${errorMessage(error)}`;
+        reject(signal.aborted ? signal.reason : new TransportError('AskFailed', message, { address }, error));
+      },
+    );
+  return await promise;
+}
