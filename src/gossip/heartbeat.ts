@@ -11,6 +11,7 @@ export const heartbeatBytesMax = 64 * 1024;
 export const addressesMax = 16;
 export const heardPeersMax = 1024;
 export const stateHashesMax = 8;
+const relaysMax = 8;
 const textLengthMax = 253;
 
 const formatVersion = 1;
@@ -56,6 +57,7 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat {
     ...(fields.answeredEveryMs === undefined ? {} : { answeredEveryMs: amount(fields, 'answeredEveryMs') }),
     ...(fields.quorum === undefined ? {} : { quorum: quorum(fields.quorum) }),
     ...(fields.badLinks === undefined ? {} : { badLinks: badLinks(fields.badLinks) }),
+    ...(fields.paths === undefined ? {} : { paths: byPeer(fields.paths, 'paths', relays) }),
     ...(fields.version === undefined ? {} : { version: text(fields, 'version') }),
   };
 }
@@ -129,6 +131,11 @@ function resources(fields: Fields, name: string): Resources {
 function addresses(value: unknown): string[] {
   if (!Array.isArray(value) || value.length > addressesMax) throw invalid(`addresses is not a list of at most ${addressesMax}`);
   return value.map((address: unknown) => text({ address }, 'address'));
+}
+
+function relays(value: unknown): string[] {
+  if (!Array.isArray(value) || value.length > relaysMax) throw invalid(`a path is not a list of at most ${relaysMax} relays`);
+  return value.map((relay: unknown) => text({ relay }, 'relay'));
 }
 
 function stateHashes(value: unknown): HeartbeatStateHash[] {

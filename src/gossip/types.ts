@@ -62,6 +62,11 @@ export interface Heartbeat {
   quorum?: QuorumReport;
   /** The sender's bad connections, by peer. */
   badLinks?: Record<string, BadLink>;
+  /**
+   * The sender's links that are not direct, by peer: the relays that each passes, or none if the link is down. Peers of earlier versions do not
+   * say.
+   */
+  paths?: Record<string, string[]>;
   /** What a witness runs. The Node tells it of other machines. */
   version?: string;
 }

@@ -20,6 +20,8 @@ export interface NodeHealthView {
   syncMs?: number;
   /** Its bad connections to other machines, by what it has found out itself. The troubles are those of src/gossip/types.ts. */
   badLinks?: { to: string; trouble: 'away' | 'loss' | 'delay'; amount: number }[];
+  /** Its links that are not direct: `via` names the relays, and is empty if the link is down. Missing: it does not say. */
+  paths?: { to: string; via: string[] }[];
   /**
    * Only on the leader, for a dead machine: the time (wall time) by which the machine has certainly noticed that it is cut off. Computed
    * from the monotonic clock for each report; `fenced` has the same meaning without a wall clock.

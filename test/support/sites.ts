@@ -53,6 +53,9 @@ export const threeSites: readonly Site[] = [
 const transit = '198.51.100';
 const external = '203.0.113';
 
+/** A local cluster's API listens on the node IP only. Here it has the default, since pods of other sites reach it at another address. */
+const anyAddress: Setting = { path: ['api', 'address'], value: undefined };
+
 const balancerProgram = fileURLToPath(new URL('../../src/cli/lab/balancer.pl', import.meta.url));
 const delayProgram = fileURLToPath(new URL('../system/chaos/slow-port.pl', import.meta.url));
 
@@ -92,7 +95,7 @@ export class Sites extends Lab {
     for (const site of sites) await this.#addRouter(site);
     for (const peer of peers) {
       await this.#addNode(peer.number);
-      writePeerConfig(state, peer, this.address(peer.number), this.#node(peer.number).settings ?? []);
+      writePeerConfig(state, peer, this.address(peer.number), [anyAddress, ...(this.#node(peer.number).settings ?? [])]);
       peer.localPort = await this.#forwardApi(peer);
     }
     saveLab(state);

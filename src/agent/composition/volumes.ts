@@ -34,6 +34,7 @@ export function composeVolumes(
     machine: nodeName,
     address: options.nodeIp,
     port: mirrorPort,
+    streamsSocket: options.streamsSocket,
     dataDir,
     volumes: folder,
     copies: join(dataDir, copiesFolder),

@@ -22,6 +22,7 @@ import { tidyPlaces } from './fuse-places.ts';
 import type { CopyState } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 import { MirroredVolume } from './mirrored-volume.ts';
+import { openPeerLink } from './peer-link.ts';
 import type { ProcessCalls, ProcessOptions, ServedVolume, Way } from './process-calls.ts';
 import { openChannel, SecureServer } from './secure-channel.ts';
 
@@ -146,7 +147,7 @@ class Volumes implements ProcessCalls {
   }
 
   async #openVolume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
-    const { machine, copies, volumes, bytesPerSecond, keepFree } = this.#options;
+    const { machine, copies, volumes, bytesPerSecond, keepFree, peerLink } = this.#options;
     const { signal } = this.#running;
     await convertToNocow(directRunner, join(copies, file), this.logger);
     const copy = await CopyFiles.open(copies, file, state);
@@ -164,8 +165,9 @@ class Volumes implements ProcessCalls {
         change: (change: CopiesChange) => this.#agent.call<Copies>('change', { file, change }, signal),
         connect: async (other, term, stopped) => {
           const way = await this.#agent.call<Way>('way', { file, machine: other, term }, stopped);
+          const overLink = peerLink && ((until: AbortSignal) => openPeerLink(peerLink.streamsSocket, other, until));
           try {
-            const channel = await openChannel<ToCopy, FromCopy>(way, { file, term }, stopped);
+            const channel = await openChannel<ToCopy, FromCopy>(way, { file, term }, stopped, overLink);
             this.#unreachable.delete(other);
             return channel;
           } catch (error) {
@@ -191,6 +193,7 @@ async function main(options: ProcessOptions): Promise<void> {
     followed.catch((error) => logger.warn({ file, error }, 'replication from the writer failed'));
   });
   volumes.port = await secure.listen(options.address, options.port);
+  if (options.peerLink) await secure.listenLocally(options.peerLink.socket);
   const names = [
     'look',
     'adopt',

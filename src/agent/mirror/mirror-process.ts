@@ -16,6 +16,7 @@ import { LastingProcess } from '../host/lasting-process.ts';
 import { callNumbers } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { socketRpc } from './agent-line.ts';
+import { replicationSocketIn } from './peer-link.ts';
 import type { AgentCalls, ProcessCalls, ProcessOptions, ServedVolume, Way } from './process-calls.ts';
 import { keyFor } from './secure-channel.ts';
 
@@ -24,6 +25,8 @@ export interface MirrorProcessOptions {
   /** The address by which other machines reach this one. */
   address: string;
   port: number;
+  /** Where the daemon opens streams to other nodes. Left out: only TCP is used. */
+  streamsSocket?: string | undefined;
   /** The agent's folder. */
   dataDir: string;
   /** The folder in which volumes are put, and that of their copies. */
@@ -163,8 +166,8 @@ export class MirrorProcess {
   }
 
   async #start(): Promise<void> {
-    const { machine, address, port, volumes, keepFree } = this.#options;
-    const { blocks, bsize } = await statfs(this.#options.dataDir);
+    const { machine, address, port, volumes, keepFree, streamsSocket, dataDir } = this.#options;
+    const { blocks, bsize } = await statfs(dataDir);
     const options: ProcessOptions = {
       version,
       machine,
@@ -173,6 +176,7 @@ export class MirrorProcess {
       volumes,
       copies: this.#copies,
       socket: this.#socketPath,
+      peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
       secret: await this.#secret(),
       bytesPerSecond,
       keepFree: Math.floor(Math.max(keepFree(blocks * bsize), lowBytesOf(blocks * bsize))),

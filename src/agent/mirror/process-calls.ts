@@ -78,6 +78,8 @@ export interface ProcessOptions {
   volumes: string;
   /** The Unix socket on which the process listens. */
   socket: string;
+  /** Where the daemon opens streams to other nodes, and where it passes theirs: see peer-link.ts. Left out: only TCP is used. */
+  peerLink?: { streamsSocket: string; socket: string } | undefined;
   /** The secret from which the keys of connections are made, in hex. */
   secret: string;
   /** The address for other machines. Another port is taken when this one is not free. */

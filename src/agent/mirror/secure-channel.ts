@@ -3,9 +3,10 @@
  * term and which only the cluster's API hands from one machine to the other: see docs/user/security.md.
  */
 import { createHmac } from 'node:crypto';
-import { type AddressInfo, connect as connectPlain } from 'node:net';
+import { once } from 'node:events';
+import { chmod, rm } from 'node:fs/promises';
+import { type AddressInfo, connect as connectPlain, createServer as createPlainServer, type Socket } from 'node:net';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
-import { deferred } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Channel } from './messages.ts';
 import { packedChannel } from './packed-socket.ts';
@@ -13,6 +14,8 @@ import type { Way } from './process-calls.ts';
 
 const cipher = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 const connectMsMax = 3_000;
+/** How long the TCP port is tried alone. */
+const headStartMs = 500;
 /** A dead machine is noticed after this time and ten seconds, though nothing is expected of it. */
 const keepAliveMs = 5_000;
 const connectionsMax = 1_000;
@@ -30,37 +33,68 @@ const nameOf = ({ file, term }: Purpose) => `${file}/${term}`;
 export const keyFor = (secret: string, purpose: Purpose): Buffer =>
   createHmac('sha256', Buffer.from(secret, 'hex')).update(nameOf(purpose)).digest();
 
+/**
+ * Connects to the other node's TCP port. If that fails or stays silent, `overLink` is tried too. Only one handshake runs at a time, since a
+ * replica drops its writer's connection for a newer one. Rejects with the error of the TCP connection.
+ */
 export async function openChannel<Sent, Received>(
   { host, port, key }: Way,
   purpose: Purpose,
   signal: AbortSignal,
+  overLink?: (signal: AbortSignal) => Promise<Socket>,
 ): Promise<Channel<Sent, Received>> {
+  const over = new AbortController();
+  const bounded = (timeoutMs: number) => AbortSignal.any([signal, over.signal, AbortSignal.timeout(timeoutMs)]);
   const tcp = connectPlain({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs });
+  // The attempts below report its errors. One may also come when nobody waits for it any more.
+  tcp.on('error', () => undefined);
+  const direct = once(tcp, 'connect', { signal: bounded(connectMsMax) }).then(() => tcp);
+  let linked: Promise<Socket> | undefined;
+  const link = () => (linked ??= overLink?.(bounded(connectMsMax)) ?? Promise.reject(new Error('there is no peer link')));
+  let used: Socket | undefined;
+  const attempt = async (socket: Socket) => {
+    const secured = await handshake(socket, key, purpose, bounded(connectMsMax));
+    used = socket;
+    return packedChannel<Sent, Received>(secured, messageBytesMax);
+  };
+  try {
+    const headStart = once(tcp, 'connect', { signal: bounded(headStartMs) });
+    const first = await Promise.any([direct, headStart.then(() => tcp, link)]).catch(() => direct);
+    try {
+      return await attempt(first);
+    } catch (error) {
+      if (first !== tcp) throw error;
+      // At this node's site, another host may have that address.
+      return await link().then(attempt, () => Promise.reject(error));
+    }
+  } catch (error) {
+    signal.throwIfAborted();
+    throw errorCode(error) === 'ABORT_ERR' ? new Error(`connection to ${host} timed out`) : error;
+  } finally {
+    over.abort();
+    if (used !== tcp) tcp.destroy();
+    // A failure was reported above, or does not matter any more.
+    linked?.then((socket) => socket === used || socket.destroy()).catch(() => undefined);
+  }
+}
+
+async function handshake(plain: Socket, key: Uint8Array, purpose: Purpose, signal: AbortSignal): Promise<TLSSocket> {
   const socket = connect({
     ...cipher,
-    socket: tcp,
+    socket: plain,
     pskCallback: () => ({ psk: key, identity: nameOf(purpose) }),
     // The key proves who answers.
     checkServerIdentity: () => undefined,
   });
-  const ready = deferred<void>();
-  const give = (error: Error) => {
-    ready.reject(error);
-    socket.destroy();
-    tcp.destroy();
-  };
-  const onAbort = () => give(signal.reason as Error);
-  signal.addEventListener('abort', onAbort, { once: true });
-  const timer = setTimeout(() => give(new Error(`connection to ${host} timed out`)), connectMsMax);
-  tcp.on('error', give);
-  socket.on('error', give).once('secureConnect', () => ready.resolve());
+  plain.on('error', (error) => socket.destroy(error));
   try {
-    await ready.promise;
-  } finally {
-    clearTimeout(timer);
-    signal.removeEventListener('abort', onAbort);
+    await once(socket, 'secureConnect', { signal });
+    return socket;
+  } catch (error) {
+    // Destroying it may bring a second error.
+    socket.on('error', () => undefined).destroy();
+    throw error;
   }
-  return packedChannel(socket, messageBytesMax);
 }
 
 export class SecureServer {
@@ -99,6 +133,15 @@ export class SecureServer {
       if (errorCode(error) !== 'EADDRINUSE') throw error;
       return this.#listen(host, 0);
     }
+  }
+
+  /** Takes connections on this Unix socket too. */
+  async listenLocally(path: string): Promise<void> {
+    await rm(path, { force: true });
+    const local = createPlainServer((socket) => this.#server.emit('connection', socket));
+    local.maxConnections = connectionsMax;
+    await once(local.listen(path), 'listening');
+    await chmod(path, 0o600);
   }
 
   #listen(host: string, port: number): Promise<number> {

@@ -90,17 +90,11 @@ for (const lost of [1, 2, witness]) {
 }
 
 test('what only the witness has besides a lost machine is not lost', async () => {
-  await lab.dev('cut', '1:2');
-  // The witness, which hears both, has just come back: an election may be under way.
-  let name = '';
-  const leader = await lab.eventually('a write that it confirms', async () => {
-    const leads = await lab.leader();
-    name = `seen-by-the-witness-${Date.now()}`;
-    const options = { namespace: 'default', signal: AbortSignal.timeout(5_000) };
-    await lab.ask((client) => client.create(configMaps, { metadata: { name } } as never, options), leads);
-    return leads;
-  });
-  const other = leader === 1 ? 2 : 1;
+  // The witness would relay between the two if only their own link were cut.
+  const [leader, other] = [1, 2];
+  await lab.dev('cut', String(other));
+  const name = 'seen-by-the-witness';
+  await lab.createConfigMap(name, leader);
   await lab.dev('kill', String(leader));
   await lab.dev('heal');
   await lab.eventually('the write', () => lab.ask((client) => client.get(configMaps, name, { namespace: 'default' }), other));
