@@ -10,6 +10,7 @@ import { IngressServer } from '../ingress/ingress-server.ts';
 import { askLed } from '../lease-watch.ts';
 import { LocalNames } from '../local-names/local-names.ts';
 import { AddressAnnouncer } from '../network/address-announcer.ts';
+import { KernelWatch } from '../network/kernel-watch.ts';
 import { Objects } from '../pod-facts/objects.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
@@ -130,6 +131,14 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     warn,
   });
 
+  const kernel = new KernelWatch({ executor, clock, logger });
+  kernel.subscribe({
+    name: 'the pod network',
+    on: ['routes', 'pods', 'sysctls', 'table IPv4', 'table IPv6'],
+    sysctls: () => network.sysctls ?? [],
+    restore: (changes) => network.restore?.(changes),
+  });
+
   for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
 
   /** Resolves when this machine leads clients of services by what slices said at this revision. */
@@ -153,6 +162,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     };
     // Its process takes longer to start than all the rest.
     await Promise.all([dns.start(), startRest()]);
+    void kernel.run(signal);
   };
   return {
     services,

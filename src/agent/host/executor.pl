@@ -18,6 +18,7 @@ my $output_grace = 1;            # How long output may still come after the comm
 my $line_max = 64 * 1024;        # Of the line on a sync pipe.
 my $line_patience = 60;          # How long it may take.
 my $not_waiting = 2048;          # O_NONBLOCK; 1 is O_WRONLY.
+my $changes_program = $0 =~ s/[^\/]*$/network-changes.pl/r;
 
 # Taken for good, so that no pipe ever has the number under which detached processes find theirs.
 open(my $third, '<', '/dev/null') or die "/dev/null: $!\n";
@@ -96,6 +97,8 @@ sub run_command {
   return ask_network($id, $input, @command) if $command[0] eq '+netlink';
   return change_settings($id, @command) if $command[0] eq '+settings';
   return list_sockets($id) if $command[0] eq '+sockets';
+  return require($changes_program) && wait_for_changes({ timers => \%timers, readers => \%readers, by_pid => \%by_pid }, $id, @command)
+    if $command[0] eq '+changes';
   return take_turn($id, @command) if $command[0] eq '+take';
   return give_turn($id, @command) if $command[0] eq '+give';
   # +sudden COMMAND ARGUMENT…: as the command alone, but it is ended by SIGKILL: it would hand on other signals to those for whom it stands.
@@ -324,6 +327,7 @@ sub time_out {
 
 sub end_command {
   my ($id) = @_;
+  end_wait($id) if defined &end_wait;
   my $job = $jobs{$id};
   return if !$job || !$job->{output} || $job->{killed};
   $job->{killed} = 1;
@@ -347,6 +351,7 @@ sub finish {
 sub reap {
   while ((my $pid = waitpid(-1, 1)) > 0) {
     my $status = $?;
+    read_changes() if defined &read_changes;
     my $id = delete $by_pid{$pid} // next;
     my $job = $jobs{$id};
     $job->{status} = $status;

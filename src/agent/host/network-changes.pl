@@ -1,6 +1,6 @@
 # The part of the executor (executor.pl) that notices when another program changes the kernel's network state. It is loaded on first use.
 # +changes MILLISECONDS PATH…: prints the kinds of change since the last call, a line each (src/agent/network/kernel-watch.ts). Waits
-# for one, at most that long unless it is 0. The paths are the sysctls to watch. One call waits at a time.
+# for one, at most that long. The paths are the sysctls to watch. One call waits at a time.
 use strict;
 
 my $settle = 0.2;    # Seconds for the rest of a burst.
@@ -14,7 +14,7 @@ sub wait_for_changes {
   return answer_at_once($id, $why) if $why ne '';
   report_changes() if defined $waiting;
   ($waiting, @paths) = ($id, @watched);
-  $executor->{timers}{changes} = [now() + $wait_ms / 1000, \&report_changes] if $wait_ms;
+  $executor->{timers}{changes} = [now() + $wait_ms / 1000, \&report_changes];
   poll_state();
   note_change($_) for keys %changed;
 }

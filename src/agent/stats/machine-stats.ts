@@ -6,7 +6,7 @@ import type { CgroupUsage } from '../host/cgroup-usage.ts';
 import { readKernelFile } from '../host/kernel-file.ts';
 import { cpuTicks } from '../host/machine.ts';
 import type { InterfaceStats } from '../host/usage-types.ts';
-import { devicePrefix } from '../network/pod-network.ts';
+import { devicePrefix } from '../network/pod-links.ts';
 
 export interface InterfaceCounters extends InterfaceStats {
   rxPackets: number;

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { readDetails } from '../../../src/agent/host/cgroup-details.ts';
 import { readUsage } from '../../../src/agent/host/cgroup-usage.ts';
 import type { Summary } from '../../../src/agent/host/usage-types.ts';
-import { deviceOf } from '../../../src/agent/network/pod-network.ts';
+import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { DiskStats } from '../../../src/agent/stats/disk-stats.ts';
 import { defaultInterface, interfacesOf, machineSample } from '../../../src/agent/stats/machine-stats.ts';

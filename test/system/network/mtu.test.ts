@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
-import { deviceOf } from '../../../src/agent/network/pod-network.ts';
+import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { run, type TestMachine, TestMachines } from './test-machines.ts';
 
 let machines: TestMachines;

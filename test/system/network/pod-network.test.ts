@@ -5,7 +5,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AgentError } from '../../../src/agent/errors.ts';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
-import { deviceOf } from '../../../src/agent/network/pod-network.ts';
+import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { until } from '../agent/support/lab.ts';
 import { run, type TestMachine, TestMachines } from './test-machines.ts';
 

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { deviceOf } from '../../../../src/agent/network/pod-network.ts';
+import { deviceOf } from '../../../../src/agent/network/pod-links.ts';
 import { containerId, pauseName } from '../../../../src/agent/pod-facts/record.ts';
 import type { ContainerStatus, Pod } from '../../../../src/machinery/types.ts';
 
