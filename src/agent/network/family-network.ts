@@ -304,10 +304,15 @@ export class FamilyNetwork {
   #keepDeviceSettings(uplink: Link | undefined): void {
     const own = this.#pluginRanges ? [] : [bridgeName, this.#tunnel.name];
     if (this.family === 'IPv6') {
-      this.sysctls.keep(own.map((device) => `/proc/sys/net/ipv6/conf/${device}/disable_ipv6`), '0');
+      this.sysctls.keep(
+        own.map((device) => `/proc/sys/net/ipv6/conf/${device}/disable_ipv6`),
+        '0',
+      );
       return;
     }
-    const forwarding = [...own, ...(uplink ? [uplink.ifname] : [])].map((device) => `/proc/sys/net/ipv4/conf/${device}/forwarding`);
+    const forwarding = [...own, ...(uplink ? [uplink.ifname] : [])].map(
+      (device) => `/proc/sys/net/ipv4/conf/${device}/forwarding`,
+    );
     this.sysctls.keep([...forwarding, ...own.map(loopbackSetting)], '1');
     this.sysctls.keep([`/proc/sys/net/ipv4/conf/${bridgeName}/send_redirects`], '0');
   }

@@ -41,7 +41,10 @@ test.before(async () => {
   const { network, executor } = one!;
   pod = machines.pod('own');
   const { ip } = await network.attach('own', pod);
-  const others = [await near!.network.attach('near', machines.pod('near')), await far!.network.attach('far', machines.pod('far'))];
+  const others = [
+    await near!.network.attach('near', machines.pod('near')),
+    await far!.network.attach('far', machines.pod('far')),
+  ];
   targets = others.flatMap(({ ips }) => ips);
   await network.setPolicies([{ ip, ingress: [{ pods: { name: 'friends', ips: [others[0]!.ip] } }] }]);
   const service = { ip: '10.97.0.1', protocol: 'tcp', port: 80, backends: [{ ip, port: 80 }] } as const;
