@@ -6,6 +6,7 @@ import { endpointSlices, services as serviceResource } from '../../machinery/res
 import { ClusterDns } from '../dns/cluster-dns.ts';
 import { dnsPods, dnsService, isDnsService } from '../dns/own-service.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';
+import { keepFirewallOpen } from '../firewall/node-firewall.ts';
 import { IngressServer } from '../ingress/ingress-server.ts';
 import { askLed } from '../lease-watch.ts';
 import { LocalNames } from '../local-names/local-names.ts';
@@ -45,6 +46,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     retry,
   });
   const pool = new AddressPool(options.balancerAddresses);
+  const announcer = new AddressAnnouncer({ executor, pool, nodeIp: options.nodeIp });
   const announcements = new PoolAnnouncements({
     pool,
     nodeName,
@@ -54,7 +56,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     logger,
     retry,
     leased: leaseSocket === undefined,
-    announcer: new AddressAnnouncer({ executor, pool, nodeIp: options.nodeIp }),
+    announcer,
   });
   const localNames = new LocalNames({
     nodeName,
@@ -138,6 +140,14 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     sysctls: () => network.sysctls ?? [],
     restore: (changes) => network.restore?.(changes),
   });
+  kernel.subscribe({
+    name: 'the load balancer addresses',
+    on: ['routes', 'sysctls'],
+    sysctls: () => announcer.sysctls(),
+    restore: () => announcer.repair(),
+  });
+  const refreshFirewall = keepFirewallOpen(basis, keeper.nodes);
+  kernel.subscribe({ name: 'the rules in the host firewall', on: ['firewall'], restore: refreshFirewall });
 
   for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
 
