@@ -13,6 +13,7 @@ import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/o
 import { withProgress } from '../terminal/progress.ts';
 import { removeStolen } from './new-keys.ts';
 import { type NodeOptions, nodeArguments, nodeKeysOf, withNodeOptions } from './node-options.ts';
+import { pathCells, pathColumns, pathProblems } from './paths-text.ts';
 import { roleText } from './status-text.ts';
 
 /** The daemon gives up earlier, and says why. */
@@ -53,16 +54,23 @@ export function addMemberCommands(program: Command): void {
   withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(
     async (options: ShowOptions) => {
       const members = await callCluster<MemberView[]>(options, 'GET', '/members');
-      show(options, members, ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID'], (member) => [
-        member.name,
-        memberRole(member),
-        member.verdict,
-        String(member.lag ?? '-'),
-        String(member.incarnation ?? '-'),
-        roleText(member.wanted),
-        member.addresses.join(','),
-        member.id,
-      ]);
+      show(
+        options,
+        members,
+        ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID', ...pathColumns],
+        (member) => [
+          member.name,
+          memberRole(member),
+          member.verdict,
+          String(member.lag ?? '-'),
+          String(member.incarnation ?? '-'),
+          roleText(member.wanted),
+          member.addresses.join(','),
+          member.id,
+          ...pathCells(member),
+        ],
+      );
+      if (!wantsJson(options)) process.stderr.write(pathProblems(members));
     },
   );
 
