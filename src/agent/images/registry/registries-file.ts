@@ -1,6 +1,7 @@
 /** The node's registries.yaml, in the format of k3s: mirrors with rewrites, and credentials and TLS settings for each host. */
 import { scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { parseDocument } from 'yaml';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { withoutLastSlashes } from '../../../lib/slashes.ts';
 import { readYaml, Unquoted } from '../../../machinery/bodies/yaml-text.ts';
@@ -71,9 +72,9 @@ export function parseRegistries(text: string): Registries {
 function yamlOf(text: string): unknown {
   try {
     return readYaml(text, { unquoted: true }).value;
-  } catch (error) {
-    // The parser may quote the text, and this message ends up in the Events of pods.
-    const line = /\d+/.exec(errorMessage(error).split(':')[1] ?? '')?.[0];
+  } catch {
+    // The parser's message may quote the text, and ours ends up in the Events of pods.
+    const line = parseDocument(text).errors[0]?.linePos?.[0].line;
     throw new Error(`invalid YAML${line ? ` in line ${line}` : ''}; put values with special characters in quotes`);
   }
 }

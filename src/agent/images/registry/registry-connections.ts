@@ -14,7 +14,7 @@ export interface RegistryTls {
   skipVerify: boolean;
 }
 
-/** With more different TLS settings, all connections are opened anew. */
+/** The limit of different TLS settings. Beyond it all connections are opened anew. */
 const dispatchersMax = 64;
 const dispatchers = new Map<string, Dispatcher>();
 
