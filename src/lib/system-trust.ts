@@ -2,6 +2,7 @@
  * The certificate authorities that this machine trusts: Debian's ca-certificates, or those of SSL_CERT_FILE and SSL_CERT_DIR, as
  * with curl and Go programs.
  */
+import { existsSync, readFileSync } from 'node:fs';
 import tls from 'node:tls';
 import { errorCode, errorMessage } from './errors.ts';
 
@@ -15,9 +16,18 @@ let trusted = false;
 export function trustSystemAuthorities(): void {
   if (trusted) return;
   trusted = true;
-  const system = tls.getCACertificates('system');
+  const system = systemAuthorities();
   // Debian's folder has three copies of each.
   if (system.length > 0) tls.setDefaultCACertificates([...new Set([...system, ...tls.getCACertificates('extra')])]);
+}
+
+/** Node.js prints an error for a missing directory, so without one the bundles of the distributions are read here. */
+function systemAuthorities(): string[] {
+  const { SSL_CERT_DIR: directory = '/etc/ssl/certs', SSL_CERT_FILE: file } = process.env;
+  if (existsSync(directory)) return tls.getCACertificates('system');
+  const bundles = file ? [file] : ['/etc/ssl/cert.pem', '/etc/pki/tls/certs/ca-bundle.crt', '/etc/ssl/ca-bundle.pem'];
+  const bundle = bundles.find((path) => existsSync(path));
+  return (bundle && readFileSync(bundle, 'utf8').match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)) || [];
 }
 
 /** An unknown authority, in Node.js' codes and in its words. */
