@@ -19,7 +19,12 @@ type Ranges = Pick<SettingsRecord, 'podCidr' | 'serviceCidr'>;
  * Throws NodeError 'InvalidConfig' or 'Removed'. `identity` is undefined on a machine that was never started. The address ranges
  * are checked here only for a machine that founds its cluster; a member checks them for one that joins.
  */
-export async function checkStart(config: NodeConfig, identity: Identity | undefined, joins: boolean): Promise<void> {
+export async function checkStart(
+  config: NodeConfig,
+  identity: Identity | undefined,
+  joins: boolean,
+  { checksKernel = true } = {},
+): Promise<void> {
   if (identity?.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
   const { nodeName, nodeIp, peer, api, cluster } = config;
   const problems: string[] = [];
@@ -36,6 +41,12 @@ export async function checkStart(config: NodeConfig, identity: Identity | undefi
   }
   if (!config.witness) problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)));
   if (!identity?.member && !joins) problems.push(...rangeProblems(cluster, nodeIp, ownNetworks()));
+  // A member starts in any case: its vote and its data are needed, also while it cannot run pods.
+  if (checksKernel && !identity?.member && !config.witness && !identity?.witness) {
+    const { kernelFix, probeKernel } = await import('./kernel-features.ts');
+    const { missing } = probeKernel(cluster.podCidr);
+    if (missing.length > 0) problems.push(`this kernel lacks features that pods need: ${missing.join(', ')}; ${kernelFix}`);
+  }
   if (problems.length > 0) throw new NodeError('InvalidConfig', problems.join('; '), { problems });
 }
 

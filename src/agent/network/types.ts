@@ -1,7 +1,6 @@
 /** The pod network, as the rest of the agent sees it. */
 import type { Address, Family } from '../../lib/addresses.ts';
 import type { Pod } from '../../machinery/types.ts';
-import type { KernelChange } from './kernel-watch.ts';
 import type { Range } from './ranges.ts';
 
 /** A port of this machine that is forwarded to a pod. */
@@ -157,12 +156,8 @@ export interface PodNetwork {
    * Everything else is removed.
    */
   adopt(pods: ReadonlyMap<string, string>): Promise<void>;
-  /** Checks what sends no notification, such as whether neighbours still answer. To be called regularly. */
+  /** Restores rules that another program has deleted. To be called regularly. */
   repair(): Promise<void>;
-  /** Restores what another program has changed in the kernel. Leaves alone what is right. */
-  restore?(changes: ReadonlySet<KernelChange>): Promise<void>;
-  /** The files in /proc/sys whose changes `restore` must be told of. */
-  readonly sysctls?: readonly string[];
   /** Removes bridge, VXLAN and rules, which undoes start(). */
   stop(): Promise<void>;
 }

@@ -25,7 +25,10 @@ function outputOf(program: string, ...args: string[]): string | undefined {
 }
 
 export function readFirewalls({ cluster }: Pick<NodeConfig, 'cluster'>): HostFirewalls {
-  const nftables = outputOf('nft', '--terse', 'list', 'ruleset') ?? '';
+  // One at a time: nft may fail on a table of iptables, whose extensions it loads from the host.
+  const nftables = [...(outputOf('nft', 'list', 'tables') ?? '').matchAll(/^table (\S+) (\S+)$/gm)]
+    .map(([table, family = '', name = '']) => outputOf('nft', '--terse', 'list', 'table', family, name) ?? `${table} {\n}\n`)
+    .join('');
   const iptables = cluster.podCidr.split(',').flatMap((cidr) => {
     const ip = familyOf(cidr) === 'IPv4' ? 'ip' : 'ip6';
     const names = `/proc/net/${ip}_tables_names`;

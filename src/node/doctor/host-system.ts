@@ -1,14 +1,12 @@
 /** What this machine's distribution or its owner has set up that would stand in the way of pods: says so before they start. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { release } from 'node:os';
 import { dirname } from 'node:path';
 import { bridgeName } from '../../agent/network/bridge.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type Finding, problem, warning } from './finding.ts';
 
 export interface HostSystem {
-  kernel: string;
   /** The text of /proc/self/mountinfo. */
   mountinfo: string;
   /** What NetworkManager says of its devices: NAME:STATE in each line. '' without it. */
@@ -20,31 +18,15 @@ const say = (program: string, ...words: string[]) =>
   spawnSync(program, words, { encoding: 'utf8', timeout: answerMs }).stdout ?? '';
 
 const thisSystem = (): HostSystem => ({
-  kernel: release(),
   mountinfo: readFileSync('/proc/self/mountinfo', 'utf8'),
   managedDevices: existsSync('/run/NetworkManager') ? say('nmcli', '-t', '-f', 'DEVICE,STATE', 'device') : '',
 });
-
-/** The nftables rules of Services need this version; on an older one the node stays NotReady. */
-const oldestKernel = [5, 10] as const;
 
 type Examined = Pick<NodeConfig, 'dataDir'>;
 
 /** Nothing when nothing is in the way. */
 export function examineHostSystem(config: Examined, system: HostSystem = thisSystem()): Finding[] {
-  return [examineVersion(system), examineMount(config, system), examineDevices(system)].filter(
-    (finding) => finding !== undefined,
-  );
-}
-
-function examineVersion({ kernel }: HostSystem): Finding | undefined {
-  const [major = 0, minor = 0] = kernel.split('.').map(Number.parseFloat);
-  if (major > oldestKernel[0] || (major === oldestKernel[0] && minor >= oldestKernel[1])) return undefined;
-  return problem(
-    'kernel',
-    `version ${kernel} is too old for the nftables rules of Services`,
-    `upgrade to kernel ${oldestKernel.join('.')} or newer`,
-  );
+  return [examineMount(config, system), examineDevices(system)].filter((finding) => finding !== undefined);
 }
 
 /** Programs of containers lie below the data folder, and so does a small one that starts them. */

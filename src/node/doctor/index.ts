@@ -2,6 +2,7 @@
 import { type NodeConfig, pathsOf } from '../config/config.ts';
 import { NodeError } from '../errors.ts';
 import { readIdentity } from '../identity.ts';
+import { probeKernel } from '../kernel-features.ts';
 import { runningDaemon } from '../machine-lock.ts';
 import { demandDisk, foundOrReturn } from '../members/entering/founding-check.ts';
 import { readNote } from '../members/membership-note.ts';
@@ -16,6 +17,7 @@ import { examineKubeletPort } from './kubelet-port.ts';
 import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './machine.ts';
 import { examinePodNetwork } from './pod-network.ts';
 import { examineAppArmor } from './protection.ts';
+import { examineRegistries } from './registries.ts';
 import { examineVolumeDisk } from './volume-disk.ts';
 
 export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
@@ -24,7 +26,7 @@ export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
     return [examineDisk(config), ...(await examineStart(config))];
   return [
     examinePrograms(config.agent.runtime),
-    examineKernel(),
+    examineKernel(probeKernel(config.cluster.podCidr)),
     ...examineMirroring(),
     examineCgroups(),
     examineDisk(config),
@@ -36,6 +38,7 @@ export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
     ...(await examinePodNetwork(config.agent)),
     ...(await examineKubeletPort(config)),
     ...(await examineBackupPlace(config)),
+    ...examineRegistries(config.agent),
     ...examineDevices(config.agent.devices),
     ...examineAppArmor(),
   ];
@@ -48,7 +51,8 @@ async function examineStart(config: NodeConfig): Promise<Finding[]> {
   try {
     const [identity, note] = [readIdentity(paths), readNote(config)];
     demandDisk(config, note, identity);
-    await checkStart(config, identity, false);
+    // The kernel has a finding of its own.
+    await checkStart(config, identity, false, { checksKernel: false });
     if (!identity?.member) await foundOrReturn(config, note);
     return [good('daemon', 'not running; start it with: kontiki up')];
   } catch (error) {

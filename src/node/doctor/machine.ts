@@ -6,6 +6,7 @@ import { parseHierarchies } from '../../agent/host/cgroup-hierarchies.ts';
 import { kernelSecurity } from '../../agent/runtime/kernel-security.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { NodeConfig } from '../config/config.ts';
+import { type KernelFeatures, kernelFix } from '../kernel-features.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 interface Program {
@@ -53,27 +54,16 @@ export function examinePrograms(
   return warning('programs', missing.map(([name, { without }]) => `without ${name} ${without}`).join('; '), cure);
 }
 
-/** What the kernel must be able to do, tried in a network namespace that ends with the command. */
-const abilities: Record<string, string> = {
-  'virtual network devices (veth)': 'ip link add type veth',
-  'tunnels between nodes (vxlan)': 'ip link add test type vxlan id 1 dstport 4789',
-  'Service rules (nftables)': `nft 'add table ip t; add chain ip t c { type filter hook prerouting priority 0; }; add rule ip t c fib daddr type local socket transparent 1 ct state new numgen random mod 2 vmap { 0 : accept, 1 : accept }'`,
-};
-
-export function examineKernel(): Finding {
-  const failed = Object.entries(abilities).flatMap(([name, command]) => {
-    const { status, stderr, error } = spawnSync('unshare', ['--net', 'sh', '-c', command], { encoding: 'utf8', timeout: 10_000 });
-    return status === 0 ? [] : [`${name}: ${(error ? errorMessage(error) : stderr).trim().split('\n')[0]}`];
-  });
-  if (!readFileSync('/proc/filesystems', 'utf8').includes('\toverlay\n') && spawnSync('modprobe', ['overlay']).status !== 0) {
-    failed.push('container file systems (overlay)');
-  }
-  if (failed.length === 0) return good('kernel', 'all required features are available');
-  return problem(
-    'kernel',
-    `required features are missing: ${failed.join('; ')}`,
-    'use the kernel of Debian 12 or newer, with its modules',
-  );
+export function examineKernel({ missing, lacksSocketMatch, untested }: KernelFeatures): Finding {
+  const hasOverlay =
+    readFileSync('/proc/filesystems', 'utf8').includes('\toverlay\n') || spawnSync('modprobe', ['overlay']).status === 0;
+  const all = [...missing, ...(hasOverlay ? [] : ['container file systems (overlay)'])];
+  if (all.length > 0) return problem('kernel', `required features are missing: ${all.join('; ')}`, kernelFix);
+  if (untested)
+    return problem('kernel', `cannot test its features: ${untested}`, 'run as root, with the required programs installed');
+  if (!lacksSocketMatch) return good('kernel', 'all required features are available');
+  const message = 'it lacks CONFIG_NFT_SOCKET, so a Service on a node IP takes its port even from a host process such as sshd';
+  return warning('kernel', message, 'give Services only ports that the host does not use, or use a kernel with that option');
 }
 
 /** A machine writes through this device to volumes that others have, too. Opening it loads the kernel's module. */

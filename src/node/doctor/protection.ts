@@ -23,7 +23,12 @@ export function examineAppArmor(
   { apparmor, selinux }: KernelSecurity = kernelSecurity,
   isKnown = existsSync('/sys/module/apparmor'),
 ): Finding[] {
-  if (apparmor || selinux) return [];
+  if (apparmor) return [];
+  if (selinux) {
+    const message =
+      'SELinux is enabled, but Kontiki labels neither containers nor volumes, so it does not separate pods from the host';
+    return [hint(about, message, 'enforce Pod Security, and run untrusted pods with hostUsers: false')];
+  }
   const state = isKnown ? 'AppArmor is disabled' : 'the kernel has no AppArmor support';
   const cure = isKnown
     ? 'boot the kernel with apparmor=1 security=apparmor, and apt install apparmor'

@@ -6,7 +6,6 @@ import { examineHostSystem, type HostSystem } from '../../../../src/node/doctor/
 const config = parseConfig('', 'test');
 const mount = (place: string, options: string) => `36 25 8:1 / ${place} ${options} shared:1 - ext4 /dev/sda1 rw`;
 const usual: HostSystem = {
-  kernel: '6.1.0-18-amd64',
   mountinfo: mount('/', 'rw,relatime'),
   managedDevices: '',
 };
@@ -14,13 +13,7 @@ const about = (system: Partial<HostSystem>) => examineHostSystem(config, { ...us
 
 test('a usual machine has nothing in the way', () => {
   assert.equal(about({}), []);
-  assert.equal(about({ kernel: '5.10.0-generic', managedDevices: 'eth0:connected\nkontiki0:connected (externally)\n' }), []);
-});
-
-test('a kernel that is too old is named', () => {
-  assert.equal(about({ kernel: '5.9.16' }), ['kernel']);
-  assert.equal(about({ kernel: '5.4.0-generic' }), ['kernel']);
-  assert.equal(about({ kernel: '4.19.0-26-amd64' }), ['kernel']);
+  assert.equal(about({ managedDevices: 'eth0:connected\nkontiki0:connected (externally)\n' }), []);
 });
 
 test('a disk from which no program runs is named, unless the data folder lies on another one', () => {

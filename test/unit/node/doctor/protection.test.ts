@@ -72,9 +72,9 @@ test('a kubeconfig of an administrator that several machines use is a hint, and 
   assert.match(`${found[0]?.message} ${found[0]?.cure}`, /kubeconfig of administrator ada.*1970.*access revoke abcdef012345$/);
 });
 
-test('containers without AppArmor are a hint, unless SELinux is there', () => {
+test('containers without AppArmor are a hint, also under SELinux, whose labels they do not get', () => {
   assert.equal(examineAppArmor({ apparmor: true, selinux: false }), []);
-  assert.equal(examineAppArmor({ apparmor: false, selinux: true }), []);
+  assert.match(examineAppArmor({ apparmor: false, selinux: true })[0]?.message ?? '', /^SELinux is enabled/);
   assert.match(examineAppArmor({ apparmor: false, selinux: false }, true)[0]?.message ?? '', /^AppArmor is disabled/);
   assert.match(examineAppArmor({ apparmor: false, selinux: false }, false)[0]?.message ?? '', /has no AppArmor/);
 });
