@@ -7,7 +7,8 @@ import { accessSync, constants, existsSync } from 'node:fs';
 export const systemTestPackages = [
   ...['skopeo', 'nginx-light', 'docker-registry', 'python3-kubernetes', 'lxcfs', 'strace', 'xz-utils', 'bzip2', 'wireguard-go'],
   ...['wireguard-tools', 'patchelf', 'podman', 'age', 'git', 'openssh-client', 'containernetworking-plugins', 'containerd'],
-  ...['chromium-headless-shell', 'btrfs-progs', 'xfsprogs', 'fish', 'tcsh'],
+  ...['chromium-headless-shell', 'btrfs-progs', 'xfsprogs', 'fish', 'tcsh', 'iptables', 'ufw', 'firewalld', 'dbus-daemon'],
+  ...['openssh-server', 'sudo', 'opendoas', 'runit'],
 ];
 
 /** The error of a shell command in throwaway namespaces, if it fails. */
