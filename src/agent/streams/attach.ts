@@ -18,7 +18,10 @@ import { conmonSize, TerminalSize } from './terminal-size.ts';
 
 const inputProgram = fileURLToPath(new URL('./attach-input.pl', import.meta.url));
 
-/** Resolves when the container has ended or the client has disconnected. */
+/**
+ * Resolves when the container has ended or the client has disconnected. The end of the client's input ends the session too, as with
+ * containerd, unless that closes the container's input (`stdinOnce` without a terminal).
+ */
 export async function serveAttach(found: RunningContainer, flags: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void> {
   const { worker, container, run, target } = found;
   const gone = new AbortController();
@@ -31,6 +34,9 @@ export async function serveAttach(found: RunningContainer, flags: StreamFlags, s
       ? spawn('perl', [inputProgram], { cwd: target.bundle, stdio: ['pipe', 'ignore', 'ignore'] })
       : undefined;
   relay?.on('error', () => gone.abort());
+  relay?.on('exit', () => {
+    if (relay.stdin.writableEnded && (!container.stdinOnce || container.tty)) gone.abort();
+  });
   relay?.stdin.on('error', () => {}); // The container ended: what still comes for it is dropped.
   relay?.stdin.on('drain', () => socket.resume());
   socket.listen(
@@ -58,7 +64,7 @@ export async function serveAttach(found: RunningContainer, flags: StreamFlags, s
     // Attaching succeeded, however the container ended. Clients read its exit code from the pod.
     socket.finish(exitStatus(0));
   } catch (error) {
-    socket.finish(failureStatus(errorMessage(error)));
+    socket.finish(error === gone.signal.reason ? exitStatus(0) : failureStatus(errorMessage(error)));
   } finally {
     relay?.stdin.end();
   }

@@ -71,7 +71,8 @@ async function relay(connection: SpdyConnection, flags: StreamFlags, socket: Fra
   socket.listen(
     head,
     (frame) => passOn(frame, stdin, resize),
-    () => connection.destroy(),
+    // The input that the client has sent must still arrive.
+    () => (stdin?.writable ? stdin.end(() => void connection.close()) : connection.destroy()),
   );
   const outputs = Promise.all([pump(stdout ?? null, channels.stdout, socket), pump(stderr ?? null, channels.stderr, socket)]);
   const last = await text(outcome).catch(() => '');

@@ -1,6 +1,7 @@
 /**
  * `POST /exec/…`: runs a command in a container. Without a terminal the runtime's `exec` uses pipes as its standard streams, otherwise a
- * pseudo-terminal created here. When the client disconnects, the process in the container is killed.
+ * pseudo-terminal created here. When the client disconnects, a terminal is hung up. A command without one gets the end of its input and
+ * runs on, as in Kubernetes: some clients have no other way to end the input of an upload.
  */
 import { spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
@@ -14,6 +15,8 @@ import { commandSize, type Size, TerminalSize } from './terminal-size.ts';
 
 /** The delay after SIGTERM to the runtime's client, which forwards it. */
 const politeMs = 1_000;
+/** The output that is discarded after the client has left. Then the pipe is closed, so that `tail -f` and `yes` end by SIGPIPE. */
+const discardedBytesMax = 1024 * 1024;
 
 /** Resolves when the session is over and its process has ended. */
 export async function serveExec(runtime: CommandLines, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
@@ -42,7 +45,7 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
   socket.listen(
     head,
     (frame) => takeInput(frame, stdin),
-    () => hangUp(exec, () => child.kill('SIGTERM')),
+    () => stdin?.end(),
   );
   let sent = false;
   const outputs = [pump(child.stdout, channels.stdout, socket), pump(child.stderr, channels.stderr, socket)];
@@ -65,7 +68,12 @@ function takeInput(frame: Frame, stdin: Writable | null): boolean {
 /** Copies an output stream at the client's speed. */
 export async function pump(source: Readable | null, channel: number, socket: FrameSocket): Promise<void> {
   if (!source) return;
-  for await (const chunk of source as AsyncIterable<Buffer>) if (!socket.send(channel, chunk)) await socket.drained();
+  let discardedBytes = 0;
+  for await (const chunk of source as AsyncIterable<Buffer>) {
+    if (!socket.isClosed && !socket.send(channel, chunk)) await socket.drained();
+    if (socket.isClosed) discardedBytes += chunk.length;
+    if (discardedBytes > discardedBytesMax) return;
+  }
 }
 
 async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {

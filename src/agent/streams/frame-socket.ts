@@ -4,7 +4,14 @@
  */
 import type { Duplex } from 'node:stream';
 import type { Status } from '../../machinery/status.ts';
-import { channels, encodeFrame, encodeFrames, type Frame, FrameDecoder } from '../../protocols/streams/stream-frames.ts';
+import {
+  channels,
+  encodeFrame,
+  encodeFrames,
+  type Frame,
+  FrameDecoder,
+  isClientGone,
+} from '../../protocols/streams/stream-frames.ts';
 
 export class FrameSocket {
   readonly #socket: Duplex;
@@ -20,7 +27,10 @@ export class FrameSocket {
     const take = (chunk: Buffer) => {
       try {
         let more = true;
-        for (const frame of this.#decoder.push(chunk)) more = onFrame(frame) && more;
+        for (const frame of this.#decoder.push(chunk)) {
+          if (isClientGone(frame)) return void this.#socket.destroy();
+          more = onFrame(frame) && more;
+        }
         if (!more) this.#socket.pause();
       } catch {
         // The frame is too large, so the other end does not speak this protocol.
@@ -51,6 +61,11 @@ export class FrameSocket {
     let room = true;
     for (const frame of encodeFrames(channel, payload)) room = this.#socket.write(frame);
     return room;
+  }
+
+  /** Whether the client has left. */
+  get isClosed(): boolean {
+    return this.#closed;
   }
 
   /** The client has not taken everything yet. */

@@ -99,7 +99,7 @@ export async function handleUpgrade(
     return refuseUpgrade(socket, status);
   }
   try {
-    await counted(route, () => handlePodStream(stream, { agents, logger, signal }));
+    await counted(route, () => handlePodStream(stream, { agents, logger, signal, closing }));
   } catch (error) {
     logger.warn({ error, kind: stream.kind, pod: stream.pod.metadata.name }, 'a stream failed');
     socket.destroy();

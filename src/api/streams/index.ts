@@ -34,11 +34,13 @@ export interface StreamOptions {
   logger: Logger;
   /** Ends the stream at any time. */
   signal: AbortSignal;
+  /** Ends a running exec or attach instead of `signal`, which may abort while the input of a client that has left is still on its way. */
+  closing?: AbortSignal;
   /** Left out: the system clock. */
   clock?: Clock;
 }
 
-type Upgrade = PodStreamRequest & { clock: Clock; agents: AgentConnector; logger: Logger; signal: AbortSignal };
+type Upgrade = PodStreamRequest & StreamOptions & { clock: Clock };
 
 /** Answers the upgrade and serves the stream. Resolves when it is over, including after errors; never rejects. */
 export async function handlePodStream(request: PodStreamRequest, options: StreamOptions): Promise<void> {
@@ -77,11 +79,17 @@ function nodeOf(pod: Pod): string {
 
 /** Rejects only as long as the client can still get an ordinary answer. */
 async function openSession(upgrade: Upgrade, kind: 'exec' | 'attach'): Promise<void> {
-  const { pod, query, request, agents, logger, signal } = upgrade;
+  const { pod, query, request, agents, clock, logger, signal, closing = signal } = upgrade;
   const options = sessionOptions(kind, query);
   const path = sessionPath(kind, pod, chooseContainer(pod, query.get('container')), query);
   const accept = negotiateSession(request);
-  const agent = await openAgentStream({ agents, nodeName: nodeOf(pod), path, signal });
+  const opening = new AbortController();
+  const giveUp = () => opening.abort(signal.reason);
+  signal.throwIfAborted();
+  signal.addEventListener('abort', giveUp, { once: true });
+  const agent = await openAgentStream({ agents, nodeName: nodeOf(pod), path, signal: opening.signal }).finally(() =>
+    signal.removeEventListener('abort', giveUp),
+  );
   let client: ClientSession;
   try {
     client = await accept(upgrade, options);
@@ -92,7 +100,9 @@ async function openSession(upgrade: Upgrade, kind: 'exec' | 'attach'): Promise<v
     upgrade.socket.destroy();
     return;
   }
-  await runSession(client, agent, { options, logger, signal });
+  // A client that left before the upgrade will never report that.
+  if (signal.aborted) return void agent.destroy();
+  await runSession(client, agent, { options, clock, logger, signal: closing });
 }
 
 type Accept = (upgrade: Upgrade, options: SessionOptions) => Promise<ClientSession>;

@@ -3,10 +3,11 @@
  * the other accepts data, and if one disconnects, the other learns it.
  */
 import type { Duplex } from 'node:stream';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import { drained } from '../../lib/drained.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { internalError, type Status } from '../../machinery/status.ts';
-import { channels, encodeFrame, encodeFrames, FrameDecoder } from '../../protocols/streams/stream-frames.ts';
+import { channels, clientGoneFrame, encodeFrame, encodeFrames, FrameDecoder } from '../../protocols/streams/stream-frames.ts';
 import { parseStatus } from './agent-link.ts';
 import type { SessionOptions } from './stream-options.ts';
 import { TerminalSizes } from './terminal-sizes.ts';
@@ -43,9 +44,10 @@ export const closeTimeoutMs = 600_000;
 export async function runSession(
   client: ClientSession,
   agent: Duplex,
-  { options, logger, signal }: { options: SessionOptions; logger: Logger; signal: AbortSignal },
+  { options, clock, logger, signal }: { options: SessionOptions; clock: Clock; logger: Logger; signal: AbortSignal },
 ): Promise<void> {
   let gone = false;
+  let lastWait: Timer | undefined;
   const sizes = new TerminalSizes();
   const stop = () => {
     client.destroy();
@@ -66,7 +68,10 @@ export async function runSession(
     },
     gone() {
       gone = true;
-      agent.destroy();
+      if (!options.stdin || options.tty || agent.destroyed) return void agent.destroy();
+      // The agent closes when it has read the input. Those of earlier releases know only the first frame, and close when the command ends.
+      write(agent, [encodeFrame(channels.close, Buffer.of(channels.stdin)), clientGoneFrame]);
+      lastWait ??= clock.setTimer(closeTimeoutMs, () => agent.destroy());
     },
   });
   if (signal.aborted) stop();
@@ -76,6 +81,7 @@ export async function runSession(
   } catch (error) {
     if (!gone && !signal.aborted) logger.warn({ error }, 'the stream from the node failed');
   }
+  lastWait?.cancel();
   agent.destroy();
   if (!gone) await client.finish(status ?? internalError('the connection to the node was lost').status);
   signal.removeEventListener('abort', stop);

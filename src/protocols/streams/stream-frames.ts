@@ -61,3 +61,9 @@ export class FrameDecoder {
     return frames;
   }
 }
+
+/** The API's last frame when its client has left. It follows the input, which closing the connection could overtake. */
+export const clientGoneFrame: Buffer = encodeFrame(channels.close, Buffer.of(channels.stdout));
+
+export const isClientGone = ({ channel, payload }: Frame): boolean =>
+  channel === channels.close && payload[0] === channels.stdout;

@@ -45,40 +45,52 @@ test('exec on a terminal has one, with the size the client says', async () => {
   assert.is((await session.ended).details?.causes?.[0]?.message, '4');
 });
 
-test('the process of a client that went away is killed', async () => {
-  const session = await Session.open(
-    socket(),
-    execPath('host', ['sh', '-c', 'trap "" TERM HUP; echo on; while true; do sleep 0.1; done; : marker'], 'stdout=true'),
-  );
-  await until('it runs', () => session.stdout === 'on\n');
+/** The output of a shell command in the pod. */
+async function shell(script: string): Promise<string> {
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true'));
+  await session.ended;
+  return session.stdout;
+}
+
+const countOf = (pattern: string) => shell(`cat /proc/[0-9]*/cmdline | grep -c "${pattern}"`);
+
+test('a command without a terminal gets the end of its input when its client leaves, and runs on', async () => {
+  const script = 'echo on; cat >/tmp/upload; echo unread; echo finished >>/tmp/upload';
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdin=true&stdout=true'));
+  session.input('sent\n');
+  await until('it has the input', async () => session.stdout === 'on\n' && (await shell('cat /tmp/upload')) === 'sent\n');
   session.hangUp();
-  const list = async () => {
-    const look = await Session.open(
-      socket(),
-      execPath('host', ['sh', '-c', 'cat /proc/[0-9]*/cmdline | grep -c "[m]arker"'], 'stdout=true'),
-    );
-    await look.ended;
-    return look.stdout;
-  };
-  await until('it is gone', async () => (await list()) === '0\n');
+  await until('it has finished', async () => (await shell('cat /tmp/upload')) === 'sent\nfinished\n');
 });
 
-test('what a command has started ends with it when its client goes away', async () => {
-  const session = await Session.open(
-    socket(),
-    execPath('host', ['sh', '-c', 'sleep 10001 & echo on; sleep 10002'], 'stdout=true'),
-  );
-  await until('it runs', () => session.stdout === 'on\n');
+test('a command that keeps writing for a client that has left ends', async () => {
+  const session = await Session.open(socket(), execPath('host', ['yes', 'marker'], 'stdout=true'));
+  await until('it runs', () => session.stdout !== '');
   session.hangUp();
-  const left = async () => {
-    const look = await Session.open(
-      socket(),
-      execPath('host', ['sh', '-c', 'cat /proc/[0-9]*/cmdline | grep -c "1000[12]"'], 'stdout=true'),
-    );
-    await look.ended;
-    return look.stdout;
-  };
-  await until('both are gone', async () => (await left()) === '0\n');
+  await until('it is gone', async () => (await countOf('[m]arker')) === '0\n');
+});
+
+test('a command on a terminal ends when its client leaves, with all that it has started', async () => {
+  const script = 'trap "" TERM HUP; sleep 10001 & echo on; sleep 10002';
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true&tty=true'));
+  await until('it runs', () => session.stdout.includes('on'));
+  session.hangUp();
+  await until('both are gone', async () => (await countOf('1000[12]')) === '0\n');
+});
+
+test("attach returns at the end of its input while the container's input stays open", async () => {
+  await lab.createPod('game', { containers: [{ name: 'main', image, command: ['cat'], stdin: true }] });
+  await lab.running('game');
+  for (const line of ['save\n', 'stop\n']) {
+    const session = await Session.open(socket(), '/attach/default/game/main?stdin=true&stdout=true');
+    session.input(line);
+    session.closeInput();
+    assert.is((await session.ended).status, 'Success');
+  }
+  await until(
+    'both lines have arrived',
+    async () => (await getText(socket(), '/logs/default/game/main')).text === 'save\nstop\n',
+  );
 });
 
 test('a command that begins before a new agent has taken up the pod is not ended as one of an earlier agent', async () => {

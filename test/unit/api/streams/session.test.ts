@@ -3,6 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ClientSession, runSession, type SessionInput } from '../../../../src/api/streams/session.ts';
 import { TerminalSizes } from '../../../../src/api/streams/terminal-sizes.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Status } from '../../../../src/machinery/status.ts';
 import { channels, encodeFrame } from '../../../../src/protocols/streams/stream-frames.ts';
@@ -62,7 +63,7 @@ function start() {
   const client = new FakeClient();
   const agent = new SlowAgent();
   const stop = new AbortController();
-  const over = runSession(client, agent, { options, logger: silentLogger, signal: stop.signal });
+  const over = runSession(client, agent, { options, clock: systemClock, logger: silentLogger, signal: stop.signal });
   return { client, agent, stop, over };
 }
 

@@ -177,11 +177,26 @@ test('a client that goes away ends the agent connection', async ({ world }) => {
   const opened = new Promise<AgentSession>((resolve) => {
     world.onSession = resolve;
   });
-  const client = await open(world, '/exec?command=sleep&stdin=true&stdout=true');
+  const client = await open(world, '/exec?command=sleep&stdout=true');
   const session = await opened;
   session.socket.resume();
   client.socket.terminate();
   await session.closed;
+});
+
+test('the input of a client that closes at once reaches the agent whole, before its end', async ({ world }) => {
+  const opened = new Promise<AgentSession>((resolve) => {
+    world.onSession = resolve;
+  });
+  const client = await open(world, '/exec?command=cat&stdin=true&stdout=true', ['v4.channel.k8s.io']);
+  const session = await opened;
+  const size = 3_000_000;
+  client.socket.send(Buffer.concat([Buffer.of(channels.stdin), Buffer.alloc(size)]));
+  client.socket.close(1000);
+  let [bytes, frame] = [0, await session.next()];
+  for (; frame.channel === channels.stdin; frame = await session.next()) bytes += frame.payload.length;
+  assert.equal([bytes, frame.payload[0], (await session.next()).payload[0]], [size, channels.stdin, channels.stdout]);
+  session.socket.destroy();
 });
 
 test('base64 for clients that need text', async ({ world }) => {
