@@ -208,8 +208,14 @@ users:
 - name: ${owner}
   user:
     client-certificate-data: ${base64(client.cert)}
-    client-key-data: ${base64(client.key)}
+    client-key-data: ${base64(clientKeyPem(client.key))}
 `;
+}
+
+/** Java's fabric8 client recognizes an EC key only in the form that client-go writes: SEC 1, not PKCS #8. */
+function clientKeyPem(pem: string): string {
+  const key = createPrivateKey(pem);
+  return key.asymmetricKeyType === 'ec' ? key.export({ type: 'sec1', format: 'pem' }).toString() : pem;
 }
 
 /** Whom a kubeconfig is for, and how long. */

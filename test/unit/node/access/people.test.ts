@@ -55,7 +55,9 @@ test('a person may do what was given until it is taken back, with the role', asy
   try {
     const wanted = { name: 'ann@example.org', role: 'view', namespace: 'default', forMs: 3_600_000, server };
     const kubeconfig = await people.add(wanted, signal);
-    const { clusters, contexts } = readYaml(kubeconfig).value as Kubeconfig;
+    const { clusters, contexts, users } = readYaml(kubeconfig).value as Kubeconfig;
+    // The only form of an EC key that Java's fabric8 client reads.
+    assert.match(Buffer.from(users[0]!.user['client-key-data']!, 'base64').toString(), /^-----BEGIN EC PRIVATE KEY-----/);
     assert.equal([clusters[0]?.cluster.server, contexts[0]?.context.namespace], ['https://cluster.example:6443', 'default']);
     assert.equal(await codes(kubeconfig, inDefault, inSystem), [200, 403]);
     const second = await people.renew({ name: wanted.name, server }, signal);
