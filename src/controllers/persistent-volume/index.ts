@@ -21,7 +21,7 @@ import { queueController } from '../queue-controller.ts';
 import { withoutFinalizer } from '../storage-protection/plan.ts';
 import { type ClaimStep, madeNews, type News, planClaim } from './claim-plan.ts';
 import { localVolumeName } from './local-volume.ts';
-import { claimWith, volumeWith, volumeWithout } from './partners.ts';
+import { claimWith, volumeWith, volumeWithout, withUsageStatus } from './partners.ts';
 import { retentionChange } from './trash-retention.ts';
 import { planVolume } from './volume-plan.ts';
 
@@ -177,7 +177,11 @@ export function persistentVolumeController(context: ControllerContext): Controll
       volume.status?.phase === 'Bound' || writeStatus(r.persistentVolumes, { ...volume, status: { phase: 'Bound' } }, signal),
     ]);
     if (news) recorder.record(claim, news.type, news.reason, news.message);
-    if (bound.status?.phase === 'Bound') return;
+    if (bound.status?.phase === 'Bound') {
+      const measured = withUsageStatus(bound, volume);
+      if (measured) await writeStatus(r.persistentVolumeClaims, measured, signal);
+      return;
+    }
     const { accessModes = [], capacity = {}, volumeAttributesClassName: attributes } = volume.spec ?? {};
     const current = attributes ? { currentVolumeAttributesClassName: attributes } : {};
     const status = { phase: 'Bound', accessModes, capacity, ...current };

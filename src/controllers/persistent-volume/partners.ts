@@ -1,5 +1,6 @@
 /** Updates the fields by which a claim and a volume refer to each other. Pure. Undefined when nothing changes. */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { compareQuantities } from '../../machinery/quantity.ts';
 import { bindCompleted, boundByController, claimReference } from '../../machinery/volumes/binding.ts';
 import { usedSize } from '../../machinery/volumes/local.ts';
 
@@ -20,11 +21,21 @@ export function claimWith(claim: Claim, volume: Volume): Claim | undefined {
   return { ...next, spec: { ...claim.spec, volumeName: volume.metadata.name } };
 }
 
-/** Users may see their claims, not the volumes. */
+/** Keeps the annotation current on claims that have it. It is added to none: tools such as Terraform would want to remove it for ever. */
 function withUsage(claim: Claim, { metadata }: Volume): Claim | undefined {
   const used = metadata.annotations?.[usedSize];
-  if (used === undefined || claim.metadata.annotations?.[usedSize] === used) return undefined;
+  const shown = claim.metadata.annotations?.[usedSize];
+  if (used === undefined || shown === undefined || shown === used) return undefined;
   return { ...claim, metadata: { ...claim.metadata, annotations: { ...claim.metadata.annotations, [usedSize]: used } } };
+}
+
+/** Users may see their claims, not the volumes, so the claim's status has the usage too. Undefined when it is current. */
+export function withUsageStatus(claim: Claim, { metadata }: Volume): Claim | undefined {
+  const used = metadata.annotations?.[usedSize];
+  const { allocatedResources } = claim.status ?? {};
+  const shown = allocatedResources?.[usedSize];
+  if (used === undefined || (shown !== undefined && compareQuantities(shown, used) === 0)) return undefined;
+  return { ...claim, status: { ...claim.status, allocatedResources: { ...allocatedResources, [usedSize]: used } } };
 }
 
 /** Makes the volume available again, or reserves it for a claim by name if a user had done so. */

@@ -106,7 +106,11 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
     ),
     ageColumn,
     wideColumn('VolumeMode', ({ spec }) => spec?.volumeMode ?? '<unset>', 'Filesystem or Block.'),
-    wideColumn('Used', ({ metadata }) => metadata.annotations?.[usedSize] ?? '<unknown>', 'How much of the volume is in use.'),
+    wideColumn(
+      'Used',
+      ({ metadata, status }) => status?.allocatedResources?.[usedSize] ?? metadata.annotations?.[usedSize] ?? '<unknown>',
+      'How much of the volume is in use.',
+    ),
   ],
 
   selectableFields: {},

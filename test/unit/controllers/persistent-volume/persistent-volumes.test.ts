@@ -238,8 +238,11 @@ test('a volume on a disk is made where the pod goes, grows with its claim, and l
     assert.equal(volume?.spec?.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values, ['two']);
     assert.equal(storage.events('ProvisioningSucceeded'), [`Successfully provisioned volume ${name} using kontiki.io/local`]);
     await storage.client.patch(r.persistentVolumes, name, 'merge', { metadata: { annotations: { [usedSize]: '5Mi' } } });
-    const told = () => storage.client.find(r.persistentVolumeClaims, 'db', namespace)?.metadata.annotations?.[usedSize];
-    await storage.shows(() => told() === '5Mi', 'its user sees how full it is');
+    const db = () => storage.client.find(r.persistentVolumeClaims, 'db', namespace);
+    await storage.shows(() => db()?.status?.allocatedResources?.[usedSize] === '5Mi', 'its user sees how full it is');
+    assert.is(db()?.metadata.annotations?.[usedSize], undefined);
+    await patch({ metadata: { annotations: { [usedSize]: '' } } });
+    await storage.shows(() => db()?.metadata.annotations?.[usedSize] === '5Mi', 'an annotation that it has is kept current');
     await patch({ spec: { resources: { requests: { storage: '3Gi' } } } });
     const capacity = () => storage.client.find(r.persistentVolumeClaims, 'db', namespace)?.status?.capacity?.storage;
     await storage.shows(() => capacity() === '3Gi', 'grown');
