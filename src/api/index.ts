@@ -237,7 +237,7 @@ export function createApi(options: ApiOptions): Api {
     client,
     suppose,
     serveThread: (port, calls, signal) =>
-      serveThread(new InternalRequests(registry, authorizer, systemUser), port, calls, signal),
+      serveThread((user) => new InternalRequests(registry, authorizer, user), port, calls, signal),
     kinds: () => table.kinds,
     onKinds: (listener) => table.onChange(listener),
     listen: (listen) => listeners.listenTls(listen),

@@ -72,7 +72,7 @@ function requestValue({ request, version }: RequestFacts): Record<string, unknow
     // A Namespace belongs to itself.
     namespace: (kind.group === '' && kind.kind === 'Namespace' ? name : namespace) ?? '',
     operation,
-    userInfo: { username: user.name, uid: user.uid ?? '', groups: user.groups, extra: user.extra ?? {} },
+    userInfo: userInfoOf(user.inAdmission ?? user),
     dryRun,
     options: told,
   };
@@ -111,3 +111,5 @@ function serviceAccountUser({ namespace, name }: { namespace: string; name: stri
   const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
   return { name: serviceAccountUserName(namespace, name), groups };
 }
+
+const userInfoOf = ({ name, uid = '', groups, extra = {} }: User) => ({ username: name, uid, groups, extra });

@@ -12,8 +12,8 @@ import type { Status } from '../../machinery/status.ts';
 
 type Sent<Options> = Omit<Options, 'signal'>;
 
-/** `body` is JSON. */
-export type ThreadRequest = { resource: Resource } & (
+/** `body` is JSON. `controller` is the name of the one that asks, if any does. */
+export type ThreadRequest = { resource: Resource; controller?: string | undefined } & (
   | { verb: 'get'; name: string; options: Sent<GetOptions> }
   | { verb: 'create'; body: string; options: Sent<WriteOptions> & { name?: string } }
   | { verb: 'update'; body: string; options: Sent<WriteOptions> }

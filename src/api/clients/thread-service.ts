@@ -13,6 +13,8 @@ import { encodeObject, fromStorage, mayBeOwned, objectOf } from '../objects/stor
 import { recordsBetweenLooks } from '../reads/read.ts';
 import type { ObjectNotice } from '../reads/watch.ts';
 import { backlogMax } from '../reads/watch-backlog.ts';
+import { systemUser, type User } from '../requests/user.ts';
+import { controllerIdentities } from './controller-identities.ts';
 import type { InternalRequests } from './internal-requests.ts';
 import { streamEventTypes, type ThreadAnswer, type ThreadRequest, type ThreadStream } from './thread-protocol.ts';
 import { EventFeed, type FedStream } from './watch-feed.ts';
@@ -24,7 +26,7 @@ const added = streamEventTypes.indexOf('ADDED');
  * to the thread.
  */
 export function serveThread(
-  requests: InternalRequests,
+  requestsOf: (user: User) => InternalRequests,
   port: MessagePort | Worker,
   calls: Record<string, (argument: never) => unknown>,
   signal: AbortSignal,
@@ -35,19 +37,21 @@ export function serveThread(
     open: (stream: ThreadStream) => void service.open(stream),
     close: (stream: number) => service.close(stream),
   });
-  const service = new ClientService(requests, rpc, signal);
+  const service = new ClientService(requestsOf, rpc, signal);
   return rpc;
 }
 
 class ClientService {
+  readonly #requestsOf: (user: User) => InternalRequests;
   readonly #requests: InternalRequests;
   readonly #signal: AbortSignal;
   readonly #feed: EventFeed;
   /** Open lists and watches, by number. */
   readonly #open = new Map<number, AbortController>();
 
-  constructor(requests: InternalRequests, rpc: ThreadRpc, signal: AbortSignal) {
-    this.#requests = requests;
+  constructor(requestsOf: (user: User) => InternalRequests, rpc: ThreadRpc, signal: AbortSignal) {
+    this.#requestsOf = requestsOf;
+    this.#requests = requestsOf(systemUser);
     this.#signal = signal;
     this.#feed = new EventFeed(rpc, systemClock);
   }
@@ -93,21 +97,24 @@ class ClientService {
 
   async #answer(request: ThreadRequest): Promise<ThreadAnswer> {
     const { resource, verb } = request;
+    const identity = controllerIdentities.get(request.controller ?? '');
+    const requests = identity ? this.#requestsOf(identity.user) : this.#requests;
     const options = { ...request.options, signal: this.#signal };
     if (verb === 'delete') {
-      await this.#requests.delete(resource, request.name, options);
+      await requests.delete(resource, request.name, options);
       return { object: undefined };
     }
     if (verb === 'get') {
-      const found = await this.#requests.get(resource, request.name, options);
+      const found = await requests.get(resource, request.name, options);
       const record = found.entry?.record;
       return record ? { value: ownBytes(record.value), revision: record.modRevision } : { object: found.object };
     }
     const body = readJson(request.body) as KubeObject;
+    const write = { ...(identity && { fieldManager: identity.fieldManager }), ...options };
     const outcome =
       verb === 'patch'
-        ? await this.#requests.patch(resource, request.name, { type: request.type, body }, options)
-        : await this.#requests[verb](resource, body, options);
+        ? await requests.patch(resource, request.name, { type: request.type, body }, write)
+        : await requests[verb](resource, body, write);
     const { stored } = outcome;
     return stored ? { value: ownBytes(stored.value), revision: stored.revision } : { object: outcome.object };
   }

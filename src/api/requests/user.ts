@@ -8,6 +8,8 @@ export interface User {
   extra?: Record<string, string[]>;
   /** Set when a client certificate has proved the user. */
   certificate?: CertificateFacts;
+  /** The user that admission policies and webhooks see instead: see clients/controller-identities.ts. */
+  inAdmission?: User;
 }
 
 export const systemUser: User = { name: 'system:apiserver', groups: ['system:masters', authenticatedGroup] };

@@ -27,7 +27,8 @@ export function reviewVersion({ webhook }: Hook): string {
 /** The request, with objects in `version`. */
 export function reviewRequest(request: AdmissionRequest, version: KindVersion, uid: string): ReviewRequest {
   const { target, operation, dryRun } = request;
-  const { user, subresource, namespace, name } = target;
+  const { subresource, namespace, name } = target;
+  const user = target.user.inAdmission ?? target.user;
   const { kind } = target.resolved;
   const asked = target.resolved.version;
   const seen = (object: KubeObject | undefined) => (object ? shownObject(request, version, object) : null);

@@ -80,7 +80,7 @@ export class Claims {
    * Sets the owners of a pod's claims, so that the garbage collector deletes them with the set or with a surplus pod, as the policy says.
    */
   async own(set: StatefulSet, pod: Pod, signal: AbortSignal): Promise<void> {
-    const { client, claims } = this.#options;
+    const { client, claims, recorder } = this.#options;
     const { whenDeleted, whenScaled } = set.spec?.persistentVolumeClaimRetentionPolicy ?? {};
     const ordinal = ordinalOf(set, pod);
     if (ordinal === undefined) return;
@@ -99,7 +99,14 @@ export class Claims {
       const before = claim.metadata.ownerReferences ?? [];
       const ours = ({ kind, name, uid }: OwnerReference) =>
         (kind === 'StatefulSet' && uid === set.metadata.uid) || (kind === 'Pod' && name === pod.metadata.name);
-      const ownerReferences = [...before.filter((reference) => !ours(reference)), ...owners];
+      const others = before.filter((reference) => !ours(reference));
+      // Whatever else controls the claim decides when it goes. That may be an earlier set of this name.
+      const isForeign = others.some(({ controller }) => controller);
+      if (isForeign && owners.length > 0) {
+        const message = `PersistentVolumeClaim ${name} has a conflicting OwnerReference that acts as a managing controller, the retention policy is ignored for this claim`;
+        recorder.record(set, 'Warning', 'ConflictingController', message);
+      }
+      const ownerReferences = isForeign ? others : [...others, ...owners];
       if (sameJson(before, ownerReferences)) continue;
       const { uid, resourceVersion } = claim.metadata;
       const patch = { metadata: { uid, resourceVersion, ownerReferences } };
@@ -113,5 +120,12 @@ export class Claims {
 }
 
 function ownerReference({ kind, ...resource }: Resource, { metadata }: KubeObject): OwnerReference {
-  return { apiVersion: apiVersionOf(resource), kind, name: metadata.name, uid: metadata.uid ?? '' };
+  return {
+    apiVersion: apiVersionOf(resource),
+    kind,
+    name: metadata.name,
+    uid: metadata.uid ?? '',
+    controller: true,
+    blockOwnerDeletion: true,
+  };
 }

@@ -35,15 +35,17 @@ const defaultSeconds = 300;
  * daemon that restarts after a crash.
  */
 const replaceableSeconds = 2;
+/** Controllers that are known to create a new pod for a deleted one. Others, such as a Tekton TaskRun, count it as failed. */
+const replacingKinds = ['ReplicaSet', 'ReplicationController', 'StatefulSet', 'DaemonSet'];
 
 /**
  * Adds the default tolerations in place, unless the pod tolerates these taints itself. While only the daemon of its machine is away, a pod
  * runs on. So a Job's pod stays as long as in Kubernetes: to leave counts as its failure, and a second one would do the work twice. A pod of
- * nobody stays too, because none would follow.
+ * nobody or of an operator stays too, because none may follow.
  */
 export function addDefaultTolerations({ metadata, spec }: Pod): void {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
-  const isReplaceable = owner !== undefined && owner.kind !== 'Job';
+  const isReplaceable = replacingKinds.includes(owner?.kind ?? '');
   const seconds = {
     'node.kubernetes.io/not-ready': defaultSeconds,
     [unreachableTaint.key]: isReplaceable ? replaceableSeconds : defaultSeconds,

@@ -29,7 +29,7 @@ async function connected() {
   const cluster = await testRegistry();
   const { port1, port2 } = new MessageChannel();
   const term = new AbortController();
-  serveThread(new InternalRequests(cluster.registry, cluster.authorizer, systemUser), port1, {}, term.signal);
+  serveThread(() => new InternalRequests(cluster.registry, cluster.authorizer, systemUser), port1, {}, term.signal);
   const messages: StreamEvents[] = [];
   const streamEvents = (told: StreamEvents) => {
     messages.push(told);
