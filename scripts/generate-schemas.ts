@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import type { ProtoField, ProtoMessage } from '../src/machinery/bodies/protobuf-types.ts';
 import type { FieldSchema, ListType, Schema, ValueType } from '../src/machinery/schemas.ts';
 import { apiExceptions } from './api-compare/exceptions.ts';
+import { type GoField, GoTypes, homeOf, packageAliases, table } from './go-types.ts';
 
 const root = join(import.meta.dirname, '..');
 const models = join(root, 'node_modules/@kubernetes/client-node/dist/gen/models');
@@ -34,151 +35,12 @@ interface Model {
   properties: Map<string, { description: string; required: boolean }>;
 }
 
-function table(file: string): string[][] {
-  const lines = readFileSync(join(root, 'data', file), 'utf8').split('\n');
-  return lines
-    .slice(1)
-    .filter((line) => line !== '')
-    .map((line) => line.split('\t'));
-}
-
 /** `rbac.authorization.k8s.io` → `rbac`. One group is an exception. */
 function shortGroup(group: string): string {
   if (group === '') return 'core';
   if (group === 'internal.apiserver.k8s.io') return 'apiserverinternal';
   return group.split('.')[0]!;
 }
-
-/** `apps/v1` → `apps.v1`, `apimachinery/pkg/apis/meta/v1` → `meta.v1`. */
-function shortPackage(path: string): string {
-  return path.split('/').slice(-2).join('.');
-}
-
-type GoFields = Map<string, { number: number; go: string; omitEmpty: boolean }>;
-
-function readProtoTypes(): Map<string, GoFields> {
-  const types = new Map<string, GoFields>();
-  for (const [path, type, jsonField, number, go, json] of table('pbfields.tsv')) {
-    const name = `${shortPackage(path!)}.${type}`;
-    const fields: GoFields = types.get(name) ?? new Map();
-    fields.set(jsonField!, { number: Number(number), go: go!, omitEmpty: json === 'omitempty' });
-    types.set(name, fields);
-  }
-  return types;
-}
-
-/** Messages that have a special form in JSON. */
-const specialMessages: Record<string, ProtoField['type']> = {
-  'resource.Quantity': 'quantity',
-  'intstr.IntOrString': 'intOrString',
-  'runtime.RawExtension': 'raw',
-  'meta.v1.Time': 'time',
-  'meta.v1.MicroTime': 'microtime',
-  'meta.v1.Duration': 'duration',
-  'meta.v1.FieldsV1': 'raw',
-  'apiextensions.v1.JSON': 'raw',
-  'apiextensions.v1.JSONSchemaPropsOrBool': 'schemaOrBool',
-  'apiextensions.v1.JSONSchemaPropsOrArray': 'schemaOrArray',
-  'apiextensions.v1.JSONSchemaPropsOrStringArray': 'schemaOrStrings',
-};
-/** Go's names for maps and lists. ExtraValue is a message around its list, so it has its own type. */
-const goAliases: Record<string, string> = {
-  ResourceList: 'map[string]resource.Quantity',
-  JSONSchemaDependencies: 'map[string]JSONSchemaPropsOrStringArray',
-  JSONSchemaDefinitions: 'map[string]JSONSchemaProps',
-  ValidationRules: '[]ValidationRule',
-};
-const scalars: Record<string, ProtoField['type']> = {
-  string: 'string',
-  bool: 'bool',
-  int32: 'int',
-  int64: 'int',
-  uint32: 'int',
-  uint64: 'int',
-  float64: 'double',
-};
-const packageAliases: Record<string, string> = {
-  metav1: 'meta.v1',
-  corev1: 'core.v1',
-  apiv1: 'core.v1',
-  batchv1: 'batch.v1',
-  authenticationv1: 'authentication.v1',
-  authorizationv1: 'authorization.v1',
-};
-
-/** The Go types from the table of protobuf fields. */
-class GoTypes {
-  readonly types = readProtoTypes();
-
-  /** The full name of a type as written inside package `home`. */
-  nameOf(go: string, home: string): string {
-    const [qualifier, type] = go.includes('.') ? (go.split('.') as [string, string]) : [undefined, go];
-    if (qualifier === undefined) return `${home}.${type}`;
-    if (packageAliases[qualifier]) return `${packageAliases[qualifier]}.${type}`;
-    if (qualifier !== 'v1') return go;
-    // A plain `v1` means the stable version in whichever package has that type.
-    const candidates = ['core', 'meta', home.split('.')[0], 'authentication'].map((group) => `${group}.v1.${type}`);
-    return candidates.find((name) => this.types.has(name)) ?? `core.v1.${type}`;
-  }
-
-  /** Finds a field, also in inlined structs. */
-  field(type: string, field: string): { go: string; omitEmpty: boolean } | undefined {
-    const fields = this.types.get(type);
-    const own = fields?.get(field);
-    if (own) return own;
-    for (const [name, { go }] of fields ?? []) {
-      if (!name.startsWith('(inline')) continue;
-      const found = this.field(this.nameOf(go, homeOf(type)), field);
-      if (found) return found;
-    }
-    return undefined;
-  }
-
-  #message(go: string, number: number, home: string): ProtoField {
-    const field: ProtoField = { number, type: 'string' };
-    let rest = go;
-    if (rest.startsWith('*')) {
-      field.pointer = true;
-      rest = rest.slice(1);
-    }
-    rest = goAliases[rest.split('.').at(-1)!] ?? rest;
-    const map = /^map\[[\w.]+\](.*)$/.exec(rest);
-    if (map) {
-      field.container = 'map';
-      rest = map[1]!;
-    } else if (rest.startsWith('[]') && rest !== '[]byte') {
-      field.container = 'list';
-      rest = rest.slice(2);
-    }
-    return { ...field, ...this.#value(rest, home) };
-  }
-
-  #value(go: string, home: string): Pick<ProtoField, 'type' | 'ref'> {
-    if (go === '[]byte') return { type: 'bytes' };
-    if (go === 'ExtraValue' || go.endsWith('.ExtraValue')) return { type: 'strings' };
-    const name = this.nameOf(go, home);
-    const simple = scalars[go] ?? specialMessages[name];
-    if (simple) return { type: simple };
-    // A beta package may use the type of its stable version.
-    const ref = [name, name.replace(/\.v\d+\w+\./, '.v1.')].find((candidate) => this.types.has(candidate));
-    return ref ? { type: 'message', ref } : { type: 'string' };
-  }
-
-  messages(): Map<string, ProtoMessage> {
-    const messages = new Map<string, ProtoMessage>();
-    for (const [name, fields] of this.types) {
-      const message: ProtoMessage = {};
-      for (const [jsonField, { number, go }] of fields) {
-        message[jsonField] = this.#message(go, number, homeOf(name));
-        if (jsonField.startsWith('(inline')) message[jsonField].inline = true;
-      }
-      messages.set(name, message);
-    }
-    return messages;
-  }
-}
-
-const homeOf = (type: string) => type.split('.').slice(0, 2).join('.');
 
 /** A comment's text. The client's generator escapes quotes, backslashes and ends of comments. */
 function cleanDescription(comment: string): string {
@@ -361,6 +223,20 @@ function mergeRulesOf(field: FieldSchema | undefined): Partial<FieldSchema> {
 /** Types for which Go has a zero value. */
 const plainTypes = new Set<ValueType>(['string', 'int32', 'int64', 'double', 'boolean', 'bytes']);
 
+/** The types in JSON schemas that are either a schema or something else. */
+const alternatives: Record<string, FieldSchema['schemaOr']> = {
+  JSONSchemaPropsOrBool: 'boolean',
+  JSONSchemaPropsOrArray: 'schemas',
+  JSONSchemaDependencies: 'strings',
+};
+
+/** What Go's JSON has for the field when it is not set. `omitempty` has no effect on structs. */
+function writtenWhenUnset({ go, json }: GoField, { type, container }: FieldSchema): FieldSchema['unset'] {
+  const isNil = go.startsWith('*') || container !== undefined || type === 'bytes';
+  if (json === 'omitzero' || (json === 'omitempty' && (isNil || plainTypes.has(type)))) return undefined;
+  return isNil || type === 'time' || type === 'microtime' || type === 'any' ? 'null' : 'zero';
+}
+
 class SchemaBuilder {
   readonly schemas = new Map<string, Omit<Schema, 'name'>>();
   readonly descriptions = new Map<string, Record<string, string>>();
@@ -417,12 +293,19 @@ class SchemaBuilder {
     const field: FieldSchema = { type: go.endsWith('int64') ? 'int64' : protoValues[type] };
     if (container) field.container = container;
     if (type === 'message') field.ref = ref!;
+    if (type === 'strings') Object.assign(field, { type: 'string', container: container ? 'mapOfLists' : 'list' });
     return this.#completed(owner, name, field);
   }
 
   /** Adds what depends on the field's type in Go, and how patches merge it. */
   #completed(owner: string, name: string, field: FieldSchema): FieldSchema {
-    const { go } = this.#go.field(owner, name) ?? { go: '' };
+    const goField = this.#go.field(owner, name);
+    const go = goField?.go ?? '';
+    if (go.endsWith('CustomResourceSubresourceStatus')) Object.assign(field, { type: 'object', ref: `apiextensions.v1.${go.slice(1)}` });
+    const orSchema = alternatives[/JSONSchema\w+$/.exec(go)?.[0] ?? ''];
+    if (orSchema) field.schemaOr = orSchema;
+    const unset = goField && writtenWhenUnset(goField, field);
+    if (unset) field.unset = unset;
     if (field.type === 'object' && !field.container && go && !go.startsWith('*')) field.embedded = true;
     if (this.#leavesOut(owner, name, field)) field.omitEmpty = true;
     const shown = field.type === 'string' ? shownGoType(go, owner) : undefined;
@@ -499,8 +382,8 @@ class SchemaBuilder {
 
   /** Whether Go omits this field when it is zero or empty. */
   #leavesOut(owner: string, name: string, { container, type }: FieldSchema): boolean {
-    const { go = '*', omitEmpty = false } = this.#go.field(owner, name) ?? {};
-    return omitEmpty && !go.startsWith('*') && (container !== undefined || plainTypes.has(type));
+    const { go = '*', json } = this.#go.field(owner, name) ?? {};
+    return json === 'omitempty' && !go.startsWith('*') && (container !== undefined || plainTypes.has(type));
   }
 
   /** `extensions.v1beta1.Deployment` → `apps.v1.Deployment`. Returns the name itself when there is no such type. */

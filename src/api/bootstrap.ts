@@ -1,6 +1,7 @@
 /** Creates what clients expect in every cluster: the system's namespaces, roles and the `kubernetes` Service. */
 import { createHash } from 'node:crypto';
 import { attempts } from '../lib/attempts.ts';
+import { isObject } from '../lib/json.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { CustomResourceDefinition } from '../machinery/custom/definition.ts';
 import { networkAttachmentGroup } from '../machinery/network/network-attachments.ts';
@@ -83,6 +84,7 @@ export async function bootstrapCluster(
     provideServices(),
     attempt(provideStorageClasses(client, signal)),
     attempt(provideIngressClass(client, signal)),
+    attempt(repairDefinitions(client, signal)),
     ...provided.map(([group, definitions]) => attempt(provideKinds(client, group, definitions, signal))),
   ]);
   end();
@@ -159,6 +161,22 @@ async function provideIngressClass(client: Client, signal: AbortSignal): Promise
   const annotations = { [isDefaultAnnotation]: String(!items.some(isDefaultIngressClass)) };
   const ingressClass = { metadata: { name, annotations }, spec: { controller: ingressController } };
   await unless('AlreadyExists', client.create(ingressClasses, ingressClass, { signal }));
+}
+
+/** Earlier releases stored `subresources.status` as "" when a CRD came in Protobuf. Go clients cannot decode that, also after a rollback. */
+async function repairDefinitions(client: Client, signal: AbortSignal): Promise<void> {
+  const { items } = await client.list(customResourceDefinitions, { signal });
+  for (const { metadata, spec } of items) {
+    const patch = spec.versions.flatMap(({ subresources }, index) => {
+      const path = `/spec/versions/${index}/subresources/status`;
+      const replacement = [
+        { op: 'test', path, value: subresources?.status },
+        { op: 'replace', path, value: {} },
+      ];
+      return subresources?.status === undefined || isObject(subresources.status) ? [] : replacement;
+    });
+    if (patch.length > 0) await client.patch(customResourceDefinitions, metadata.name, 'json', patch, { signal });
+  }
 }
 
 type Definition = Pick<CustomResourceDefinition, 'metadata' | 'spec'>;

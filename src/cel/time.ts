@@ -1,18 +1,9 @@
 /** Durations and timestamps: their text forms (Go's durations, RFC 3339) and the fields of a timestamp in a time zone. */
+import { parseGoDuration } from '../machinery/duration.ts';
 import { evaluationError } from './errors.ts';
 import { CelDuration, CelTimestamp, intMax, intMin } from './values.ts';
 
 const second = 1_000_000_000n;
-const unitNanos: Record<string, bigint> = {
-  ns: 1n,
-  us: 1000n,
-  µs: 1000n,
-  μs: 1000n,
-  ms: 1_000_000n,
-  s: second,
-  m: 60n * second,
-  h: 3600n * second,
-};
 
 const earliest = BigInt(Date.parse('0001-01-01T00:00:00Z')) * 1_000_000n;
 const latest = BigInt(Date.parse('9999-12-31T23:59:59Z')) * 1_000_000n + second - 1n;
@@ -29,16 +20,8 @@ export function timestampOf(nanos: bigint): CelTimestamp {
 
 /** `1h30m`, `-1.5s`, `0`. */
 export function parseDuration(text: string): CelDuration | undefined {
-  const match = /^([+-]?)(0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/.exec(text);
-  if (!match || text.length > 64) return undefined;
-  let nanos = 0n;
-  for (const [, whole, fraction, unit] of (match[2] as string).matchAll(/(\d*)\.?(\d*)(ns|us|µs|μs|ms|s|m|h)/g)) {
-    const scale = unitNanos[unit as string] as bigint;
-    nanos += BigInt(whole || 0) * scale;
-    if (fraction) nanos += (BigInt(fraction) * scale) / 10n ** BigInt(fraction.length);
-  }
-  if (match[1] === '-') nanos = -nanos;
-  return nanos > intMax || nanos < intMin ? undefined : new CelDuration(nanos);
+  const nanos = parseGoDuration(text);
+  return nanos === undefined ? undefined : new CelDuration(nanos);
 }
 
 /** `2024-02-29T12:00:00.5+01:00`. */

@@ -104,8 +104,8 @@ function revisionOf<Owner extends RevisedOwner>(
 }
 
 /**
- * Restores this template. kubectl makes the same patch from the owner, and takes a revision for the present one only if both texts are
- * equal: so the fields are in order, and the creation time that no template has is there, as Go writes it.
+ * Restores this template. The API serves it in the bytes that each kubectl expects (src/api/kinds/workloads/revision-data.ts). Earlier releases
+ * serve it as it is stored, so it has the form of kubectl 1.33.
  */
 function patchOf(template: PodTemplateSpec): object {
   const metadata = { ...template.metadata, creationTimestamp: null };

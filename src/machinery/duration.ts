@@ -66,3 +66,28 @@ export function durationMs(text: string): number {
     ms += Number(number) * (unitMs[unit] ?? 0);
   return ms;
 }
+
+const unitNanos: Record<string, bigint> = {
+  ns: 1n,
+  us: 1_000n,
+  µs: 1_000n,
+  μs: 1_000n,
+  ms: 1_000_000n,
+  s: 1_000_000_000n,
+  m: 60_000_000_000n,
+  h: 3_600_000_000_000n,
+};
+
+/** The nanoseconds of a duration in Go's format: `1h30m`, `-1.5s`, `0`. Undefined when it is not one, or exceeds 64 bits. */
+export function parseGoDuration(text: string): bigint | undefined {
+  const match = text.length <= 64 && /^([+-]?)(0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/.exec(text);
+  if (!match) return undefined;
+  let nanos = 0n;
+  for (const [, whole, fraction, unit] of match[2]!.matchAll(/(\d*)\.?(\d*)(ns|us|µs|μs|ms|s|m|h)/g)) {
+    const scale = unitNanos[unit!]!;
+    nanos += BigInt(whole || 0) * scale;
+    if (fraction) nanos += (BigInt(fraction) * scale) / 10n ** BigInt(fraction.length);
+  }
+  if (match[1] === '-') nanos = -nanos;
+  return BigInt.asIntN(64, nanos) === nanos ? nanos : undefined;
+}

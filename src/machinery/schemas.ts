@@ -6,7 +6,9 @@
 import { isBase64 } from '../lib/bytes.ts';
 import { isObject } from '../lib/json.ts';
 import { jsonDepthMax } from './bodies/depth.ts';
+import { parseGoDuration } from './duration.ts';
 import { quantityComplaint } from './quantity.ts';
+import { timeComplaint } from './timestamps.ts';
 import { decoderWords, type Mismatch, type TypeWords } from './type-errors.ts';
 import { TypeFile } from './type-file.ts';
 
@@ -39,6 +41,10 @@ export interface FieldSchema {
   embedded?: true;
   /** The field is not a pointer in Go, so Kubernetes cannot distinguish a zero or empty value from a missing one, and leaves it out. */
   omitEmpty?: true;
+  /** What Go's JSON has when the field is not set: null, or the type's zero value. Left out: the key is missing. */
+  unset?: 'null' | 'zero';
+  /** For the type 'any' in JSON schemas: the value is a schema, or else a boolean, a list of schemas or a list of strings. */
+  schemaOr?: 'boolean' | 'schemas' | 'strings';
   /** The name of its string type in Go, for error messages. */
   go?: string;
   /** All values that its string type can have. */
@@ -113,8 +119,6 @@ function goContainer(field: FieldSchema): string {
   return field.container === 'mapOfLists' ? `map[string][]${goMember(field)}` : goMember(field);
 }
 
-const timeShape = /^\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)$/;
-
 /** Integers that need more than 64 bits are never bigints (exact-json.ts). */
 function isInteger(value: unknown, type: 'int32' | 'int64'): boolean {
   if (typeof value === 'bigint') return type === 'int64';
@@ -136,6 +140,16 @@ const isPlainText = (value: unknown, field: FieldSchema) => field.type === 'stri
 function formOfText(type: ValueType): Mismatch['form'] {
   if (type === 'bytes') return 'slice';
   return type === 'string' ? 'plain' : 'own';
+}
+
+const jsonSchema: FieldSchema = { type: 'object', ref: 'apiextensions.v1.JSONSchemaProps' };
+
+/** The alternative that the value of a field with `schemaOr` has. Undefined when it has none of them. */
+function alternativeOf(value: unknown, { schemaOr }: FieldSchema): FieldSchema | undefined {
+  if (isObject(value)) return jsonSchema;
+  if (schemaOr === 'boolean') return typeof value === 'boolean' ? { type: 'boolean' } : undefined;
+  if (!Array.isArray(value)) return undefined;
+  return schemaOr === 'schemas' ? { ...jsonSchema, container: 'list' } : { type: 'string', container: 'list' };
 }
 
 class Checker {
@@ -211,6 +225,7 @@ class Checker {
     if (value === null || value === undefined) return;
     switch (field.type) {
       case 'any':
+        if (field.schemaOr) this.#alternative(value, field, place);
         return;
       case 'object': {
         const of = schema(field.ref!);
@@ -245,15 +260,25 @@ class Checker {
     }
   }
 
+  /** Go decodes these on their own: errors have a path of their own, and unknown fields are dropped without a warning. */
+  #alternative(value: unknown, field: FieldSchema, { depth }: Place): void {
+    const actual = alternativeOf(value, field);
+    const { unknownFields } = this.result;
+    const known = unknownFields.length;
+    if (actual) this.#field(value, actual, { path: '', goPath: '', struct: '', depth });
+    else if (field.schemaOr === 'boolean') this.#fail('boolean or JSON schema expected');
+    if (!actual || unknownFields.length > known) this.result.hasEmpty = true;
+    unknownFields.length = known;
+  }
+
   #text(value: string, type: ValueType): void {
     if (type === 'bytes' && !isBase64(value.replace(/[\r\n]/g, ''))) {
       const at = /[^A-Za-z0-9+/\r\n]/.exec(value)?.index ?? Math.max(0, value.length - (value.length % 4 || 4));
       this.#fail(this.#words.badBase64(at));
     }
-    if ((type === 'time' || type === 'microtime') && !(timeShape.test(value) && !Number.isNaN(Date.parse(value)))) {
-      const layout = type === 'time' ? '2006-01-02T15:04:05Z07:00' : '2006-01-02T15:04:05.000000Z07:00';
-      this.#fail(`parsing time ${JSON.stringify(value)} as "${layout}": cannot parse ${JSON.stringify(value)} as "2006"`);
-    }
+    const complaint = (type === 'time' || type === 'microtime') && timeComplaint(value, type === 'microtime');
+    if (complaint) this.#fail(complaint);
+    if (type === 'duration' && parseGoDuration(value) === undefined) this.#fail(`time: invalid duration ${JSON.stringify(value)}`);
   }
 }
 
@@ -271,16 +296,20 @@ function isEmpty(value: unknown): boolean {
   return true;
 }
 
-/** The zero value, which replaces a null in a list or map. */
-function zero(type: ValueType): unknown {
+/** Go's zero value, which also replaces a null in a list or map. */
+export function zero(type: ValueType): unknown {
   if (type === 'object') return {};
   if (type === 'boolean') return false;
   if (type === 'any' || type === 'time' || type === 'microtime') return null;
   if (type === 'quantity') return '0';
+  if (type === 'duration') return '0s';
   return type === 'int32' || type === 'int64' || type === 'double' || type === 'intOrString' ? 0 : '';
 }
 
 function pruneValue(value: unknown, field: FieldSchema): void {
+  const actual = field.schemaOr && alternativeOf(value, field);
+  if (actual?.container) pruneMembers(value as unknown[], actual);
+  else if (actual) pruneValue(value, actual);
   const of = field.type === 'object' ? schema(field.ref!) : undefined;
   if (of && isObject(value)) pruneMap(value, of);
 }
@@ -296,6 +325,7 @@ function pruneMap(value: Record<string, unknown>, of: Schema): void {
   for (const [name, member] of Object.entries(value)) {
     const field = fieldOf(of, name);
     if (!field || member === null || member === undefined || (field.omitEmpty && isEmpty(member))) delete value[name];
+    else if (field.schemaOr && !field.container && !alternativeOf(member, field)) delete value[name];
     else if (!field.container) pruneValue(member, field);
     else if (field.container === 'mapOfLists') {
       for (const list of Object.values(member)) if (Array.isArray(list)) pruneMembers(list, field);

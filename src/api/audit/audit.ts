@@ -147,8 +147,8 @@ export class RequestAudit {
     if (this.wantsRequest) this.#body('requestObject', bytes, parse);
   }
 
-  responseBody(bytes: Uint8Array): void {
-    if (this.wantsResponse) this.#body('responseObject', bytes, () => JSON.parse(Buffer.from(bytes).toString('utf8')));
+  responseBody(bytes: Uint8Array, parse: () => unknown): void {
+    if (this.wantsResponse) this.#body('responseObject', bytes, parse);
   }
 
   /** The head of a long answer was sent: a watch, log or stream. */

@@ -4,42 +4,48 @@ import { stringify as stringifyYaml } from 'yaml';
 import { asBuffer } from '../../lib/bytes.ts';
 import type { Turns } from '../../lib/turns.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
+import { protobufType } from '../../machinery/bodies/protobuf.ts';
+import { encodeProtobuf, encodeProtobufItem, encodeProtobufList } from '../../machinery/bodies/protobuf-encoding.ts';
 import { networkPart } from '../../machinery/network/network-part.ts';
 import type { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
-import { apiVersionOf, isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
-import { fromStorage, metadataEnd, metadataStart, revisionMember, withRevision } from '../objects/stored-objects.ts';
+import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
+import { fromStorage, metadataEnd, metadataStart, revisionMember } from '../objects/stored-objects.ts';
 import type { Entry, ListAnswer } from '../reads/read.ts';
 import { columnDefinitions, type IncludeObject, partialObject, rowCells, shownAs, table, tableRow } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import type { Outcome } from '../requests/types.ts';
 import { ByteBuilder } from './byte-builder.ts';
-import type { Form } from './negotiation.ts';
+import { acceptsOnlyProtobuf, type Form, type Reader } from './negotiation.ts';
 import { networkJson } from './network-json.ts';
+import { copiesStored, editsFor, objectJson, storedJson } from './object-json.ts';
 
 /** Lists up to this size are sent in one piece, with a Content-Length. */
 const wholeBytesMax = 256 * 1024;
 const chunkBytes = 64 * 1024;
 const yaml = 'application/yaml';
+const newline = Buffer.from('\n');
 
-/** One object. `json` is its encoding in the form 'plain', and `stored` nearly so; with one of them `object` is used for other forms only. */
-export interface ObjectAnswer extends Pick<Outcome, 'object' | 'stored'> {
-  readonly json?: Buffer;
-}
+const parsed = (json: Buffer) => readJson(json.toString('utf8')) as KubeObject;
 
-const plainJson = ({ stored, json }: ObjectAnswer) => (stored ? withRevision(stored.value, stored.revision) : json);
+/** One object. If `stored` is set, `object` is read only for forms that cannot copy those bytes. */
+export type ObjectAnswer = Pick<Outcome, 'object' | 'stored'>;
 
 export async function sendObject(
   exchange: Exchange,
   options: { form: Form; resolved: ResolvedKind; code: number; answer: ObjectAnswer; nowMs: number },
 ): Promise<void> {
   const { form, resolved, code, answer, nowMs } = options;
-  const json = form.view.type === 'plain' && form.encoding === 'json' && !form.pretty ? plainJson(answer) : undefined;
-  if (json) return exchange.send(code, form.contentType, json);
-  const { object } = answer;
-  if (form.view.type === 'plain' || object.kind === 'Status') {
-    return exchange.send(code, form.contentType, encode(object, form));
+  const { stored } = answer;
+  if (form.view.type === 'plain' || answer.object.kind === 'Status') {
+    const isCopy = stored && copiesStored(resolved, form.reader);
+    const json = isCopy
+      ? storedJson(resolved, form.reader, stored, stored.revision)
+      : Buffer.concat([objectJson(resolved, form.reader, answer.object), newline]);
+    const isReady = form.encoding === 'json' && !form.pretty;
+    return exchange.send(code, form.contentType, isReady ? json : encode(parsed(json), form));
   }
+  const { object } = answer;
   const one = object as KubeObject;
   if (form.view.type === 'partial') return exchange.send(code, form.contentType, encode(partialObject(one), form));
   if (form.view.type === 'network') {
@@ -62,10 +68,10 @@ interface ListSending {
 
 export async function sendList(exchange: Exchange, options: ListSending): Promise<void> {
   const { form } = options;
+  if (form.encoding === 'protobuf') return exchange.send(200, form.contentType, await protobufList(options));
   const chunks = listChunks(options);
   if (form.encoding === 'yaml' || form.pretty) {
-    const whole = readJson(Buffer.concat([...chunks]).toString('utf8'));
-    return exchange.send(200, form.contentType, encode(whole, form));
+    return exchange.send(200, form.contentType, encode(parsed(Buffer.concat([...chunks])), form));
   }
   const first: Buffer[] = [];
   let length = 0;
@@ -88,24 +94,36 @@ async function* politely(first: Buffer[], rest: Iterator<Buffer>, { turns, lane 
   }
 }
 
-/** A list in chunks of slightly more than `chunkBytes`. A short list is one chunk. */
-function* listChunks(options: {
-  form: Form;
-  resolved: ResolvedKind;
-  answer: ListAnswer;
-  nowMs: number;
-}): Generator<Buffer, undefined> {
-  const { form, resolved, answer, nowMs } = options;
-  const { view } = form;
+/** The list without its items. */
+function listHead({ form: { view }, resolved, answer }: ListSending) {
   const { revision, continue: next, remainingItemCount } = answer;
   const metadata = { resourceVersion: String(revision), ...(next ? { continue: next } : {}), remainingItemCount };
+  if (view.type === 'table') {
+    return { kind: 'Table', apiVersion: 'meta.k8s.io/v1', metadata, columnDefinitions: columnDefinitions(resolved.kind) };
+  }
+  if (view.type === 'partial') return { kind: 'PartialObjectMetadataList', apiVersion: 'meta.k8s.io/v1', metadata };
+  return { kind: `${resolved.kind.kind}List`, apiVersion: apiVersionOf(resolved), metadata };
+}
+
+/** Protobuf begins with the length of the whole, so it cannot be streamed. */
+async function protobufList(options: ListSending): Promise<Buffer> {
+  const { form, resolved, answer, turns, lane } = options;
+  const items: Buffer[] = [];
+  for (const { object } of answer.entries) {
+    if (turns.over()) await turns.next(lane);
+    const isPartial = form.view.type === 'partial';
+    const item = isPartial ? partialObject(object) : parsed(objectJson(resolved, form.reader, fromStorage(resolved, object)));
+    items.push(encodeProtobufItem(item as KubeObject));
+  }
+  return encodeProtobufList(listHead(options), items);
+}
+
+/** A list in chunks of slightly more than `chunkBytes`. A short list is one chunk. */
+function* listChunks(options: ListSending): Generator<Buffer, undefined> {
+  const { form, resolved, answer, nowMs } = options;
+  const { view } = form;
   const tables = view.type === 'table';
-  const head = tables
-    ? { kind: 'Table', apiVersion: 'meta.k8s.io/v1', metadata, columnDefinitions: columnDefinitions(resolved.kind) }
-    : view.type === 'partial'
-      ? { kind: 'PartialObjectMetadataList', apiVersion: 'meta.k8s.io/v1', metadata }
-      : { kind: `${resolved.kind.kind}List`, apiVersion: apiVersionOf(resolved), metadata };
-  const stored = isStorageVersion(resolved);
+  const head = listHead(options);
   const bytes = new ByteBuilder();
   bytes.text(`${JSON.stringify(head).slice(0, -1)},"${tables ? 'rows' : 'items'}":[`);
   let comma = false;
@@ -114,11 +132,10 @@ function* listChunks(options: {
   for (const entry of entries) {
     if (comma) bytes.ascii(',');
     comma = true;
-    if (view.type === 'table') addRow(bytes, resolved, entry, { include: view.include, nowMs });
+    if (view.type === 'table') addRow(bytes, resolved, entry, { include: view.include, reader: form.reader, nowMs });
     else if (view.type === 'partial') addPartial(bytes, entry);
     else if (view.type === 'network') bytes.text(networkJson(entry, view.namesOnly));
-    else if (stored) addStored(bytes, entry);
-    else bytes.text(JSON.stringify(fromStorage(resolved, entry.object)));
+    else addObject(bytes, resolved, form.reader, entry);
     if (bytes.length >= chunkBytes) yield bytes.take();
   }
   bytes.text(']}\n');
@@ -127,31 +144,36 @@ function* listChunks(options: {
 
 interface RowOptions {
   include: IncludeObject;
+  reader: Reader;
   nowMs: number;
 }
 
-function addRow(bytes: ByteBuilder, resolved: ResolvedKind, entry: Entry, { include, nowMs }: RowOptions): void {
+function addRow(bytes: ByteBuilder, resolved: ResolvedKind, entry: Entry, { include, reader, nowMs }: RowOptions): void {
   bytes.text(`{"cells":${JSON.stringify(rowCells(resolved, entry.object, nowMs))}`);
   if (include !== 'None') bytes.ascii(',"object":');
   if (include === 'Metadata') addPartial(bytes, entry);
-  else if (include === 'Object') {
-    if (isStorageVersion(resolved)) addStored(bytes, entry);
-    else bytes.text(JSON.stringify(fromStorage(resolved, entry.object)));
-  }
+  else if (include === 'Object') addObject(bytes, resolved, reader, entry);
   bytes.ascii('}');
 }
 
-/** The object, with its stored bytes copied. */
-function addStored(bytes: ByteBuilder, { record, made }: Entry): void {
-  if (!record) {
-    bytes.text(JSON.stringify(made));
+/** The whole object, with its stored bytes copied where possible. */
+function addObject(bytes: ByteBuilder, resolved: ResolvedKind, reader: Reader, entry: Entry): void {
+  const { record } = entry;
+  if (!record || !copiesStored(resolved, reader)) {
+    const json = objectJson(resolved, reader, fromStorage(resolved, entry.object));
+    bytes.copy(json, 0, json.length);
     return;
   }
   const value = asBuffer(record.value);
-  const cut = metadataStart(value);
-  bytes.copy(value, 0, cut);
+  let from = metadataStart(value);
+  bytes.copy(value, 0, from);
   bytes.ascii(revisionMember(record.modRevision));
-  bytes.copy(value, cut, value.length);
+  for (const { start, end, text } of editsFor(resolved, reader, record)) {
+    bytes.copy(value, from, start);
+    bytes.ascii(text);
+    from = end;
+  }
+  bytes.copy(value, from, value.length);
 }
 
 /** Only the metadata, cut out of the stored bytes: encoding it again took half the time of a Table. */
@@ -168,6 +190,7 @@ function addPartial(bytes: ByteBuilder, entry: Entry): void {
 }
 
 export function encode(value: unknown, form: Pick<Form, 'encoding' | 'pretty'>): Buffer {
+  if (form.encoding === 'protobuf') return encodeProtobuf(value as KubeObject);
   // Clients read YAML 1.1, where a plain `yes` is a boolean and a plain date is not a string. So strings are quoted.
   if (form.encoding === 'yaml') return Buffer.from(stringifyYaml(value, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }));
   return Buffer.from(`${form.pretty ? JSON.stringify(value, undefined, 2) : JSON.stringify(value)}\n`);
@@ -182,10 +205,11 @@ export async function sendJson(
   await exchange.send(code, contentType, encode(value, { encoding: 'json', pretty: false }));
 }
 
-/** Errors are JSON unless the client asked for YAML. */
+/** Errors are JSON unless the client asked for YAML, or accepts only Protobuf. */
 export async function sendStatus(exchange: Exchange, { status }: StatusError): Promise<void> {
   const retryAfter = status.details?.retryAfterSeconds;
   if (retryAfter !== undefined) exchange.setHeader('retry-after', String(retryAfter));
+  if (acceptsOnlyProtobuf(exchange)) return exchange.send(status.code, protobufType, encodeProtobuf(status));
   if (!exchange.header('accept').startsWith(yaml)) return sendJson(exchange, status.code, status);
   await exchange.send(status.code, yaml, encode(status, { encoding: 'yaml', pretty: false }));
 }

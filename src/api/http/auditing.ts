@@ -1,7 +1,9 @@
 /** Connects requests with the audit log: starts an audit for each request and observes its bodies. */
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { asBuffer } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { decodeProtobuf, protobufType } from '../../machinery/bodies/protobuf.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import type { Audit, RequestAudit } from '../audit/audit.ts';
 import type { KindTable } from '../objects/kind-table.ts';
@@ -56,11 +58,15 @@ export function follow(audit: RequestAudit, exchange: Exchange, clock: Clock): v
   exchange.setHeader('audit-id', audit.id);
   exchange.observer = {
     onRequestBody: (body) => audit.requestBody(body, () => parsed(body, exchange.header('content-type'))),
-    onResponseBody: (body) => audit.responseBody(body),
+    onResponseBody: (body, contentType) => audit.responseBody(body, () => parsedAnswer(asBuffer(body), contentType)),
     onOpened: (code) => audit.started(clock.wallMs(), code),
   };
   const end = () => audit.complete(clock.wallMs(), exchange.code);
   exchange.whenOver(end);
+}
+
+function parsedAnswer(body: Buffer, contentType: string): unknown {
+  return contentType === protobufType ? decodeProtobuf(body) : JSON.parse(body.toString('utf8'));
 }
 
 /** Parses the body, including patches. */

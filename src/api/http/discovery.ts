@@ -3,6 +3,7 @@
  * first, and the older ones for each group version.
  */
 
+import { hash } from 'node:crypto';
 import { groupOf } from '../../machinery/kind.ts';
 import { subresourceForm, subresourcesOf } from '../../machinery/subresources.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
@@ -153,7 +154,15 @@ function resourceBody(resolved: ResolvedKind): object {
     kind: kind.kind,
     verbs: verbsOf(kind),
     ...otherNames(resolved),
+    // What cannot be watched is computed, not stored.
+    ...(verbsOf(kind).includes('watch') ? { storageVersionHash: storageVersionHash(resolved) } : {}),
   };
+}
+
+/** Changes with the version in which objects are stored. Storage version migrators compare it. */
+function storageVersionHash({ kind }: ResolvedKind): string {
+  const storedAs = kind.storedForm?.storedAs ?? `${kind.group}/${kind.versions[0].name}`;
+  return hash('sha256', `${storedAs}/${kind.kind}`, 'buffer').toString('base64', 0, 8);
 }
 
 /** Short names and categories. Former groups of a kind have none, or `kubectl get all` would list its objects twice. */

@@ -2,9 +2,12 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { withoutLastSlashes } from '../../lib/slashes.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
+import { protobufType } from '../../machinery/bodies/protobuf.ts';
+import { encodeProtobuf } from '../../machinery/bodies/protobuf-encoding.ts';
 import { HealthSeries } from '../../machinery/metrics/health-series.ts';
 import { metricsType } from '../../machinery/metrics/text.ts';
 import { type OpenApiIndex, openApiV3Document, openApiV3Index } from '../../machinery/openapi/openapi.ts';
+import type { KubeObject } from '../../machinery/types.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { issuer } from '../access/tokens/service-account-tokens.ts';
 import type { SigningKeys } from '../access/tokens/signing-keys.ts';
@@ -17,10 +20,10 @@ import { versionInfo } from '../version.ts';
 import { encode, sendJson } from './answers.ts';
 import type { Discovery } from './discovery.ts';
 import { type HealthCheck, partCheck, ping, serveHealth } from './health.ts';
-import { KeptDocuments } from './kept-documents.ts';
+import { KeptDocuments, LatestDocuments } from './kept-documents.ts';
 import { clusterText } from './metrics/cluster-metrics.ts';
 import { metricsText } from './metrics/metrics.ts';
-import { notAcceptable, parseAccept } from './negotiation.ts';
+import { acceptsOnlyProtobuf, notAcceptable, parseAccept } from './negotiation.ts';
 import { commandHeader } from './old-versions.ts';
 import { openApiV2Chunks, openApiV2Form, openApiV2Hash } from './openapi-v2.ts';
 
@@ -31,6 +34,7 @@ const keptSeconds = 365 * 24 * 3_600;
 const openApiV3Root = '/openapi/v3/';
 /** A change of kinds leaves most as they are, and servers of one process share them. */
 const openApiDocuments = new KeptDocuments();
+const openApiV2Documents = new LatestDocuments();
 const keySetPath = '/openid/v1/jwks';
 /** OpenID Connect Discovery 1.0: lets others verify service account tokens without asking this API. */
 const openIdConfiguration = {
@@ -81,7 +85,8 @@ export class FixedPaths {
     const discovered = this.#discovery.find(path, exchange);
     if (discovered) {
       exchange.setHeader('vary', `accept, ${commandHeader}`);
-      await sendJson(exchange, 200, discovered.body, discovered.contentType);
+      if (acceptsOnlyProtobuf(exchange)) await exchange.send(200, protobufType, encodeProtobuf(discovered.body as KubeObject));
+      else await sendJson(exchange, 200, discovered.body, discovered.contentType);
       return true;
     }
     const health = /^\/(healthz|livez|readyz)(\/|$)/.exec(path)?.[1];
@@ -140,8 +145,8 @@ export class FixedPaths {
     const others = await this.#aggregator.discovery.openApiDocuments();
     const hash = openApiV2Hash(form, this.#ownOpenApiPaths(), others);
     if (isKnown(exchange, hash)) return;
-    const chunks = openApiDocuments.stream(hash, () => openApiV2Chunks(form, kinds, others));
-    await exchange.stream(200, form.contentType, chunks);
+    const gzipped = await openApiV2Documents.get(form.contentType, hash, () => openApiV2Chunks(form, kinds, others));
+    await exchange.sendGzipped(200, form.contentType, gzipped);
   }
 
   #openApiV3Index(): object {

@@ -32,7 +32,7 @@ import { readBody } from './body.ts';
 import type { FixedPaths } from './fixed-paths.ts';
 import { countRequest } from './metrics/metrics.ts';
 import { isNetworkView, isTrue } from './negotiation.ts';
-import { callerTimeout, timedOut } from './request-timeout.ts';
+import { callerTimeout, callerTimeoutMs, timedOut } from './request-timeout.ts';
 import { requestWidth } from './request-width.ts';
 import type { ResourceHandler } from './resource-handler.ts';
 import { isPodStream, parseResourcePath, type ResourceRoute, verbOf, watchedObjectsOf } from './routes.ts';
@@ -292,6 +292,8 @@ export class RequestHandler {
     if (refusal) throw refusal;
     const { get, follow, post } = own?.get(path) ?? {};
     const order = method === 'POST' ? post : undefined;
+    // Kontiki's own paths define their own parameters.
+    if (!get && !post) callerTimeoutMs(exchange.query);
     if (!order && method !== 'GET' && method !== 'HEAD') throw methodNotAllowed();
     const request = { ...attributes, resource: undefined };
     const leave = await this.#enter(exchange, { rule: flowControl.ruleOf(request), request, width: 1 }, signal);

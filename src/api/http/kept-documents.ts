@@ -1,6 +1,9 @@
 /** Large encoded documents that are made with effort and asked for again, by a hash of what they say. */
+import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
 
-/** All of OpenAPI v3 for the built-in kinds has half of it, and so has OpenAPI v2. */
+/** All of OpenAPI v3 for the built-in kinds has half of it. */
 const bytesMax = 8 * 1024 * 1024;
 
 export class KeptDocuments {
@@ -13,22 +16,6 @@ export class KeptDocuments {
     const document = this.#documents.get(hash) ?? make();
     this.#keep(hash, document);
     return document;
-  }
-
-  /** Likewise for one that is made in pieces, which go on as they come. One that nobody has read to its end is not kept. */
-  async *stream(hash: string, make: () => AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    const document = this.#documents.get(hash);
-    if (document) {
-      this.#keep(hash, document);
-      yield document;
-      return;
-    }
-    const pieces: Buffer[] = [];
-    for await (const piece of make()) {
-      pieces.push(piece);
-      yield piece;
-    }
-    this.#keep(hash, Buffer.concat(pieces));
   }
 
   #keep(hash: string, document: Buffer): void {
@@ -44,5 +31,23 @@ export class KeptDocuments {
   #drop(hash: string): void {
     this.#bytes -= this.#documents.get(hash)?.length ?? 0;
     this.#documents.delete(hash);
+  }
+}
+
+/**
+ * The latest version of a few documents of any size, compressed with gzip. OpenAPI v2 grows with every CRD, to tens of megabytes and seconds
+ * of CPU time.
+ */
+export class LatestDocuments {
+  readonly #documents = new Map<string, { hash: string; gzipped: Promise<Buffer> }>();
+
+  /** Concurrent requests share one call of `make`. A failure is not cached. */
+  get(name: string, hash: string, make: () => AsyncIterable<Buffer>): Promise<Buffer> {
+    const known = this.#documents.get(name);
+    if (known?.hash === hash) return known.gzipped;
+    const gzipped = pipeline(make(), createGzip({ level: 1 }), buffer);
+    this.#documents.set(name, { hash, gzipped });
+    gzipped.catch(() => this.#documents.get(name)?.gzipped === gzipped && this.#documents.delete(name));
+    return gzipped;
   }
 }

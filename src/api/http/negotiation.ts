@@ -1,7 +1,10 @@
 /** The forms of an answer, and which one the Accept header selects. */
 
+import { protobufType } from '../../machinery/bodies/protobuf.ts';
+import { hasProtobuf } from '../../machinery/bodies/protobuf-encoding.ts';
 import { hasNetworkPart } from '../../machinery/network/network-part.ts';
 import { failure } from '../../machinery/status.ts';
+import { pageHeader } from '../access/page-request.ts';
 import type { ResolvedKind } from '../objects/kind-table.ts';
 import type { IncludeObject } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
@@ -17,9 +20,24 @@ export type View =
 /** The parts of a request that determine the form of its answer. */
 export type Asked = Pick<Exchange, 'query' | 'header'>;
 
+/**
+ * Kontiki's own programs get objects as they are stored: older agents hash parts of them. All others get what kube-apiserver would write.
+ * kubectl before 1.34 needs ControllerRevisions in a form of its own.
+ */
+export type Reader = 'own' | 'external' | 'oldKubectl';
+
+export function readerOf(asked: Pick<Asked, 'header'>): Reader {
+  const agent = asked.header('user-agent');
+  // The dashboard sets a header of its own, except on WebSockets.
+  const isDashboard = asked.header(pageHeader) !== '' || asked.header('origin') === `https://${asked.header('host')}`;
+  if (isDashboard || /^kontiki(-agent|-dns)?$/.test(agent)) return 'own';
+  return Number(/^kubectl[^/]*\/v1\.(\d+)/.exec(agent)?.[1]) < 34 ? 'oldKubectl' : 'external';
+}
+
 export interface Form {
   view: View;
-  encoding: 'json' | 'yaml';
+  reader: Reader;
+  encoding: 'json' | 'yaml' | 'protobuf';
   pretty: boolean;
   contentType: string;
 }
@@ -63,25 +81,45 @@ function rangesOf(header: string): readonly MediaRange[] {
   return ranges;
 }
 
-/** The first supported form in the header, tables only where `tables` is set. StatusError 406 when there is none. */
+/**
+ * The first supported form in the header, tables only where `tables` is set. Protobuf comes last whatever the header prefers, because objects
+ * are stored as JSON. StatusError 406 when there is none.
+ */
 export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, { tables = true } = {}): Form {
-  const pretty = isTrue(exchange.query.get('pretty'));
+  const formOf = (encoding: Form['encoding'], view: View): Form => ({
+    view,
+    encoding,
+    reader: readerOf(exchange),
+    pretty: isTrue(exchange.query.get('pretty')),
+    contentType: encoding === 'protobuf' ? protobufType : `application/${encoding}`,
+  });
   if (isNetworkView(exchange.query) && resolved && hasNetworkPart(resolved.kind)) {
-    return formOf('json', { type: 'network', namesOnly: exchange.query.get('view') === 'names' }, pretty);
+    return formOf('json', { type: 'network', namesOnly: exchange.query.get('view') === 'names' });
   }
   const ranges = rangesOf(exchange.header('accept'));
-  if (ranges.length === 0) return formOf('json', { type: 'plain' }, pretty);
+  if (ranges.length === 0) return formOf('json', { type: 'plain' });
+  let protobuf: View | undefined;
   for (const { type, parameters } of ranges) {
     const encoding = encodingOf(type);
     if (!encoding) continue;
     const { as, v = 'v1', g = 'meta.k8s.io' } = parameters;
-    if (as === undefined) return formOf(encoding, { type: 'plain' }, pretty);
-    if (!views.has(as) || (as === 'Table' && !tables) || g !== 'meta.k8s.io' || (v !== 'v1' && v !== 'v1beta1')) continue;
-    return formOf(encoding, viewOf(as, exchange.query), pretty);
+    const isKnown = as === undefined || (views.has(as) && g === 'meta.k8s.io' && (v === 'v1' || v === 'v1beta1'));
+    if (!isKnown || (as === 'Table' && !tables)) continue;
+    const view: View = as === undefined ? { type: 'plain' } : viewOf(as, exchange.query);
+    if (encoding !== 'protobuf') return formOf(encoding, view);
+    if (view.type === 'partial' || (view.type === 'plain' && (!resolved || hasProtobuf(resolved.version.schema)))) protobuf ??= view;
   }
+  if (protobuf) return formOf('protobuf', protobuf);
+  const builtIn = !resolved || hasProtobuf(resolved.version.schema) ? `${protobufType}, ` : '';
   throw notAcceptable(
-    'application/json, application/yaml, and application/json;as=Table or as=PartialObjectMetadata of meta.k8s.io/v1',
+    `application/json, application/yaml, ${builtIn}and application/json;as=Table or as=PartialObjectMetadata of meta.k8s.io/v1`,
   );
+}
+
+/** For answers that are not negotiated: errors and discovery. */
+export function acceptsOnlyProtobuf(asked: Pick<Asked, 'header'>): boolean {
+  const encodings = rangesOf(asked.header('accept')).flatMap(({ type }) => encodingOf(type) ?? []);
+  return encodings.length > 0 && encodings.every((encoding) => encoding === 'protobuf');
 }
 
 /** Agents ask for pods by `network`. Earlier releases would take any object for a pod, so for other kinds there are words that they ignore. */
@@ -98,6 +136,7 @@ export const notAcceptable = (types: string) =>
 
 function encodingOf(type: string): Form['encoding'] | undefined {
   if (type === 'application/json' || type === '*/*' || type === 'application/*') return 'json';
+  if (type === protobufType) return 'protobuf';
   return type === 'application/yaml' ? 'yaml' : undefined;
 }
 
@@ -105,10 +144,6 @@ function viewOf(as: string, query: URLSearchParams): View {
   if (as !== 'Table') return { type: 'partial' };
   const include = query.get('includeObject');
   return { type: 'table', include: include === 'None' || include === 'Object' ? include : 'Metadata' };
-}
-
-function formOf(encoding: Form['encoding'], view: View, pretty: boolean): Form {
-  return { view, encoding, pretty, contentType: `application/${encoding}` };
 }
 
 /** Works like Go's ParseBool, but a parameter without a value counts as true. */

@@ -10,7 +10,7 @@ import type { Exchange } from '../requests/exchange.ts';
 import type { FieldValidation, WriteOptions } from '../requests/types.ts';
 import { readBody } from './body.ts';
 import { decodeObject } from './decoding.ts';
-import { type Asked, isTrue } from './negotiation.ts';
+import { type Asked, isTrue, readerOf } from './negotiation.ts';
 
 /** A negative limit means no limit. StatusError 400 when it is not a number. */
 export function listRequest({ query }: Asked): ListRequest {
@@ -74,6 +74,7 @@ export function writeOptions(exchange: Exchange, kind: string): WriteOptions {
     warnings: [],
     fieldManager: query.get('fieldManager') || undefined,
     defaultManager: programOf(exchange),
+    external: readerOf(exchange) !== 'own',
     ...(query.get('force') ? { force: isTrue(query.get('force')) } : {}),
   };
 }

@@ -1,6 +1,6 @@
 /** The client's time limit: kubectl's --request-timeout arrives as `timeout` in the query. */
-import { parseDuration } from '../../cel/time.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { parseGoDuration } from '../../machinery/duration.ts';
 import { badRequest, failure, type StatusError } from '../../machinery/status.ts';
 
 /** Longer than any request may take. */
@@ -12,16 +12,17 @@ export interface CallerTimeout {
   cancel(): void;
 }
 
-/** Undefined when the caller sets no limit. StatusError 400 when it is not a duration in Go's format. */
+/** 0 when the caller sets no limit. StatusError 400 when it is not a duration in Go's format. */
+export function callerTimeoutMs(query: URLSearchParams): number {
+  const text = query.get('timeout') || '0';
+  const nanos = parseGoDuration(text);
+  if (nanos !== undefined) return Number(nanos) / 1e6;
+  throw badRequest(`invalid timeout specified in the request URL - time: invalid duration ${JSON.stringify(text)}`);
+}
+
+/** Undefined when the caller sets no limit. Throws like `callerTimeoutMs`. */
 export function callerTimeout(query: URLSearchParams, clock: Clock): CallerTimeout | undefined {
-  const text = query.get('timeout');
-  if (!text) return undefined;
-  const duration = parseDuration(text);
-  if (!duration) {
-    const why = `time: invalid duration ${JSON.stringify(text)}`;
-    throw badRequest(`invalid timeout specified in the request URL - ${why}`);
-  }
-  const ms = Number(duration.nanos) / 1e6;
+  const ms = callerTimeoutMs(query);
   if (ms <= 0 || ms >= unlimitedMs) return undefined;
   const late = new AbortController();
   const timer = clock.setTimer(ms, () => late.abort(timedOut()));

@@ -358,8 +358,8 @@ const deletionWarnings = ({ kind }: ResolvedKind, { propagationPolicy }: DeleteO
   kind.propagationWarning && !propagationPolicy ? [kind.propagationWarning] : [];
 
 /**
- * Helm installs no chart whose templates contain an object that exists without the labels of its release. So it gets to see a definition
- * only once that belongs to somebody. Flux's helm-controller and Terraform's provider run the same code.
+ * Helm installs no chart whose templates contain an object that exists without the labels of its release. So it gets to see an object that
+ * the cluster has brought only once that belongs to somebody. Flux's helm-controller and Terraform's provider run the same code.
  */
 function seesOnlyClaimed({ program = '' }: Target): boolean {
   return /\bhelm\b/i.test(program);

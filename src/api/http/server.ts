@@ -11,8 +11,10 @@ import { type AddressInfo, isIPv4, Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type SecureContextOptions, type TLSSocket, Server as TlsServer } from 'node:tls';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
+import { failure } from '../../machinery/status.ts';
 import type { Connection } from '../access/certificates/guard.ts';
 import { connectionOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { User } from '../requests/user.ts';
@@ -29,8 +31,12 @@ const headersTimeoutMs = 60_000;
 const usualHandshakeMs = 30_000;
 /** The time for the first request with HTTP/2. Go clients keep a connection that they did not need after all for 90 s. */
 const firstRequestMs = 95_000;
+/** The request line and headers, as in Kubernetes. The command of an exec is a part of them. Longer ones get 431. */
+const headerBytesMax = 1024 * 1024 + 4096;
+const http1Options = { maxHeaderSize: headerBytesMax };
 /** Every watch of a client is a stream on its one connection. */
 const concurrentStreamsMax = 1_000;
+const http2Settings = { maxConcurrentStreams: concurrentStreamsMax, maxHeaderListSize: headerBytesMax };
 /** How long active requests may take to finish when the server stops. */
 const closeGraceMs = 5_000;
 /** How long a client that keeps its connection may take for another request then. The answer ends the connection. */
@@ -70,8 +76,8 @@ export class Listeners {
   /** The HTTP/1.1 responses under way. */
   readonly #responses = new Set<ServerResponse>();
   /** Never listen: get the connections of `takeMember`. */
-  readonly #forMembers = http.createServer();
-  readonly #forReadsOfMembers = http2.createServer({ settings: { maxConcurrentStreams: concurrentStreamsMax } });
+  readonly #forMembers = http.createServer(http1Options);
+  readonly #forReadsOfMembers = http2.createServer({ settings: http2Settings });
   readonly #members = new WeakMap<Socket | http2.Http2Session, MemberCaller>();
   /** Never listen: get the connections of `takeClient`, by the names in the server's certificate. */
   readonly #forClients = new Map<string, Promise<Http2WithHttp1>>();
@@ -132,7 +138,8 @@ export class Listeners {
       handshakeTimeout: this.#handshakeMs,
       // HTTP/2 does this itself. Without it, a small part of an answer may wait until the client has acknowledged the previous one.
       noDelay: true,
-      settings: { maxConcurrentStreams: concurrentStreamsMax },
+      settings: http2Settings,
+      http1Options,
     }) as Http2WithHttp1;
     this.#keepSessions(server);
     server.on('tlsClientError', (error) => this.#logger.debug({ error }, 'a TLS handshake failed'));
@@ -233,7 +240,7 @@ export class Listeners {
   }
 
   async #listenLocally(path: string, authenticate: (request: IncomingMessage) => Authenticate): Promise<void> {
-    const server = http.createServer();
+    const server = http.createServer(http1Options);
     this.#serve(server, authenticate);
     await rm(path, { force: true });
     await listening(server, () => server.listen(path));
@@ -327,7 +334,8 @@ export class Listeners {
     });
     events.on('clientError', (error: Error, socket: Duplex) => {
       this.#logger.debug({ error }, 'a connection sent invalid HTTP');
-      socket.destroy();
+      if (errorCode(error) === 'HPE_HEADER_OVERFLOW') refuseHeaders(socket, this.#clock);
+      else socket.destroy();
     });
     events.on('connection', (socket: Socket) => {
       this.#sockets.add(socket);
@@ -335,6 +343,18 @@ export class Listeners {
     });
     this.#servers.add(server as Server);
   }
+}
+
+/** The parser reports the error again for each further piece of the request. */
+function refuseHeaders(socket: Duplex, clock: Clock): void {
+  if (!socket.writable) return;
+  const message = 'the request line and headers exceed 1 MiB: pass a long command to the container on its standard input';
+  const body = JSON.stringify(failure(431, 'RequestEntityTooLarge', message).status);
+  const head = `HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\nContent-Type: application/json`;
+  socket.end(`${head}\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  // Closing while the client still sends would reset the connection, and discard the answer.
+  const timer = clock.setTimer(closeGraceMs, () => socket.destroy());
+  socket.once('close', () => timer.cancel());
 }
 
 /** HTTP/2 begins with `PRI`, and no method of HTTP/1.1 with the first two letters of that. */

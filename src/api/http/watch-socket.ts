@@ -1,11 +1,12 @@
 /**
- * A watch over WebSocket: each event is a text message with the content of a line of the ordinary answer. Messages from the client are
+ * A watch over WebSocket: each event is a message, text for JSON and binary for Protobuf. Messages from the client are
  * ignored. The connection closes when the watch ends.
  */
 
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
+import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import type { RequestLine } from '../requests/exchange.ts';
 import { tokenProtocolPrefix } from '../requests/user.ts';
 import { acceptWebSocket, normalClosure, offeredProtocols } from '../streams/websocket.ts';
@@ -33,6 +34,7 @@ export async function openWatchSocket(upgrade: { request: IncomingMessage; socke
 class SocketOutput implements WatchOutput {
   readonly messages = true;
   readonly #socket: WebSocket;
+  #binary = false;
 
   constructor(socket: WebSocket) {
     this.#socket = socket;
@@ -46,10 +48,12 @@ class SocketOutput implements WatchOutput {
   }
 
   /** The answer to the upgrade was the head. */
-  open(): void {}
+  open(_code: number, contentType: string): void {
+    this.#binary = contentType.startsWith(protobufType);
+  }
 
   writeAtOnce(event: Buffer): void {
-    if (this.#socket.readyState === this.#socket.OPEN) this.#socket.send(event, { binary: false });
+    if (this.#socket.readyState === this.#socket.OPEN) this.#socket.send(event, { binary: this.#binary });
   }
 
   end(): void {

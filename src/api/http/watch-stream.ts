@@ -1,5 +1,5 @@
 /**
- * A watch over HTTP: one JSON object for each event and line. The head is sent before the first event, because kubectl waits for it. The
+ * A watch over HTTP: one JSON object for each event and line, or one Protobuf message for each frame. The head is sent before the first event, because kubectl waits for it. The
  * server does not keep events for a slow client: it is told to list again, and disconnected if it does not read that either.
  */
 
@@ -7,16 +7,21 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Turns } from '../../lib/turns.ts';
+import { readJson } from '../../machinery/bodies/exact-json.ts';
+import { protobufType } from '../../machinery/bodies/protobuf.ts';
+import { encodeProtobufEvent } from '../../machinery/bodies/protobuf-encoding.ts';
 import { expired, internalError, type StatusError } from '../../machinery/status.ts';
+import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreEvent } from '../../store/types.ts';
-import { apiVersionOf, isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
-import { fromStorage, objectAt, withRevision } from '../objects/stored-objects.ts';
+import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
+import { fromStorage, objectAt } from '../objects/stored-objects.ts';
 import { partialObject, table, tableRow } from '../reads/table.ts';
 import type { BookmarkNotice, ObjectNotice, PreparedWatch } from '../reads/watch.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import { type Crowd, Gathering } from './crowds.ts';
 import { type Form, nameOfView } from './negotiation.ts';
 import { networkEventJson } from './network-json.ts';
+import { copiesStored, objectJson, storedJson } from './object-json.ts';
 
 /** The most unsent events of one client, without the initial ones. With more, its watch ends with 410. */
 const pendingBytesMax = 16 * 1024 * 1024;
@@ -100,6 +105,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   exchange.open(200, contentTypeOf(form));
   const over = Promise.withResolvers<void>();
   const finish = () => over.resolve();
+  const errorLine = ({ status }: StatusError) => eventBytes(options, 'ERROR', Buffer.from(JSON.stringify(status)));
   let initialBytes = 0;
   let behind = false;
   let hasFailed = false;
@@ -192,11 +198,8 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   signal.addEventListener('abort', () => timer.cancel(), { once: true });
 }
 
-function errorLine({ status }: StatusError): Buffer {
-  return line('ERROR', Buffer.from(JSON.stringify(status)));
-}
-
-function contentTypeOf({ view }: Form): string {
+function contentTypeOf({ view, encoding }: Form): string {
+  if (encoding === 'protobuf') return `${protobufType};stream=watch`;
   if (view.type === 'plain' || view.type === 'network') return 'application/json';
   return `application/json;as=${view.type === 'table' ? 'Table' : 'PartialObjectMetadata'};v=v1;g=meta.k8s.io`;
 }
@@ -207,16 +210,19 @@ function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | Boo
   const shape = shapeOf(options);
   const encode = (notice: ObjectNotice) => {
     const object = objectBytes(options, notice);
-    return object ? line(notice.type, object) : nothing;
+    return object ? eventBytes(options, notice.type, object) : nothing;
   };
   return (notice) => {
-    if (notice.type === 'BOOKMARK') return line('BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
+    if (notice.type === 'BOOKMARK') return eventBytes(options, 'BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
     // Cells contain ages, which differ for a later watcher of an old event.
     return form.view.type === 'table' ? encode(notice) : encoded.get(notice, shape, encode);
   };
 }
 
-const shapeOf = ({ form, resolved }: WatchStreamOptions) => `${nameOfView(form.view)} ${apiVersionOf(resolved)}`;
+function shapeOf({ form, resolved, exchange }: WatchStreamOptions): string {
+  const framing = form.encoding === 'protobuf' ? ` protobuf ${exchange.messages}` : '';
+  return `${nameOfView(form.view)} ${apiVersionOf(resolved)} ${form.reader}${framing}`;
+}
 
 const nothing = Buffer.alloc(0);
 
@@ -227,9 +233,9 @@ function objectBytes({ resolved, form, clock }: WatchStreamOptions, notice: Obje
     const json = networkEventJson(notice, view.namesOnly);
     return json === undefined ? undefined : Buffer.from(json);
   }
-  if (view.type === 'plain' && isStorageVersion(resolved)) return withRevision(record.value, revision);
+  if (view.type === 'plain' && copiesStored(resolved, form.reader)) return storedJson(resolved, form.reader, record, revision);
   const object = objectAt(record, revision);
-  if (view.type === 'plain') return Buffer.from(JSON.stringify(fromStorage(resolved, object)));
+  if (view.type === 'plain') return objectJson(resolved, form.reader, fromStorage(resolved, object));
   if (view.type === 'partial') return Buffer.from(JSON.stringify(partialObject(object)));
   const metadata = { resourceVersion: String(revision) };
   const row = tableRow(resolved, object, view.include, clock.wallMs());
@@ -247,6 +253,12 @@ function bookmark({ resolved, form }: WatchStreamOptions, { revision, initialEnd
 
 const newline = Buffer.from('}\n');
 
-function line(type: string, object: Buffer): Buffer {
-  return Buffer.concat([Buffer.from(`{"type":"${type}","object":`), object, newline]);
+/** `object` is JSON. A Protobuf event follows its length, unless it is a WebSocket message of its own. */
+function eventBytes({ form, exchange }: WatchStreamOptions, type: string, object: Buffer): Buffer {
+  if (form.encoding !== 'protobuf') return Buffer.concat([Buffer.from(`{"type":"${type}","object":`), object, newline]);
+  const event = encodeProtobufEvent(type, readJson(object.toString('utf8')) as KubeObject);
+  if (exchange.messages) return event;
+  const length = Buffer.alloc(4);
+  length.writeUInt32BE(event.length);
+  return Buffer.concat([length, event]);
 }

@@ -41,9 +41,10 @@ export function nodeLeases(context: LeaseSources, kind: KindDefinition, namespac
   return machines.map((view) => leaseOf(view, context));
 }
 
-/** The lease has the node's creation time. */
+/** The lease has the node's creation time, and the node as its owner. */
 function leaseOf(view: NodeHealthView, { store }: LeaseSources): Lease {
   const node = store.get(`/registry/core/nodes/${view.nodeName}`);
+  const { name = '', uid = '', creationTimestamp } = node ? objectOf(node).metadata : {};
   return {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
@@ -51,7 +52,7 @@ function leaseOf(view: NodeHealthView, { store }: LeaseSources): Lease {
       name: view.nodeName,
       namespace: nodeLeaseNamespace,
       resourceVersion: String(store.revision),
-      ...(node ? { creationTimestamp: objectOf(node).metadata.creationTimestamp } : {}),
+      ...(node ? { creationTimestamp, ownerReferences: [{ apiVersion: 'v1', kind: 'Node', name, uid }] } : {}),
     },
     spec: {
       holderIdentity: view.nodeName,

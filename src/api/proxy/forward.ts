@@ -120,7 +120,8 @@ async function answerTo(
   try {
     return await first.answered;
   } catch (error) {
-    if (signal.aborted || error instanceof StatusError) throw error;
+    // The agent reports a pod's closed port with a Status of its own.
+    if (signal.aborted || (error instanceof StatusError && error.code === 503)) throw error;
     if (!bodied && first.outgoing.reusedSocket && errorCode(error) === 'ECONNRESET') return send().answered;
     throw serviceUnavailable(`error trying to reach service: ${failureText(error, server)}`);
   }

@@ -13,7 +13,7 @@ import type { ClusterStore, ListResult, StoreRecord } from '../../store/types.ts
 import { groupResource } from '../objects/kind-table.ts';
 import { type LeaseSources, nodeLease, nodeLeases } from '../objects/node-leases.ts';
 import { needsPreparation, prepareRecords, servedRecord } from '../objects/served-records.ts';
-import { keyOf, objectOf, prefixOf, withRevision } from '../objects/stored-objects.ts';
+import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import type { NamedTarget, Target } from '../requests/types.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from './continue-token.ts';
 import type { LabelIndexes } from './label-indexes.ts';
@@ -71,10 +71,9 @@ export class Entry {
     return this.made ?? objectOf(this.record as StoreRecord);
   }
 
-  /** JSON in the storage version. */
-  get json(): Buffer {
-    const { record } = this;
-    return record ? withRevision(record.value, record.modRevision) : Buffer.from(JSON.stringify(this.made));
+  /** The stored bytes, without the resourceVersion. */
+  get stored(): { value: Uint8Array; revision: number } | undefined {
+    return this.record && { value: this.record.value, revision: this.record.modRevision };
   }
 }
 

@@ -6,7 +6,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
-import { constants, createGzip, gzip } from 'node:zlib';
+import { constants, createGunzip, createGzip, gzip } from 'node:zlib';
 import { textOfHeader } from './header-text.ts';
 import type { RelayedWrite } from './relayed-write.ts';
 import type { User } from './user.ts';
@@ -53,7 +53,7 @@ export function searchOf({ url = '' }: IncomingMessage): string {
 
 export interface ExchangeObserver {
   onRequestBody(body: Buffer): void;
-  onResponseBody(body: Uint8Array): void;
+  onResponseBody(body: Uint8Array, contentType: string): void;
   onOpened(code: number): void;
 }
 
@@ -150,7 +150,7 @@ export class Exchange implements RequestLine {
 
   /** Sends a complete answer. */
   async send(code: number, contentType: string, body: Uint8Array): Promise<void> {
-    this.observer?.onResponseBody(body);
+    this.observer?.onResponseBody(body, contentType);
     let bytes = body;
     if (bytes.length >= gzipBytesMin && this.#acceptsGzip()) {
       bytes = await gzipAsync(bytes, { level: gzipLevel });
@@ -159,6 +159,15 @@ export class Exchange implements RequestLine {
     }
     this.#start(code, contentType, bytes.length);
     this.#response.end(bytes);
+  }
+
+  /** Sends a complete answer that is compressed already. */
+  async sendGzipped(code: number, contentType: string, body: Buffer): Promise<void> {
+    this.#variesByEncoding();
+    if (!this.#acceptsGzip()) return this.stream(code, contentType, createGunzip({ chunkSize: aheadBytesMax }).end(body));
+    this.#headers['content-encoding'] = 'gzip';
+    this.#start(code, contentType, body.length);
+    this.#response.end(body);
   }
 
   /**

@@ -3,6 +3,7 @@
  * and reads nulls as Kubernetes does.
  */
 import { isObject } from '../../lib/json.ts';
+import { repaired } from '../../machinery/bodies/go-json.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { type CheckResult, checkObject, pruneUnknown, schema } from '../../machinery/schemas.ts';
 import { badRequest, invalid, type StatusError } from '../../machinery/status.ts';
@@ -12,7 +13,7 @@ import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
 import { toStorage } from '../objects/stored-objects.ts';
 import type { Target, WriteOptions } from './types.ts';
 
-type InputOptions = Pick<WriteOptions, 'fieldValidation' | 'warnings' | 'complaints'>;
+type InputOptions = Pick<WriteOptions, 'fieldValidation' | 'warnings' | 'complaints' | 'external'>;
 
 /**
  * May change `body`. `origin` 'patch' means that `body` is the result of a patch; `patch` is that patch if it was a strategic one, for
@@ -42,7 +43,11 @@ export function decodeInput(
   }
   if (decode) complain(decode(object), options, origin, refusal);
   else if (schema(schemaName)) {
-    const result = checkObject(object, schemaName, words);
+    let result = checkObject(object, schemaName, words);
+    // Our own programs write back what is stored, which may be what only an earlier release accepted.
+    if (result.errors.length > 0 && !options.external) {
+      result = checkObject(Object.assign(object, repaired(object, schemaName)), schemaName, words);
+    }
     complain(result, options, origin, refusal);
     if (result.unknownFields.length > 0 || result.hasEmpty) pruneUnknown(object, schemaName);
   }

@@ -42,6 +42,8 @@ export interface WriteOptions {
   force?: boolean;
   /** Texts for Warning headers; the registry adds to it. */
   warnings: string[];
+  /** The caller is not one of Kontiki's own programs, so it sees objects as kube-apiserver serves them, and is checked as strictly. */
+  external?: boolean;
   /** Duplicate keys found in the body. Left out: none. */
   complaints?: readonly string[] | undefined;
 }

@@ -68,6 +68,7 @@ function assign(pod: Pod, nodeName: string, now: string): void {
   pod.status ??= {};
   delete pod.status.nominatedNodeName;
   const conditions = pod.status.conditions ?? [];
-  const scheduled: PodCondition = { type: 'PodScheduled', status: 'True', lastProbeTime: undefined, lastTransitionTime: now };
+  const observedGeneration = pod.metadata.generation;
+  const scheduled: PodCondition = { type: 'PodScheduled', observedGeneration, status: 'True', lastTransitionTime: now };
   pod.status.conditions = [...conditions.filter(({ type }) => type !== 'PodScheduled'), scheduled];
 }

@@ -25,6 +25,7 @@ import { checkObject } from '../../machinery/schemas.ts';
 import { badRequest, conflict, failure, notFound, type StatusError, unexpected } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
+import { repairedObjectOf } from '../objects/go-records.ts';
 import { apiVersionOf, groupResource, type ResolvedKind } from '../objects/kind-table.ts';
 import { checkSameUid, newUid } from '../objects/object-metadata.ts';
 import { fromStorage, objectOf, withoutManaged } from '../objects/stored-objects.ts';
@@ -34,7 +35,7 @@ import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
 import { demandCreation, planCreation } from './creation.ts';
 import { checkPatchOptions, entriesOf, formsOf, type Track, writeFacts } from './field-tracking.ts';
-import { isUnclaimed } from './unclaimed-definitions.ts';
+import { claims } from './unclaimed-definitions.ts';
 import { planUpdate } from './update.ts';
 import { type Plan, type WriteContext, writeLoop } from './write-loop.ts';
 
@@ -71,11 +72,11 @@ async function planApply(
   options: WriteOptions,
 ): Promise<Plan> {
   const { resolved } = target;
-  if (isClaim(target, record, config)) {
+  if (target.user !== systemUser && !target.subresource && claims(resolved.kind, config, objectOf(record))) {
     const { object, entries } = configured(context, target, config, options);
     return planUpdate(context, target, record, object, { track: () => entries, options });
   }
-  const stored = objectOf(record);
+  const stored = options.external ? repairedObjectOf(resolved.kind, record) : objectOf(record);
   const live = withoutManaged(fromStorage(resolved, stored));
   const facts = { ...factsOf(context, target, options), form: formsOf(resolved.kind).of(apiVersionOf(resolved)) };
   const { object, entries } = applyTo(live, stored, config, { ...facts, force: options.force ?? false });
@@ -86,13 +87,6 @@ async function planApply(
   checkIdentity(target, next);
   checkSameUid(next, stored, resolved.kind);
   return planUpdate(context, target, record, next, { track: () => entries, options });
-}
-
-/** Whether it brings a whole definition in place of the cluster's own, which belongs to nobody. */
-function isClaim({ resolved, user, subresource }: NamedTarget, record: StoreRecord, config: KubeObject): boolean {
-  const { spec } = config as { spec?: { versions?: unknown } };
-  if (user === systemUser || subresource || !spec?.versions) return false;
-  return isUnclaimed(resolved.kind, objectOf(record));
 }
 
 function applyTo(live: KubeObject, stored: KubeObject, config: object, facts: WriteFacts & { force: boolean }): Applied {

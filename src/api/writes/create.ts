@@ -10,6 +10,7 @@ import { objectOf } from '../objects/stored-objects.ts';
 import { checkIdentity, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, Target, WriteOptions } from '../requests/types.ts';
+import { systemUser } from '../requests/user.ts';
 import { planCreation } from './creation.ts';
 import { type Track, updateTracker } from './field-tracking.ts';
 import { isUnclaimed } from './unclaimed-definitions.ts';
@@ -57,7 +58,7 @@ async function createNamed(context: WriteContext, target: Target, input: KubeObj
     if (unfit) throw versionOfNew();
     if (!record) return plan;
     const existing = objectOf(record);
-    if (isUnclaimed(kind, existing)) {
+    if (target.user !== systemUser && isUnclaimed(kind, existing)) {
       const { uid: _, ...metadata } = input.metadata;
       const asNew: Track = (__, next) => track(undefined, next, undefined);
       return planUpdate(context, named, record, copyJson({ ...input, metadata }), { track: asNew, options });

@@ -1,5 +1,6 @@
 /** Plans the write that creates an object, for every verb that can. */
 
+import { respell } from '../../machinery/bodies/spelling.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
@@ -14,7 +15,7 @@ import { systemUser } from '../requests/user.ts';
 import { admitByDefinition } from './definition-admission.ts';
 import { setManaged, type Track } from './field-tracking.ts';
 import { isServiceKind } from './services/address-claims.ts';
-import { establish, isUnclaimed } from './unclaimed-definitions.ts';
+import { establish, isUnclaimedDefinition } from './unclaimed-definitions.ts';
 import { type Plan, type WriteContext, withAdmitted } from './write-loop.ts';
 
 /** PUT and apply can create objects, which needs the permission to create. StatusError 403 without it. */
@@ -47,13 +48,14 @@ export async function planCreation(
     stampNew(created, kind, { uid, wallMs });
     kind.setDefaults?.(created);
   };
+  if (options.external) respell(object, undefined, kind.versions[0].schema);
   stamp(object);
   // What admission adds belongs to nobody.
   const managed = track(undefined, object, undefined);
   const next = await context.admission.mutate(request, context, stamp);
   setManaged(next, managed);
   kind.prepare?.(next, undefined, { nowMs: wallMs, creating: true, user: target.user });
-  if (target.user === systemUser && isUnclaimed(kind, next)) establish(next as CustomResourceDefinition, wallMs);
+  if (target.user === systemUser && isUnclaimedDefinition(kind, next)) establish(next as CustomResourceDefinition, wallMs);
   admitRoleWrite(context.access, { user: target.user, kind, next, previous: undefined });
   const claims = isServiceKind(kind) ? context.claims.claim(next, undefined) : undefined;
   const errors = uniqueErrors(withEarlier(claims?.errors, objectErrors(kind, next)), kind.validateCreate?.(next) ?? []);

@@ -4,12 +4,14 @@
  */
 
 import { isObject } from '../../lib/json.ts';
+import { goForm } from '../../machinery/bodies/go-json.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { applyJsonPatch, PatchError } from '../../machinery/patches/json-patch.ts';
 import { applyMergePatch } from '../../machinery/patches/merge-patch.ts';
 import { applyStrategicMerge } from '../../machinery/patches/strategic-merge.ts';
 import { failure, notFound } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
+import { repairedObjectOf } from '../objects/go-records.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { checkSameUid, dropRepeatedOwners } from '../objects/object-metadata.ts';
 import { fromStorage, objectOf, withoutManaged } from '../objects/stored-objects.ts';
@@ -37,8 +39,10 @@ export async function patchObject(
   const whole = speaksOfManaged(patch);
   const done = await writeLoop(context, target, options.dryRun, async (record) => {
     if (!record) throw notFound(groupResource(resolved.kind), target.name);
-    const stored = fromStorage(resolved, objectOf(record));
-    const current = whole ? stored : withoutManaged(stored);
+    const stored = fromStorage(resolved, options.external ? repairedObjectOf(resolved.kind, record) : objectOf(record));
+    const bare = whole ? stored : withoutManaged(stored);
+    // The paths of a JSON patch refer to what its author has read.
+    const current = options.external && type === 'json' ? goForm(bare, resolved.version.schema) : bare;
     const patched = applyPatch(current, { ...patch, type }, resolved.version.schema);
     const warnings: string[] = [];
     const shown = type === 'strategic' ? patch.body : undefined;
@@ -70,7 +74,8 @@ export function applyPatch(
     case 'merge':
       return applyMergePatch(object, patch.body) as object;
     case 'strategic':
-      return applyStrategicMerge(object, patch.body, schemaName);
+      // Kubernetes converts the result to the type of the URL, whatever kind the patch names. Ansible's k8s_scale relies on that.
+      return { ...applyStrategicMerge(object, patch.body, schemaName), apiVersion: object.apiVersion, kind: object.kind };
   }
 }
 

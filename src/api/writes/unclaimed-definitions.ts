@@ -1,5 +1,6 @@
 /**
- * Definitions that the cluster has brought, such as those of the Gateway API. They belong to nobody: whoever creates or applies a definition
+ * Objects that the cluster has brought although a new Kubernetes lacks them: CRDs such as those of the Gateway API, and what a metrics server
+ * installs. They belong to nobody: whoever creates or applies an object
  * of the same name gets it as if it were new, and the cluster leaves it alone from then on. Its uid and its objects stay
  * (docs/adr/0034-definitions-of-the-cluster.md).
  */
@@ -8,19 +9,48 @@ import { planStatus } from '../../machinery/custom/definition-status.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { lastAppliedAnnotation } from '../../machinery/patches/apply/last-applied.ts';
 import type { ManagedEntry } from '../../machinery/patches/apply/managers.ts';
+import type { ApiService } from '../../machinery/kind-types.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { metricsReaderRole } from '../access/rbac/default-roles.ts';
 import { entriesOf } from './field-tracking.ts';
 
 /** Its value tells what the cluster has brought. */
 export const providedAnnotation = 'kontiki.io/provided';
 
+type Kind = Pick<KindDefinition, 'group' | 'plural'>;
+
+/** By group and resource: whether an object is the cluster's own, and whether an applied configuration is a whole object. */
+const provided: Record<string, { isOwn(object: KubeObject): boolean; isWhole(config: KubeObject): boolean } | undefined> = {
+  [`${definitionGroup}/customresourcedefinitions`]: {
+    isOwn: (object) =>
+      Boolean(object.metadata.annotations?.[providedAnnotation]) &&
+      entriesOf(object).every((entry) => entry.fieldsV1['f:spec'] === undefined || isOfCluster(entry)),
+    isWhole: (config) => Boolean((config as CustomResourceDefinition).spec?.versions),
+  },
+  'apiregistration.k8s.io/apiservices': {
+    isOwn: (object) => (object as ApiService).spec?.group === 'metrics.k8s.io' && !(object as ApiService).spec?.service,
+    isWhole: (config) => Boolean((config as ApiService).spec?.service),
+  },
+  'rbac.authorization.k8s.io/clusterroles': {
+    isOwn: (object) => object.metadata.name === metricsReaderRole && entriesOf(object).every(({ manager }) => manager === 'kontiki'),
+    isWhole: (config) => 'rules' in config,
+  },
+};
+
 /** Whether the cluster has brought this object, and nobody has written their own into it since. */
-export function isUnclaimed({ group, plural }: Pick<KindDefinition, 'group' | 'plural'>, object: KubeObject): boolean {
-  if (group !== definitionGroup || plural !== 'customresourcedefinitions') return false;
+export function isUnclaimed({ group, plural }: Kind, object: KubeObject): boolean {
+  if (!provided[`${group}/${plural}`]?.isOwn(object)) return false;
   const { annotations = {}, deletionTimestamp } = object.metadata;
-  if (!annotations[providedAnnotation] || annotations[lastAppliedAnnotation] || deletionTimestamp) return false;
-  return entriesOf(object).every((entry) => entry.fieldsV1['f:spec'] === undefined || isOfCluster(entry));
+  return !annotations[lastAppliedAnnotation] && !deletionTimestamp;
+}
+
+export const isUnclaimedDefinition = (kind: Kind, object: KubeObject): boolean =>
+  kind.group === definitionGroup && isUnclaimed(kind, object);
+
+/** Whether the configuration of an apply takes the place of the cluster's own object. One that only adds a label does not. */
+export function claims(kind: Kind, config: KubeObject, object: KubeObject): boolean {
+  return isUnclaimed(kind, object) && provided[`${kind.group}/${kind.plural}`]!.isWhole(config);
 }
 
 function isOfCluster({ operation, fieldsV1 }: ManagedEntry): boolean {

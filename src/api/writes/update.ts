@@ -1,5 +1,6 @@
 /** PUT to an object or its status. */
 
+import { respell } from '../../machinery/bodies/spelling.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
@@ -31,7 +32,7 @@ import { mutateTracked, setManaged, type Track, updateTracker } from './field-tr
 import { planEphemeral } from './pod-ephemeral.ts';
 import { planResize } from './pod-resize.ts';
 import { isServiceKind } from './services/address-claims.ts';
-import { forgetUnusedVersions, isUnclaimed } from './unclaimed-definitions.ts';
+import { forgetUnusedVersions, isUnclaimedDefinition } from './unclaimed-definitions.ts';
 import { type Plan, type WriteContext, withAdmitted, writeLoop } from './write-loop.ts';
 
 type Loose = KubeObject & { status?: unknown };
@@ -79,6 +80,7 @@ export async function planUpdate(
   const { managedFields } = next.metadata;
   inheritOwned(next, current);
   const { subresource, resolved } = target;
+  if (options.external) respell(next, current, resolved.kind.versions[0].schema);
   const changed = {
     current,
     next,
@@ -107,7 +109,7 @@ async function planMain(
   };
   const next = await mutateTracked(context, request, { track }, settle);
   kind.prepare?.(next, current, { nowMs: context.clock.wallMs(), creating: false, user: target.user });
-  if (isUnclaimed(kind, current)) forgetUnusedVersions(context.store, next as CustomResourceDefinition);
+  if (isUnclaimedDefinition(kind, current)) forgetUnusedVersions(context.store, next as CustomResourceDefinition);
   admitRoleWrite(context.access, { user: target.user, kind, next, previous: current });
   const claims = isServiceKind(kind) ? context.claims.claim(next, current) : undefined;
   countGeneration(next, current, kind);

@@ -1,4 +1,4 @@
-/** Generated descriptions of protobuf messages, for the decoder and the generator. */
+/** Generated descriptions of protobuf messages, for the decoder, the encoder and the generator. */
 export interface ProtoField {
   number: number;
   type:
@@ -24,6 +24,8 @@ export interface ProtoField {
   container?: 'list' | 'map';
   /** A zero that was sent is kept. */
   pointer?: true;
+  /** JSON has the field even when it is zero. */
+  keepsZero?: true;
   /** The message's fields are inlined into the enclosing type. */
   inline?: true;
   /** The message's name, for example `core.v1.PodSpec`. */

@@ -3,7 +3,7 @@
  * known. Wire format: protobuf.dev, "Encoding"; envelope: the four bytes `k8s\0`, then a message Unknown with the type and the object's
  * bytes.
  *
- * As in Kubernetes' JSON, zero values are dropped unless the field is a pointer there.
+ * As in Kubernetes' JSON, zero values are dropped unless the field is a pointer or lacks `omitempty`.
  */
 import type { JsonObject } from '../../lib/json.ts';
 import { goDuration } from '../duration.ts';
@@ -13,8 +13,9 @@ import type { KubeObject } from '../types.ts';
 import { jsonInteger, readJson } from './exact-json.ts';
 import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
 
-const messages = new TypeFile<ProtoMessage>('protobuf.json');
-const magic = Buffer.from('k8s\0', 'latin1');
+export const messages = new TypeFile<ProtoMessage>('protobuf.json');
+export const protobufType = 'application/vnd.kubernetes.protobuf';
+export const magic = Buffer.from('k8s\0', 'latin1');
 const depthMax = 100;
 
 /** An encoded field: an integer, eight or four raw bytes, or bytes of any length. */
@@ -82,7 +83,7 @@ function timeOf(bytes: Buffer, micro: boolean): string | undefined {
   if (fields.size === 0 || seconds === -62135596800n) return undefined;
   const date = new Date(Number(seconds) * 1000);
   if (Number.isNaN(date.getTime())) throw malformed('a time is out of range');
-  const whole = date.toISOString().slice(0, 19);
+  const whole = date.toISOString().slice(0, -5);
   return micro ? `${whole}.${String(Math.trunc(nanos / 1000)).padStart(6, '0')}Z` : `${whole}Z`;
 }
 
@@ -90,6 +91,7 @@ function rawOf(bytes: Buffer): unknown {
   const raw = smallMessage(bytes).get(1);
   if (!raw) return undefined;
   const run = runOf(raw);
+  if (run.length === 0) return undefined;
   if (run.subarray(0, 4).equals(magic)) return decodeProtobuf(run);
   try {
     return readJson(run.toString('utf8'));
@@ -118,6 +120,7 @@ function decoded(wire: Wire, field: ProtoField, depth: number): unknown {
       return integerOf(wire) !== 0n;
     case 'double':
       if (!('bytes' in wire) || wire.bytes.length !== 8) throw malformed(`field ${wire.number} is not a double`);
+      if (!Number.isFinite(wire.bytes.readDoubleLE())) throw malformed(`field ${wire.number} is not a finite number`);
       return wire.bytes.readDoubleLE();
     case 'string':
       return runOf(wire).toString('utf8');
@@ -153,14 +156,14 @@ function zeroOf(field: ProtoField, depth: number): unknown {
   return decoded({ number: 2, bytes: Buffer.alloc(0), fixed: false }, field, depth);
 }
 
-function isZero(value: unknown, { type }: ProtoField): boolean {
-  if (value === undefined || value === '' || value === 0 || value === false) return true;
+function isOmitted(value: unknown, { type, keepsZero }: ProtoField): boolean {
+  if (value === '' || value === 0 || value === false) return !keepsZero;
   return type === 'message' && Object.keys(value as JsonObject).length === 0;
 }
 
 function store(into: JsonObject, name: string, field: ProtoField, value: unknown): void {
   if (value === undefined) return;
-  if (field.container === undefined && !field.pointer && isZero(value, field)) return;
+  if (field.container === undefined && !field.pointer && isOmitted(value, field)) return;
   Object.defineProperty(into, name, { value, writable: true, enumerable: true, configurable: true });
 }
 
@@ -192,7 +195,7 @@ function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire
       into[name] as JsonObject,
       textAt(entry, 1),
       { ...field, container: undefined, pointer: true },
-      value ? decoded(value, field, depth) : zeroOf(field, depth),
+      (value ? decoded(value, field, depth) : zeroOf(field, depth)) ?? null,
     );
     return;
   }
@@ -200,7 +203,7 @@ function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire
   const list = into[name] as unknown[];
   const isNumber = field.type === 'int' || field.type === 'bool' || field.type === 'double';
   if (isNumber && 'bytes' in wire && !wire.fixed) list.push(...packed(wire.bytes, field));
-  else list.push(decoded(wire, field, depth));
+  else list.push(decoded(wire, field, depth) ?? null);
 }
 
 const byNumber = new WeakMap<ProtoMessage, Map<number, [string, ProtoField]>>();
@@ -236,7 +239,7 @@ const unsupported = (what: string) =>
   failure(415, 'UnsupportedMediaType', `the body of the request cannot be decoded: there is no protobuf form of ${what}`);
 
 /** `apps/v1` becomes `apps.v1`. The API's own types (DeleteOptions, Status) may name any group. */
-function messageName(apiVersion: string, kind: string): string {
+export function messageName(apiVersion: string, kind: string): string {
   const [group, version] = apiVersion.includes('/') ? (apiVersion.split('/') as [string, string]) : ['core', apiVersion];
   const name = `${group.split('.')[0]}.${version}.${kind}`;
   return messages.get(name) ? name : `meta.v1.${kind}`;

@@ -3,10 +3,12 @@
  * CustomResourceDefinitions", section "Field pruning".
  */
 import { isObject, type JsonObject } from '../../lib/json.ts';
+import { checkObject, pruneUnknown } from '../schemas.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
 /** All objects have these, whatever their schema says. */
 const ofEveryObject = new Set(['apiVersion', 'kind', 'metadata']);
+const metadataSchema = 'meta.v1.ObjectMeta';
 /** The most paths that are reported; all unknown fields are removed. */
 const pathsMax = 100;
 
@@ -37,8 +39,9 @@ function pruneMembers(
 ): void {
   const keeps = schema?.['x-kubernetes-preserve-unknown-fields'];
   for (const [name, member] of Object.entries(value)) {
-    if (isResource && ofEveryObject.has(name)) continue;
     const at = path === '' ? name : `${path}.${name}`;
+    if (isResource && name === 'metadata' && path !== '') pruneMetadata(member, at, removed);
+    if (isResource && ofEveryObject.has(name)) continue;
     const property = schema && (propertyOf(schema, name) ?? memberSchema(schema));
     if (property) prune(member, property, at, property['x-kubernetes-embedded-resource'] ?? false, removed);
     else if (!keeps && schema?.additionalProperties !== true) {
@@ -46,4 +49,12 @@ function pruneMembers(
       if (removed.length < pathsMax) removed.push(at);
     }
   }
+}
+
+/** The metadata of an embedded resource has the fields of any object's. Validation reports values of the wrong type. */
+function pruneMetadata(metadata: unknown, path: string, removed: string[]): void {
+  const { errors, unknownFields } = checkObject(metadata, metadataSchema);
+  if (errors.length > 0) return;
+  pruneUnknown(metadata, metadataSchema);
+  removed.push(...unknownFields.slice(0, pathsMax - removed.length).map((field) => `${path}.${field}`));
 }

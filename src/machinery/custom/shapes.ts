@@ -1,5 +1,5 @@
 /** Derives the field ownership of custom resources from their schema: see machinery/patches/apply/shapes.ts. */
-import { deduced, type FieldShape, leaf, type Shape, type StructShape, shapeOf } from '../patches/apply/shapes.ts';
+import { atomicList, atomicMap, deduced, type FieldShape, leaf, type Shape, type StructShape, shapeOf } from '../patches/apply/shapes.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
 const metadataShape = (): FieldShape => ({ shape: shapeOf('meta.v1.ObjectMeta'), standIn: {} });
@@ -31,7 +31,10 @@ function structShape(schema: JsonSchema, isResource: boolean): StructShape {
 function valueShape(schema: JsonSchema): Shape {
   if (schema.type === 'array') return listShape(schema);
   if (schema.type !== 'object') return schema['x-kubernetes-preserve-unknown-fields'] ? deduced : leaf;
-  if (schema['x-kubernetes-map-type'] === 'atomic') return leaf;
+  return schema['x-kubernetes-map-type'] === 'atomic' ? atomicMap(mapShape(schema)) : mapShape(schema);
+}
+
+function mapShape(schema: JsonSchema): Shape {
   if (schema['x-kubernetes-embedded-resource']) return structShape(schema, true);
   const member = memberSchema(schema);
   if (member) return { form: 'map', member: valueShape(member) };
@@ -44,7 +47,8 @@ function listShape(schema: JsonSchema): Shape {
   if (type === 'set') return { form: 'set' };
   const item = itemSchema(schema);
   const keys = schema['x-kubernetes-list-map-keys'];
-  if (type !== 'map' || !keys || !item) return leaf;
+  if (!item) return leaf;
+  if (type !== 'map' || !keys) return atomicList(valueShape(item));
   const defaults: Record<string, unknown> = {};
   for (const key of keys) {
     const value = propertyOf(item, key)?.default;

@@ -77,11 +77,11 @@ interface OperationRules {
   gvk: GroupVersionKind;
 }
 
-function operation({ action, id, parameters = [], requestBody, answer, gvk }: OperationRules): JsonObject {
+function operation({ action, id, parameters, requestBody, answer, gvk }: OperationRules): JsonObject {
   const created = action === 'post' ? { '201': { description: 'Created', content: content(answer) } } : {};
   return {
     operationId: id,
-    parameters,
+    ...(parameters ? { parameters } : {}),
     ...(requestBody ? { requestBody } : {}),
     responses: { '200': { description: 'OK', content: content(answer) }, ...created, '401': { description: 'Unauthorized' } },
     'x-kubernetes-action': action,

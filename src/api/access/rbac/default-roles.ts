@@ -9,6 +9,9 @@ import { componentRoles } from './component-roles.ts';
 import { controllerRoles } from './controller-roles.ts';
 import { health, paths, reading, resources, writing } from './rule-forms.ts';
 
+/** In Kubernetes a metrics server installs this role, so it may take the place of ours. */
+export const metricsReaderRole = 'system:aggregated-metrics-reader';
+
 export const autoUpdateAnnotation = 'rbac.authorization.kubernetes.io/autoupdate';
 
 export type DefaultRole = Pick<ClusterRole, 'metadata' | 'rules' | 'aggregationRule'>;
@@ -127,8 +130,7 @@ export const defaultRoles: DefaultRole[] = [
   role('system:aggregate-to-admin', adminRules, { [aggregateLabel('admin')]: 'true' }),
   role('system:aggregate-to-edit', editRules, { [aggregateLabel('edit')]: 'true' }),
   role('system:aggregate-to-view', viewRules, { [aggregateLabel('view')]: 'true' }),
-  // In Kubernetes a metrics server brings this role along.
-  role('system:aggregated-metrics-reader', [resources('metrics.k8s.io', ['pods', 'nodes'], reading)], {
+  role(metricsReaderRole, [resources('metrics.k8s.io', ['pods', 'nodes'], reading)], {
     [aggregateLabel('view')]: 'true',
   }),
   ...Object.entries(componentRoles).map(([name, rules]) => role(name, rules)),

@@ -19,6 +19,7 @@ import {
   defaultBindings,
   defaultRoles,
   laterRoles,
+  metricsReaderRole,
   rulesOfNewClusters,
 } from './default-roles.ts';
 import { namespaceGrants } from './namespace-roles.ts';
@@ -83,7 +84,7 @@ type Step<T> = { step: 'create' } | { step: 'replace' } | { step: 'update'; obje
 /** Pure. */
 export function roleStep(wanted: DefaultRole, present: ClusterRole | undefined): Step<ClusterRole> {
   if (!present) return { step: 'create' };
-  if (leftAlone(present)) return undefined;
+  if (leftAlone(present) || wanted.metadata.name === metricsReaderRole) return undefined;
   const { aggregationRule } = wanted;
   // The rules of an aggregated role belong to its controller.
   const isSame = aggregationRule || sameJson(present.rules, wanted.rules);

@@ -2,7 +2,7 @@
 import { isConfigMapKey, isDns1123Label, isDns1123Subdomain, isEnvVarName, isQualifiedName } from '../../../machinery/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import type { Container } from '../../../machinery/types.ts';
+import type { Container, PodSpec } from '../../../machinery/types.ts';
 import { checkName, invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
 
 type Variable = NonNullable<Container['env']>[number];
@@ -71,6 +71,24 @@ function validateValueFrom(variable: Variable, source: Source, path: string): Fi
     errors.push(invalidValue(path, '', 'may not be specified when `value` is not empty'));
   } else if (given.length > 1) {
     errors.push(invalidValue(path, '', 'may not have more than one field specified at a time'));
+  }
+  return errors;
+}
+
+/** The file of a variable must be in an emptyDir of the pod. */
+export function validateEnvFiles(spec: PodSpec, path: string): FieldError[] {
+  const errors: FieldError[] = [];
+  for (const list of ['initContainers', 'containers', 'ephemeralContainers'] as const) {
+    for (const [index, { env = [] }] of (spec[list] ?? []).entries()) {
+      for (const [at, { valueFrom }] of env.entries()) {
+        if (!valueFrom?.fileKeyRef) continue;
+        const { volumeName = '' } = valueFrom.fileKeyRef;
+        const field = `${path}.${list}[${index}].env[${at}].valueFrom.fileKeyRef.volumeName`;
+        const volume = spec.volumes?.find(({ name }) => name === volumeName);
+        if (!volume) errors.push({ type: 'NotFound', field, value: volumeName, detail: '' });
+        else if (!volume.emptyDir) errors.push(invalidValue(field, volumeName, 'referenced volume must be of type emptyDir'));
+      }
+    }
   }
   return errors;
 }

@@ -17,6 +17,7 @@ import {
 } from '../../objects/field-errors.ts';
 import { validatePodClaims } from './claim-validation.ts';
 import { validateContainers } from './container-validation.ts';
+import { validateEnvFiles } from './env-validation.ts';
 import { validateAffinity, validateTolerations, validateTopologySpread } from './placement-validation.ts';
 import { validateResizePolicies } from './resize-validation.ts';
 import { validatePodResources } from './resource-validation.ts';
@@ -38,6 +39,7 @@ export function validatePodSpec(spec: PodSpec, path: string): FieldError[] {
     ...volumes.errors,
     ...validatePodClaims(spec, path),
     ...validateContainers(spec, volumes.known, path),
+    ...validateEnvFiles(spec, path),
     ...validatePodResources(spec, `${path}.resources`),
     ...validateResizePolicies(spec, path),
     ...checkOneOf(`${path}.restartPolicy`, spec.restartPolicy, restartPolicies),

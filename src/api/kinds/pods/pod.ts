@@ -35,6 +35,7 @@ export const podKind: KindDefinition<Pod> = {
     pod.spec ??= { containers: [] };
     setPodSpecDefaults(pod.spec);
     setPodOnlyDefaults(pod.spec, { account: !isMirrorPod(pod) });
+    if (Number(pod.spec.terminationGracePeriodSeconds) < 0) pod.spec.terminationGracePeriodSeconds = 1;
     setStatusDefaults(pod);
   },
 

@@ -82,10 +82,10 @@ function validateHandler(handler: Handler, path: string, graceSeconds: number | 
   if (handler.tcpSocket && first('tcpSocket')) errors.push(...validatePort(handler.tcpSocket.port, `${path}.tcpSocket.port`));
   if (handler.grpc && first('grpc')) errors.push(...checkPortNumber(`${path}.grpc.port`, handler.grpc.port ?? 0));
   if (handler.sleep && first('sleep')) {
-    const { seconds } = handler.sleep;
+    const { seconds = 0 } = handler.sleep;
     if (!(seconds >= 0 && seconds <= graceSeconds)) {
       const detail = `must be non-negative and less than terminationGracePeriodSeconds (${graceSeconds})`;
-      errors.push(invalidValue(`${path}.sleep`, seconds ?? 0, detail));
+      errors.push(invalidValue(`${path}.sleep`, seconds, detail));
     }
   }
   if (handlers === 0) errors.push(required(path, 'must specify a handler type'));

@@ -4,6 +4,7 @@ import type { ControllerRevision } from '../../../machinery/kind-types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable, checkNotNegative, required } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
+import { revisionDataJson } from './revision-data.ts';
 
 export const controllerRevisionKind: KindDefinition<ControllerRevision> = {
   group: 'apps',
@@ -19,6 +20,11 @@ export const controllerRevisionKind: KindDefinition<ControllerRevision> = {
 
   setDefaults(revision) {
     revision.revision ??= 0;
+  },
+
+  prepare(next, previous) {
+    // A client sends the data back as it was served, which differs from what is stored.
+    if (previous && revisionDataJson({ ...previous, data: next.data }) === revisionDataJson(previous)) next.data = previous.data;
   },
 
   validate: ({ data, revision }) => [

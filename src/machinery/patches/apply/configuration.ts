@@ -14,8 +14,12 @@ export function complaintsOf(value: unknown, shape: Shape): string[] {
 }
 
 function visit(value: unknown, shape: Shape, path: string, complaints: string[]): void {
-  if (isAbsent(value) || shape.form === 'leaf' || complaints.length >= complaintsMax) return;
-  if (shape.form === 'keyed' || shape.form === 'set') visitItems(value, shape, path, complaints);
+  if (isAbsent(value) || complaints.length >= complaintsMax) return;
+  if (shape.form === 'leaf') {
+    if (shape.within) visit(value, shape.within, path, complaints);
+    if (!shape.item || !Array.isArray(value)) return;
+    for (const [index, item] of value.entries()) visit(item, shape.item, `${path}[${index}]`, complaints);
+  } else if (shape.form === 'keyed' || shape.form === 'set') visitItems(value, shape, path, complaints);
   else if (isObject(value)) visitMembers(value, shape, path, complaints);
 }
 

@@ -5,8 +5,8 @@
 import { type FieldSchema, type Schema, schema } from '../../schemas.ts';
 
 export type Shape =
-  /** Owned as a whole: a scalar, an atomic list or map. */
-  | { form: 'leaf' }
+  /** Owned as a whole: a scalar, an atomic map with the shape `within`, or an atomic list with the shape `item`. Both only serve checks. */
+  | { form: 'leaf'; within?: Shape; item?: Shape }
   /** Depends on the value: maps member by member, everything else as a whole. */
   | { form: 'deduced' }
   | StructShape
@@ -29,6 +29,8 @@ export interface StructShape {
 
 export const leaf: Shape = { form: 'leaf' };
 export const deduced: Shape = { form: 'deduced' };
+export const atomicMap = (within: Shape): Shape => ({ form: 'leaf', within });
+export const atomicList = (item: Shape): Shape => ({ form: 'leaf', item });
 
 /** Default values of keys that items can omit. */
 const keyDefaults: Record<string, Record<string, unknown>> = {
@@ -73,10 +75,10 @@ function fieldShape(field: FieldSchema): FieldShape {
 
 function shapeOfField(field: FieldSchema): Shape {
   const { container, mapType } = field;
-  if (!container) return mapType === 'atomic' ? leaf : valueShape(field);
+  if (!container) return mapType === 'atomic' ? atomicMap(valueShape(field)) : valueShape(field);
   if (container === 'list') return listShape(field);
-  if (mapType === 'atomic') return leaf;
-  return { form: 'map', member: container === 'map' ? valueShape(field) : leaf };
+  const map: Shape = { form: 'map', member: container === 'map' ? valueShape(field) : leaf };
+  return mapType === 'atomic' ? atomicMap(map) : map;
 }
 
 function valueShape({ type, ref }: FieldSchema): Shape {
@@ -84,12 +86,12 @@ function valueShape({ type, ref }: FieldSchema): Shape {
   if (type !== 'object') return leaf;
   const of = schema(ref!);
   if (!of) return deduced;
-  return of.mapType === 'atomic' ? leaf : shapeOf(ref!);
+  return of.mapType === 'atomic' ? atomicMap(shapeOf(ref!)) : shapeOf(ref!);
 }
 
 function listShape(field: FieldSchema): Shape {
   if (field.listType === 'set') return { form: 'set' };
-  if (field.listType !== 'map' || !field.listKeys) return leaf;
+  if (field.listType !== 'map' || !field.listKeys) return atomicList(valueShape(field));
   const keys = [...field.listKeys].sort();
   const of = schema(field.ref ?? '');
   const item = field.ref && of ? shapeOf(field.ref) : deduced;

@@ -169,7 +169,7 @@ export const paths: BadInput[] = [
     [
       406,
       'NotAcceptable',
-      'only the following media types are accepted: application/json, application/yaml, and application/json;as=Table or as=PartialObjectMetadata of meta.k8s.io/v1',
+      'only the following media types are accepted: application/json, application/yaml, application/vnd.kubernetes.protobuf, and application/json;as=Table or as=PartialObjectMetadata of meta.k8s.io/v1',
     ],
   ],
   [
@@ -178,7 +178,7 @@ export const paths: BadInput[] = [
     [
       406,
       'NotAcceptable',
-      'only the following media types are accepted: application/json, application/yaml, and application/json;as=Table or as=PartialObjectMetadata of meta.k8s.io/v1',
+      'only the following media types are accepted: application/json, application/yaml, application/vnd.kubernetes.protobuf, and application/json;as=Table or as=PartialObjectMetadata of meta.k8s.io/v1',
     ],
   ],
   [

@@ -1,6 +1,7 @@
+import { gunzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KeptDocuments } from '../../../../src/api/http/kept-documents.ts';
+import { KeptDocuments, LatestDocuments } from '../../../../src/api/http/kept-documents.ts';
 
 const mebibytes = (count: number) => Buffer.alloc(count * 1024 * 1024, count);
 
@@ -16,25 +17,23 @@ test('what is asked for again is not made again, and what nobody asks for goes w
   assert.equal(made, [2, 3, 4, 3], 'the document of 3 had been asked for least lately');
 });
 
-test('one that comes in pieces is kept once somebody has read it to its end', async () => {
-  const documents = new KeptDocuments();
-  let made = 0;
-  const ask = () =>
-    documents.stream('hash', async function* () {
-      made++;
-      yield Buffer.from('one ');
-      yield Buffer.from('two');
+test('a document of any size is made once for each hash, also for concurrent requests, and again after a failure', async () => {
+  const documents = new LatestDocuments();
+  const made: string[] = [];
+  const ask = (hash: string) =>
+    documents.get('v2', hash, async function* () {
+      made.push(hash);
+      yield mebibytes(9);
+      if (made.length === 2) throw new Error('broken');
+      yield Buffer.from(hash);
     });
-  const read = async () => {
-    let text = '';
-    for await (const piece of ask()) text += piece;
-    return text;
-  };
-  for await (const _ of ask()) break;
-  assert.is(await read(), 'one two');
-  assert.is(made, 2);
-  assert.is(await read(), 'one two');
-  assert.is(made, 2);
+  const [first, second] = await Promise.all([ask('a'), ask('a')]);
+  assert.is(first, second);
+  assert.is(await ask('a'), first);
+  assert.ok(gunzipSync(first).equals(Buffer.concat([mebibytes(9), Buffer.from('a')])));
+  assert.is(await ask('b').catch((error: Error) => error.message), 'broken');
+  await ask('b');
+  assert.equal(made, ['a', 'b', 'b']);
 });
 
 test.run();
