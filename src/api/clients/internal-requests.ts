@@ -162,6 +162,7 @@ export class InternalRequests {
   }
 }
 
-function writeOptions({ dryRun = false, fieldManager, force }: ClientWriteOptions): WriteOptions {
-  return { dryRun, fieldValidation: 'Ignore', warnings: [], fieldManager, defaultManager: ownManager, force };
+function writeOptions({ dryRun = false, fieldManager, force, strict }: ClientWriteOptions): WriteOptions {
+  const fieldValidation = strict ? 'Strict' : 'Ignore';
+  return { dryRun, fieldValidation, warnings: [], fieldManager, defaultManager: ownManager, force };
 }
