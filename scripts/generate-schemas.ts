@@ -301,7 +301,8 @@ class SchemaBuilder {
   #completed(owner: string, name: string, field: FieldSchema): FieldSchema {
     const goField = this.#go.field(owner, name);
     const go = goField?.go ?? '';
-    if (go.endsWith('CustomResourceSubresourceStatus')) Object.assign(field, { type: 'object', ref: `apiextensions.v1.${go.slice(1)}` });
+    if (go.endsWith('CustomResourceSubresourceStatus'))
+      Object.assign(field, { type: 'object', ref: `apiextensions.v1.${go.slice(1)}` });
     const orSchema = alternatives[/JSONSchema\w+$/.exec(go)?.[0] ?? ''];
     if (orSchema) field.schemaOr = orSchema;
     const unset = goField && writtenWhenUnset(goField, field);

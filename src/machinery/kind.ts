@@ -20,6 +20,8 @@ export interface KindVersion {
   /** Left out: objects have the same form as in the storage version. */
   toStorage?(object: KubeObject): KubeObject;
   fromStorage?(object: KubeObject): KubeObject;
+  /** Rules for writes in this version only. Both objects are in the storage version; `previous` is undefined on create. */
+  validate?(next: KubeObject, previous: KubeObject | undefined): FieldError[];
   /** Sent as a Warning header with every request, for example `extensions/v1beta1 Deployment is deprecated; use apps/v1`. */
   deprecation?: string;
   /** The Kubernetes release that removes it, for example `1.25`. */
@@ -103,6 +105,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   /** Further subresources that `api` serves for this kind: 'log', 'exec', 'attach', 'portforward', 'binding', 'eviction', … */
   subresources?: string[];
   scale?: ScaleMapping<T>;
+  /** No field manager owns the spec, because the server fills it in and it never changes. */
+  unownedSpec?: true;
   /** A PUT to a name that does not exist creates it. */
   createOnUpdate?: boolean;
   /** A PUT must name the resourceVersion that it follows. */
@@ -110,7 +114,7 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   /** The metadata that a status update cannot change, besides the server's own. Left out: none. */
   statusKeeps?: 'all' | ('labels' | 'ownerReferences')[];
   /**
-   * The fields whose change increases metadata.generation, possibly with `metadata.annotations`. Left out: ['spec']. []: the kind has no
+   * The fields whose change increases metadata.generation, possibly with `metadata.annotations` or `metadata.labels`. Left out: ['spec']. []: the kind has no
    * generation. 'all': everything except metadata and status.
    */
   generationFields?: string[] | 'all';

@@ -43,7 +43,7 @@ export interface FieldSchema {
   omitEmpty?: true;
   /** What Go's JSON has when the field is not set: null, or the type's zero value. Left out: the key is missing. */
   unset?: 'null' | 'zero';
-  /** For the type 'any' in JSON schemas: the value is a schema, or else a boolean, a list of schemas or a list of strings. */
+  /** The value of this field of a JSON schema is a schema, or else a boolean, a list of schemas or a list of strings. */
   schemaOr?: 'boolean' | 'schemas' | 'strings';
   /** The name of its string type in Go, for error messages. */
   go?: string;
@@ -278,7 +278,8 @@ class Checker {
     }
     const complaint = (type === 'time' || type === 'microtime') && timeComplaint(value, type === 'microtime');
     if (complaint) this.#fail(complaint);
-    if (type === 'duration' && parseGoDuration(value) === undefined) this.#fail(`time: invalid duration ${JSON.stringify(value)}`);
+    if (type === 'duration' && parseGoDuration(value) === undefined)
+      this.#fail(`time: invalid duration ${JSON.stringify(value)}`);
   }
 }
 

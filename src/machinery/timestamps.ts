@@ -56,7 +56,8 @@ export function timeComplaint(text: string, micro: boolean): string | undefined 
   if (rest !== '') return `${parsing}: extra text: ${JSON.stringify(rest)}`;
   if (!text.endsWith('Z') && Number(text.slice(-5, -3)) > 24) return `${parsing}: time zone offset hour out of range`;
   if (!text.endsWith('Z') && Number(text.slice(-2)) > 60) return `${parsing}: time zone offset minute out of range`;
-  if (new Date(`${text.slice(0, 10)}T00:00:00Z`).getUTCDate() !== Number(text.slice(8, 10))) return `${parsing}: day out of range`;
+  if (new Date(`${text.slice(0, 10)}T00:00:00Z`).getUTCDate() !== Number(text.slice(8, 10)))
+    return `${parsing}: day out of range`;
   // Go takes such a time, and then cannot read what it writes.
   return canonicalTime(text, micro) === undefined ? `${parsing}: year out of range` : undefined;
 }

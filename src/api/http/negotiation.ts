@@ -107,7 +107,8 @@ export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, {
     if (!isKnown || (as === 'Table' && !tables)) continue;
     const view: View = as === undefined ? { type: 'plain' } : viewOf(as, exchange.query);
     if (encoding !== 'protobuf') return formOf(encoding, view);
-    if (view.type === 'partial' || (view.type === 'plain' && (!resolved || hasProtobuf(resolved.version.schema)))) protobuf ??= view;
+    if (view.type === 'partial' || (view.type === 'plain' && (!resolved || hasProtobuf(resolved.version.schema))))
+      protobuf ??= view;
   }
   if (protobuf) return formOf('protobuf', protobuf);
   const builtIn = !resolved || hasProtobuf(resolved.version.schema) ? `${protobufType}, ` : '';
@@ -116,7 +117,7 @@ export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, {
   );
 }
 
-/** For answers that are not negotiated: errors and discovery. */
+/** Errors and discovery are not negotiated, and ask only this. */
 export function acceptsOnlyProtobuf(asked: Pick<Asked, 'header'>): boolean {
   const encodings = rangesOf(asked.header('accept')).flatMap(({ type }) => encodingOf(type) ?? []);
   return encodings.length > 0 && encodings.every((encoding) => encoding === 'protobuf');

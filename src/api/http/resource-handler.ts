@@ -127,7 +127,7 @@ export class ResourceHandler {
         formOf(request);
         const options = writeOptions(exchange, 'CreateOptions');
         const body = await this.#body(request, target.resolved.kind.kind, options);
-        return this.#sendOutcome(request, target, options, await this.#registry.create(target, body, options));
+        return this.#sendOutcome(request, target, options, this.#registry.create(target, body, options));
       }
       case 'deletecollection': {
         if (target.resolved.kind.namespaced && target.namespace === undefined) throw methodNotAllowed();
@@ -162,15 +162,15 @@ export class ResourceHandler {
     const options = writeOptions(exchange, optionsKinds[verb] ?? 'UpdateOptions');
     if (verb === 'patch') {
       const patch = await this.#patch(exchange, target, options);
-      return this.#sendOutcome(request, target, options, await this.#registry.patch(target, patch, options));
+      return this.#sendOutcome(request, target, options, this.#registry.patch(target, patch, options));
     }
     const { body: own } = (subresource && subresourceOf(resolved.kind, subresource)) || {};
     const body = await this.#body(request, own?.gvk.kind ?? resolved.kind.kind, options);
     if (verb === 'update') {
-      return this.#sendOutcome(request, target, options, await this.#registry.update(target, body, options));
+      return this.#sendOutcome(request, target, options, this.#registry.update(target, body, options));
     }
     if (verb !== 'create' || !subresource) throw methodNotAllowed();
-    return this.#sendOutcome(request, target, options, await this.#registry.createSubresource(target, body, options));
+    return this.#sendOutcome(request, target, options, this.#registry.createSubresource(target, body, options));
   }
 
   /** POST to `bindings`: the older way to bind, with the pod's name in the body. */
@@ -323,11 +323,17 @@ export class ResourceHandler {
     request: ResourceRequest,
     target: Target,
     options: Pick<WriteOptions, 'warnings'>,
-    outcome: Outcome,
+    write: Outcome | Promise<Outcome>,
   ): Promise<void> {
+    let outcome: Outcome;
+    try {
+      outcome = await write;
+    } finally {
+      // A misspelled field is often the cause of a refusal.
+      if (options.warnings.length > 0) request.exchange.addHeader('warning', warningHeaders(options.warnings));
+    }
     // Dozens of writes may have completed at the same moment.
     await this.#registry.context.turns.next(request.lane);
-    if (options.warnings.length > 0) request.exchange.addHeader('warning', warningHeaders(options.warnings));
     await this.#sendObject(request, target, outcome.code, outcome);
   }
 

@@ -139,7 +139,8 @@ export class Listeners {
       // HTTP/2 does this itself. Without it, a small part of an answer may wait until the client has acknowledged the previous one.
       noDelay: true,
       settings: http2Settings,
-      http1Options,
+      // Node passes all options of an HTTP server on; its types name only some.
+      http1Options: http1Options as object,
     }) as Http2WithHttp1;
     this.#keepSessions(server);
     server.on('tlsClientError', (error) => this.#logger.debug({ error }, 'a TLS handshake failed'));

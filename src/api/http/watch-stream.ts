@@ -213,7 +213,8 @@ function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | Boo
     return object ? eventBytes(options, notice.type, object) : nothing;
   };
   return (notice) => {
-    if (notice.type === 'BOOKMARK') return eventBytes(options, 'BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
+    if (notice.type === 'BOOKMARK')
+      return eventBytes(options, 'BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
     // Cells contain ages, which differ for a later watcher of an old event.
     return form.view.type === 'table' ? encode(notice) : encoded.get(notice, shape, encode);
   };

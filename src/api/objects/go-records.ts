@@ -1,6 +1,6 @@
-/** Stored records as kube-apiserver would serve them: see src/machinery/bodies/go-json.ts. */
+/** Stored records as kube-apiserver would serve them: see src/machinery/go-form/go-json.ts. */
 import { asBuffer } from '../../lib/bytes.ts';
-import { type Edit, edited, goEdits, isRepair } from '../../machinery/bodies/go-json.ts';
+import { type Edit, edited, goEdits, isRepair } from '../../machinery/go-form/go-json.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';

@@ -104,8 +104,8 @@ export function countGeneration(next: KubeObject, current: KubeObject, kind: Kin
   if (!hasGeneration(kind)) return;
   const fields = generationFields(kind, next, current);
   const member = (object: KubeObject, field: string) =>
-    field === 'metadata.annotations'
-      ? (object.metadata.annotations ?? {})
+    field === 'metadata.annotations' || field === 'metadata.labels'
+      ? (object.metadata[field === 'metadata.labels' ? 'labels' : 'annotations'] ?? {})
       : (object as unknown as Record<string, unknown>)[field];
   const changed = fields.some((field) => !isDeepStrictEqual(withoutUndefined(member(next, field)), member(current, field)));
   if (changed) next.metadata.generation = (current.metadata.generation ?? 0) + 1;

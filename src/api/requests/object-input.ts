@@ -3,7 +3,7 @@
  * and reads nulls as Kubernetes does.
  */
 import { isObject } from '../../lib/json.ts';
-import { repaired } from '../../machinery/bodies/go-json.ts';
+import { repaired } from '../../machinery/go-form/go-json.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { type CheckResult, checkObject, pruneUnknown, schema } from '../../machinery/schemas.ts';
 import { badRequest, invalid, type StatusError } from '../../machinery/status.ts';
@@ -51,7 +51,10 @@ export function decodeInput(
     complain(result, options, origin, refusal);
     if (result.unknownFields.length > 0 || result.hasEmpty) pruneUnknown(object, schemaName);
   }
-  return toStorage(resolved, object);
+  const stored = toStorage(resolved, object);
+  // A zero that one version must have, the other may leave out.
+  if (resolved.version.toStorage) pruneUnknown(stored, resolved.kind.versions[0].schema);
+  return stored;
 }
 
 function checkType(resolved: ResolvedKind, object: KubeObject): void {
@@ -122,6 +125,14 @@ export function checkIdentity(target: Target & { name?: string }, object: KubeOb
   if (metadata.name !== target.name) {
     throw badRequest(`the name of the object (${metadata.name}) does not match the name on the URL (${target.name})`);
   }
+}
+
+/** Works like `checkIdentity`, for updates: their object must have a name. */
+export function checkNamed(target: Target & { name: string }, object: KubeObject): void {
+  if (!object.metadata.name) {
+    throw badRequest(`the name of the object (${target.name} based on URL) was undeterminable: name must be provided`);
+  }
+  checkIdentity(target, object);
 }
 
 /** Removes members that are null, at any depth. Nulls in lists stay. */

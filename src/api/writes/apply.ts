@@ -5,11 +5,12 @@
 
 import { isObject } from '../../lib/json.ts';
 import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { goForm } from '../../machinery/go-form/go-json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { groupOf } from '../../machinery/kind.ts';
 import { compare, fieldsOf } from '../../machinery/patches/apply/compare.ts';
 import { complaintsOf } from '../../machinery/patches/apply/configuration.ts';
-import { union } from '../../machinery/patches/apply/field-set.ts';
+import { isEmpty, union } from '../../machinery/patches/apply/field-set.ts';
 import { cameFromLastApplied, kubectlManager, withLastApplied } from '../../machinery/patches/apply/last-applied.ts';
 import { makeEntry, type Owner } from '../../machinery/patches/apply/managers.ts';
 import { extractFields } from '../../machinery/patches/apply/merge.ts';
@@ -77,7 +78,9 @@ async function planApply(
     return planUpdate(context, target, record, object, { track: () => entries, options });
   }
   const stored = options.external ? repairedObjectOf(resolved.kind, record) : objectOf(record);
-  const live = withoutManaged(fromStorage(resolved, stored));
+  const bare = withoutManaged(fromStorage(resolved, stored));
+  // Atomic values are compared as a whole, with the keys that Go always writes.
+  const live = options.external ? goForm(bare, resolved.version.schema) : bare;
   const facts = { ...factsOf(context, target, options), form: formsOf(resolved.kind).of(apiVersionOf(resolved)) };
   const { object, entries } = applyTo(live, stored, config, { ...facts, force: options.force ?? false });
   const next = decodeInput(resolved, copyJson(object), options, 'patch');
@@ -128,7 +131,8 @@ function configured(context: WriteContext, target: NamedTarget, config: KubeObje
   const { resolved } = target;
   const { owner, now, inScope } = factsOf(context, target, options);
   const { shape } = formsOf(resolved.kind).of(owner.apiVersion);
-  const entries = [makeEntry(owner, fieldsOf(ownable(config, inScope), shape), now)];
+  const fields = fieldsOf(ownable(config, inScope), shape);
+  const entries = isEmpty(fields) ? [] : [makeEntry(owner, fields, now)];
   const object = decodeInput(resolved, copyJson(config), options, 'patch');
   checkIdentity(target, object);
   return { object, entries };

@@ -87,8 +87,10 @@ export function writeFacts(
     form: all.stored,
     owner: { manager, operation, apiVersion: apiVersionOf(target.resolved), ...(subresource ? { subresource } : {}) },
     now: timestamp(context.clock.wallMs()),
-    inScope: (field) =>
-      status ? field === 'status' || (field === 'metadata' && kind.statusKeeps !== 'all') : field !== 'status' || !kind.hasStatus,
+    inScope(field) {
+      if (status) return field === 'status' || (field === 'metadata' && kind.statusKeeps !== 'all');
+      return !(field === 'status' && kind.hasStatus) && !(field === 'spec' && kind.unownedSpec);
+    },
   };
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { isObject } from '../../lib/json.ts';
-import { goForm } from '../../machinery/bodies/go-json.ts';
+import { goForm } from '../../machinery/go-form/go-json.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { applyJsonPatch, PatchError } from '../../machinery/patches/json-patch.ts';
 import { applyMergePatch } from '../../machinery/patches/merge-patch.ts';
@@ -15,7 +15,7 @@ import { repairedObjectOf } from '../objects/go-records.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { checkSameUid, dropRepeatedOwners } from '../objects/object-metadata.ts';
 import { fromStorage, objectOf, withoutManaged } from '../objects/stored-objects.ts';
-import { checkIdentity, decodeInput } from '../requests/object-input.ts';
+import { checkNamed, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { applyObject } from './apply.ts';
@@ -49,7 +49,7 @@ export async function patchObject(
     const next = decodeInput(resolved, patched, { ...options, warnings }, 'patch', shown);
     dropRepeatedOwners(next, warnings, ' after mutating admission happens');
     options.warnings.splice(warningsBefore, Number.POSITIVE_INFINITY, ...warnings);
-    checkIdentity(target, next);
+    checkNamed(target, next);
     checkSameUid(next, stored, resolved.kind);
     return planUpdate(context, target, record, next, { track, options });
   });

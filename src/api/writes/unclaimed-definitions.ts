@@ -7,9 +7,9 @@
 import { type CustomResourceDefinition, definitionGroup, storageVersionOf } from '../../machinery/custom/definition.ts';
 import { planStatus } from '../../machinery/custom/definition-status.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
+import type { ApiService } from '../../machinery/kind-types.ts';
 import { lastAppliedAnnotation } from '../../machinery/patches/apply/last-applied.ts';
 import type { ManagedEntry } from '../../machinery/patches/apply/managers.ts';
-import type { ApiService } from '../../machinery/kind-types.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { metricsReaderRole } from '../access/rbac/default-roles.ts';
@@ -20,7 +20,7 @@ export const providedAnnotation = 'kontiki.io/provided';
 
 type Kind = Pick<KindDefinition, 'group' | 'plural'>;
 
-/** By group and resource: whether an object is the cluster's own, and whether an applied configuration is a whole object. */
+/** The checks by group and resource: whether an object is the cluster's own, and whether an applied configuration is whole. */
 const provided: Record<string, { isOwn(object: KubeObject): boolean; isWhole(config: KubeObject): boolean } | undefined> = {
   [`${definitionGroup}/customresourcedefinitions`]: {
     isOwn: (object) =>
@@ -33,7 +33,8 @@ const provided: Record<string, { isOwn(object: KubeObject): boolean; isWhole(con
     isWhole: (config) => Boolean((config as ApiService).spec?.service),
   },
   'rbac.authorization.k8s.io/clusterroles': {
-    isOwn: (object) => object.metadata.name === metricsReaderRole && entriesOf(object).every(({ manager }) => manager === 'kontiki'),
+    isOwn: (object) =>
+      object.metadata.name === metricsReaderRole && entriesOf(object).every(({ manager }) => manager === 'kontiki'),
     isWhole: (config) => 'rules' in config,
   },
 };

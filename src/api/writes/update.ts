@@ -1,11 +1,11 @@
 /** PUT to an object or its status. */
 
-import { respell } from '../../machinery/bodies/spelling.ts';
+import { respell } from '../../machinery/go-form/spelling.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { validateMetadata, validateMetadataUpdate } from '../../machinery/metadata.ts';
-import { badRequest, notFound } from '../../machinery/status.ts';
+import { notFound } from '../../machinery/status.ts';
 import { statusSubresourcesOf } from '../../machinery/subresources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
@@ -24,7 +24,7 @@ import {
 } from '../objects/object-metadata.ts';
 import { errorsOfChange, invalidObject, uniqueErrors, withEarlier } from '../objects/refused-object.ts';
 import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
-import { checkIdentity, decodeInput } from '../requests/object-input.ts';
+import { checkNamed, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { Change, NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { demandCreation, planCreation } from './creation.ts';
@@ -47,10 +47,7 @@ export async function updateObject(
   const { kind } = target.resolved;
   const input = decodeInput(target.resolved, body, options);
   dropRepeatedOwners(input, options.warnings);
-  if (!input.metadata.name) {
-    throw badRequest(`the name of the object (${target.name} based on URL) was undeterminable: name must be provided`);
-  }
-  checkIdentity(target, input);
+  checkNamed(target, input);
   const uid = newUid(context.random);
   const track = updateTracker(context, target, options);
   let created = false;
@@ -117,6 +114,7 @@ async function planMain(
     withEarlier(claims?.errors, errorsOfChange(kind, next, current)),
     validateMetadataUpdate(next.metadata, current.metadata),
     kind.validateUpdate?.(next, current) ?? [],
+    target.resolved.version.validate?.(next, current) ?? [],
   );
   if (errors.length > 0) throw invalidObject(kind, target.name, errors);
   options.warnings.push(...(kind.warnings?.(next, current) ?? []));

@@ -5,7 +5,7 @@
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { parseGoDuration } from '../duration.ts';
 import { canonicalTime } from '../timestamps.ts';
-import { goEscaped } from './go-json.ts';
+import { goEscaped } from './exact-json.ts';
 import { magic, messageName, messages } from './protobuf.ts';
 import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
 
@@ -92,7 +92,8 @@ function memberField(value: unknown, field: ProtoField): Buffer {
   const { number, container, pointer, type } = field;
   if (value === undefined && (container || pointer || type === 'bytes')) return nothing;
   if (!container) return valueField(number, value, field);
-  if (container === 'list') return Buffer.concat((value as unknown[]).map((item) => valueField(number, item ?? undefined, field)));
+  if (container === 'list')
+    return Buffer.concat((value as unknown[]).map((item) => valueField(number, item ?? undefined, field)));
   const entries = Object.entries(value as JsonObject).sort(([a], [b]) => (a < b ? -1 : 1));
   return Buffer.concat(
     entries.map(([key, member]) => bytesField(number, [bytesField(1, key), valueField(2, member ?? undefined, field)])),

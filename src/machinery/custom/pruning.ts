@@ -3,6 +3,7 @@
  * CustomResourceDefinitions", section "Field pruning".
  */
 import { isObject, type JsonObject } from '../../lib/json.ts';
+import { respell } from '../go-form/spelling.ts';
 import { checkObject, pruneUnknown } from '../schemas.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
@@ -56,5 +57,6 @@ function pruneMetadata(metadata: unknown, path: string, removed: string[]): void
   const { errors, unknownFields } = checkObject(metadata, metadataSchema);
   if (errors.length > 0) return;
   pruneUnknown(metadata, metadataSchema);
+  if (isObject(metadata)) respell(metadata, undefined, metadataSchema);
   removed.push(...unknownFields.slice(0, pathsMax - removed.length).map((field) => `${path}.${field}`));
 }

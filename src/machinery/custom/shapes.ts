@@ -1,5 +1,14 @@
 /** Derives the field ownership of custom resources from their schema: see machinery/patches/apply/shapes.ts. */
-import { atomicList, atomicMap, deduced, type FieldShape, leaf, type Shape, type StructShape, shapeOf } from '../patches/apply/shapes.ts';
+import {
+  atomicList,
+  atomicMap,
+  deduced,
+  type FieldShape,
+  leaf,
+  type Shape,
+  type StructShape,
+  shapeOf,
+} from '../patches/apply/shapes.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
 const metadataShape = (): FieldShape => ({ shape: shapeOf('meta.v1.ObjectMeta'), standIn: {} });

@@ -9,7 +9,7 @@ import { componentRoles } from './component-roles.ts';
 import { controllerRoles } from './controller-roles.ts';
 import { health, paths, reading, resources, writing } from './rule-forms.ts';
 
-/** In Kubernetes a metrics server installs this role, so it may take the place of ours. */
+/** A metrics server installs a role of this name, which may take the place of ours. */
 export const metricsReaderRole = 'system:aggregated-metrics-reader';
 
 export const autoUpdateAnnotation = 'rbac.authorization.kubernetes.io/autoupdate';

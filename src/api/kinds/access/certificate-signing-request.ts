@@ -51,6 +51,7 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
   nameCheck: () => [],
   versions: [{ name: 'v1', schema: 'certificates.v1.CertificateSigningRequest' }],
   hasStatus: true,
+  unownedSpec: true,
   statusSubresources: ['approval'],
   generationFields: [],
 

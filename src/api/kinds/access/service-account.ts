@@ -13,6 +13,11 @@ export const serviceAccountKind: KindDefinition<ServiceAccount> = {
   subresources: ['token'],
   generationFields: [],
 
+  prepare(account) {
+    // Kubernetes keeps only the names.
+    account.secrets &&= account.secrets.map(({ name }) => (name ? { name } : {}));
+  },
+
   columns: [
     nameColumn,
     column('Secrets', ({ secrets = [] }) => secrets.length, 'Number of secrets that its pods may use.'),

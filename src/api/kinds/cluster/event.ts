@@ -7,6 +7,7 @@ import type { Event } from '../../../machinery/types.ts';
 import { column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { invalidValue, invalidWhen } from '../../objects/field-errors.ts';
 import { isPathSegment } from '../access/rbac-validation.ts';
+import { validateEventsV1, validateTimedEvent } from './event-validation.ts';
 import { fromCoreEvent, toCoreEvent } from './event-versions.ts';
 
 const aboutFields = ['kind', 'namespace', 'name', 'uid', 'apiVersion', 'resourceVersion', 'fieldPath'] as const;
@@ -27,6 +28,7 @@ export const eventKind: KindDefinition<Event> = {
       schema: 'events.v1.Event',
       toStorage: toCoreEvent,
       fromStorage: fromCoreEvent,
+      validate: validateEventsV1,
     },
   ],
   createOnUpdate: true,
@@ -37,7 +39,7 @@ export const eventKind: KindDefinition<Event> = {
     event.involvedObject ??= {};
   },
 
-  validate: (event) => (event.eventTime ? [] : validateNamespace(event)),
+  validate: (event) => (event.eventTime ? validateTimedEvent(event) : validateNamespace(event)),
 
   columns: [
     column('Last Seen', lastSeen, 'Time since the last occurrence.'),

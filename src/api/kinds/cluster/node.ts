@@ -33,6 +33,11 @@ export const nodeKind: KindDefinition<Node> = {
     if (status.capacity) status.allocatable ??= { ...status.capacity };
   },
 
+  prepare({ spec }) {
+    // Dynamic kubelet configuration is gone since 1.24.
+    delete spec?.configSource;
+  },
+
   validate(node) {
     return [
       ...validateTaints(node.spec?.taints, 'metadata.taints'),

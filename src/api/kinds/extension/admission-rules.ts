@@ -24,7 +24,7 @@ export function validateOperations(rule: Rule, path: string): FieldError[] {
     errors.push(...(rule[field] ?? []).flatMap((value, index) => (value ? [] : [required(`${path}.${field}[${index}]`)])));
   }
   errors.push(...validateResources(rule.resources ?? [], `${path}.resources`));
-  if (rule.scope) errors.push(...checkOneOf(`${path}.scope`, rule.scope, ['*', 'Cluster', 'Namespaced']));
+  if (rule.scope !== undefined) errors.push(...checkOneOf(`${path}.scope`, rule.scope, ['*', 'Cluster', 'Namespaced']));
   return errors;
 }
 

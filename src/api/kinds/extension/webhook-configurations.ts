@@ -50,7 +50,7 @@ export const mutatingWebhookConfigurationKind: KindDefinition<MutatingWebhookCon
   setDefaults({ webhooks = [] }) {
     for (const webhook of webhooks) {
       setWebhookDefaults(webhook);
-      webhook.reinvocationPolicy ||= 'Never';
+      webhook.reinvocationPolicy ??= 'Never';
     }
   },
 };
@@ -85,12 +85,12 @@ function fromFirst(object: KubeObject): KubeObject {
 }
 
 function setWebhookDefaults(webhook: Validating): void {
-  webhook.failurePolicy ||= 'Fail';
-  webhook.matchPolicy ||= 'Equivalent';
+  webhook.failurePolicy ??= 'Fail';
+  webhook.matchPolicy ??= 'Equivalent';
   webhook.timeoutSeconds ??= 10;
   webhook.namespaceSelector ??= {};
   webhook.objectSelector ??= {};
-  for (const rule of webhook.rules ?? []) rule.scope ||= '*';
+  for (const rule of webhook.rules ?? []) rule.scope ??= '*';
   if (webhook.clientConfig?.service) webhook.clientConfig.service.port ??= 443;
 }
 
@@ -119,7 +119,7 @@ function validateWebhook(webhook: Webhook, path: string): FieldError[] {
     const detail = `the timeout value must be between 1 and ${timeoutSecondsMax} seconds`;
     errors.push(invalidValue(`${path}.timeoutSeconds`, timeoutSeconds, detail));
   }
-  if (webhook.reinvocationPolicy) {
+  if (webhook.reinvocationPolicy !== undefined) {
     errors.push(...checkOneOf(`${path}.reinvocationPolicy`, webhook.reinvocationPolicy, ['IfNeeded', 'Never']));
   }
   return [

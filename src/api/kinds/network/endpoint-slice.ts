@@ -32,7 +32,7 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
   plural: 'endpointslices',
   namespaced: true,
   versions: [{ name: 'v1', schema: 'discovery.v1.EndpointSlice' }],
-  generationFields: ['endpoints', 'ports', 'addressType'],
+  generationFields: ['endpoints', 'ports', 'addressType', 'metadata.labels'],
 
   setDefaults(slice) {
     slice.endpoints ??= [];
@@ -40,6 +40,11 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
       port.name ??= '';
       port.protocol ||= 'TCP';
     }
+  },
+
+  prepare({ endpoints = [] }) {
+    // Only v1beta1 could write it.
+    for (const endpoint of endpoints) delete endpoint.deprecatedTopology;
   },
 
   validate(slice) {
@@ -85,8 +90,8 @@ function validateEndpoint(endpoint: Endpoint, addressType: string, path: string)
   for (const [index, address] of addresses.entries()) {
     errors.push(...validateAddress(address, addressType, `${path}.addresses[${index}]`));
   }
-  if (endpoint.nodeName) errors.push(...invalidWhen(`${path}.nodeName`, endpoint.nodeName, isDns1123Subdomain));
-  if (endpoint.hostname) errors.push(...invalidWhen(`${path}.hostname`, endpoint.hostname, isDns1123Label));
+  if (endpoint.nodeName !== undefined) errors.push(...invalidWhen(`${path}.nodeName`, endpoint.nodeName, isDns1123Subdomain));
+  if (endpoint.hostname !== undefined) errors.push(...invalidWhen(`${path}.hostname`, endpoint.hostname, isDns1123Label));
   return [
     ...errors,
     ...validateHints(endpoint.hints?.forZones, `${path}.hints.forZones`, isLabelValue),
@@ -121,7 +126,7 @@ function validatePorts(ports: Port[]): FieldError[] {
     if (names.has(name)) errors.push(duplicate(`${path}.name`, name));
     names.add(name);
     errors.push(...checkOneOf(`${path}.protocol`, port.protocol, ['SCTP', 'TCP', 'UDP']));
-    if (port.appProtocol) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
+    if (port.appProtocol !== undefined) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
     return errors;
   });
 }

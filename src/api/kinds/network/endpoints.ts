@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import { canonical } from '../../../lib/addresses.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Endpoints } from '../../../machinery/types.ts';
 import { checkIp, ipWarnings } from '../../objects/addresses.ts';
@@ -62,6 +62,7 @@ function validateSubset(subset: Subset, path: string): FieldError[] {
     if (ports.length > 1 || port.name) errors.push(...checkName(`${at}.name`, port.name, isDns1123Label));
     errors.push(...checkPortNumber(`${at}.port`, port.port ?? 0));
     errors.push(...checkOneOf(`${at}.protocol`, port.protocol, ['SCTP', 'TCP', 'UDP']));
+    if (port.appProtocol !== undefined) errors.push(...invalidWhen(`${at}.appProtocol`, port.appProtocol, isQualifiedName));
   }
   return errors;
 }
@@ -69,7 +70,7 @@ function validateSubset(subset: Subset, path: string): FieldError[] {
 function validateAddress(address: Address, path: string): FieldError[] {
   const errors = [...checkIp(address.ip ?? '', `${path}.ip`), ...validateReachableIp(address.ip ?? '', `${path}.ip`)];
   if (address.hostname) errors.push(...invalidWhen(`${path}.hostname`, address.hostname, isDns1123Label));
-  if (address.nodeName) errors.push(...invalidWhen(`${path}.nodeName`, address.nodeName, isDns1123Subdomain));
+  if (address.nodeName !== undefined) errors.push(...invalidWhen(`${path}.nodeName`, address.nodeName, isDns1123Subdomain));
   return errors;
 }
 

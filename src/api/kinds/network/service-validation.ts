@@ -234,3 +234,19 @@ function secondReleased(next: ServiceSpec, previous: ServiceSpec): FieldError[] 
 
 const addressesOf = ({ clusterIP, clusterIPs }: ServiceSpec): string[] =>
   clusterIPs?.length ? clusterIPs : clusterIP ? [clusterIP] : [];
+
+type Ingress = NonNullable<NonNullable<NonNullable<Service['status']>['loadBalancer']>['ingress']>[number];
+
+export function validateBalancerStatus(ingress: Ingress[], type: string | undefined): FieldError[] {
+  const path = 'status.loadBalancer.ingress';
+  if (type !== 'LoadBalancer' && ingress.length > 0) {
+    return [notPermitted(path, "may only be used when `spec.type` is 'LoadBalancer'")];
+  }
+  return ingress.flatMap(({ ip, ipMode, hostname }, index) => {
+    const at = `${path}[${index}]`;
+    const errors = ip ? checkIp(ip, `${at}.ip`) : [];
+    if (ipMode !== undefined && !ip) errors.push(notPermitted(`${at}.ipMode`, 'may not be specified when `ip` is not set'));
+    else if (ipMode !== undefined) errors.push(...checkOneOf(`${at}.ipMode`, ipMode, ['Proxy', 'VIP']));
+    return hostname ? [...errors, ...invalidWhen(`${at}.hostname`, hostname, isDns1123Subdomain)] : errors;
+  });
+}

@@ -5,7 +5,7 @@ import type { Service } from '../../../machinery/types.ts';
 import { cidrWarnings, ipWarnings } from '../../objects/addresses.ts';
 import { ageColumn, column, formatMap, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { dropUnused } from './service-type-change.ts';
-import { isExternal, isHeadless, type ServiceSpec, validateServiceSpec, validateServiceUpdate } from './service-validation.ts';
+import { isExternal, isHeadless, type ServiceSpec, validateBalancerStatus, validateServiceSpec, validateServiceUpdate } from './service-validation.ts';
 
 const affinitySecondsDefault = 10_800;
 const hintsAnnotation = 'service.kubernetes.io/topology-aware-hints';
@@ -39,6 +39,8 @@ export const serviceKind: KindDefinition<Service> = {
   validate: (service) => validateServiceSpec(service.spec as ServiceSpec),
 
   validateUpdate: (next, previous) => validateServiceUpdate(next.spec as ServiceSpec, previous.spec as ServiceSpec),
+
+  validateStatusUpdate: ({ spec, status }) => validateBalancerStatus(status?.loadBalancer?.ingress ?? [], spec?.type),
 
   warnings({ metadata, spec = {} }) {
     const warnings: string[] = [];

@@ -67,7 +67,8 @@ export const podKind: KindDefinition<Pod> = {
       ...(resourceClaimStatuses && { resourceClaimStatuses }),
       ...(extendedResourceClaimStatus && { extendedResourceClaimStatus }),
     };
-    next.status = { ...kept, ...next.status };
+    // Many controllers build a status without the QoS class.
+    next.status = { ...kept, ...(status?.qosClass && { qosClass: status.qosClass }), ...next.status };
   },
 
   validateStatusUpdate(next, previous) {

@@ -3,7 +3,8 @@
  * owner and compare the bytes, for example in `kubectl rollout undo`. Before 1.34, Go wrote `"creationTimestamp":null` into it.
  */
 import { isObject } from '../../../lib/json.ts';
-import { goEscaped, goForm } from '../../../machinery/bodies/go-json.ts';
+import { goEscaped } from '../../../machinery/bodies/exact-json.ts';
+import { goForm } from '../../../machinery/go-form/go-json.ts';
 import { copyJson } from '../../../machinery/copy.ts';
 import type { ControllerRevision } from '../../../machinery/kind-types.ts';
 import { checkObject } from '../../../machinery/schemas.ts';

@@ -55,6 +55,10 @@ class Comparison {
   #members(before: Members | undefined, after: Members | undefined, shape: Shape): void {
     for (const name in before) if (before[name] !== undefined) this.#member(name, before, after, shape);
     for (const name in after) if (!before || before[name] === undefined) this.#member(name, before, after, shape);
+    if ((before && after) || shape.form !== 'struct') return;
+    for (const name of shape.alwaysPresent ?? []) {
+      if ((before ?? after)?.[name] === undefined) this.#member(name, before, after, shape);
+    }
   }
 
   #member(name: string, before: Members | undefined, after: Members | undefined, shape: Shape): void {
@@ -62,7 +66,9 @@ class Comparison {
     const was = before ? (before[name] ?? standIn) : undefined;
     const is = after ? (after[name] === undefined ? standIn : after[name]) : undefined;
     this.#path.push(`f:${name}`);
-    this.walk(was, is, memberShape(shape, name));
+    // Go's null comes and goes with its struct.
+    if (standIn === null && isAbsent(was) && isAbsent(is) && !(before && after)) this.#add(after ? this.added : this.removed);
+    else this.walk(was, is, memberShape(shape, name));
     this.#path.pop();
   }
 

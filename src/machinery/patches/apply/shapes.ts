@@ -2,7 +2,8 @@
  * How an object's fields are owned: as a whole or member by member, and what identifies list items. Derived from the schemas of built-in
  * kinds; custom resources provide their own shapes.
  */
-import { type FieldSchema, type Schema, schema } from '../../schemas.ts';
+import { unsetText } from '../../go-form/go-json.ts';
+import { type FieldSchema, type Schema, schema, zero } from '../../schemas.ts';
 
 export type Shape =
   /** Owned as a whole: a scalar, an atomic map with the shape `within`, or an atomic list with the shape `item`. Both only serve checks. */
@@ -18,13 +19,15 @@ export type Shape =
 
 export interface FieldShape {
   shape: Shape;
-  /** The value that Kubernetes' typed objects have where JSON has none. Its mere presence is never owned. */
-  standIn?: object;
+  /** The value that Kubernetes' typed objects have where JSON has none. */
+  standIn?: unknown;
 }
 
 export interface StructShape {
   form: 'struct';
   field(name: string): FieldShape | undefined;
+  /** The fields that have a `standIn`. */
+  alwaysPresent?: readonly string[];
 }
 
 export const leaf: Shape = { form: 'leaf' };
@@ -59,6 +62,7 @@ function structOf(of: Schema): StructShape {
   const fields = new Map<string, FieldShape | undefined>();
   return {
     form: 'struct',
+    alwaysPresent: Object.keys(of.fields).filter((name) => of.fields[name]!.unset),
     field(name) {
       if (!fields.has(name)) fields.set(name, Object.hasOwn(of.fields, name) ? fieldShape(of.fields[name]!) : undefined);
       return fields.get(name);
@@ -68,9 +72,10 @@ function structOf(of: Schema): StructShape {
 
 function fieldShape(field: FieldSchema): FieldShape {
   const shape = shapeOfField(field);
-  if (shape.form === 'struct' && field.embedded) return { shape, standIn: {} };
-  const list = shape.form === 'keyed' || shape.form === 'set';
-  return list && field.required ? { shape, standIn: [] } : { shape };
+  if (!field.unset) return { shape };
+  // A null in place of a list or map has no members, and no path of its own.
+  if (shape.form === 'keyed' || shape.form === 'set') return { shape, standIn: [] };
+  return { shape, standIn: shape.form === 'map' ? {} : JSON.parse(unsetText(field)) };
 }
 
 function shapeOfField(field: FieldSchema): Shape {
@@ -82,7 +87,6 @@ function shapeOfField(field: FieldSchema): Shape {
 }
 
 function valueShape({ type, ref }: FieldSchema): Shape {
-  if (type === 'any') return deduced;
   if (type !== 'object') return leaf;
   const of = schema(ref!);
   if (!of) return deduced;
@@ -94,6 +98,7 @@ function listShape(field: FieldSchema): Shape {
   if (field.listType !== 'map' || !field.listKeys) return atomicList(valueShape(field));
   const keys = [...field.listKeys].sort();
   const of = schema(field.ref ?? '');
-  const item = field.ref && of ? shapeOf(field.ref) : deduced;
-  return { form: 'keyed', keys, defaults: keyDefaults[field.ref ?? ''] ?? {}, item };
+  const zeros = keys.flatMap((key) => (of?.fields[key]?.unset === 'zero' ? [[key, zero(of.fields[key].type)]] : []));
+  const defaults = { ...Object.fromEntries(zeros), ...keyDefaults[field.ref ?? ''] };
+  return { form: 'keyed', keys, defaults, item: valueShape(field) };
 }

@@ -4,8 +4,8 @@
  * that an answer is still a copy of the stored bytes.
  */
 import { type FieldSchema, schema, zero } from '../schemas.ts';
-import { canonicalTime, timeComplaint } from '../timestamps.ts';
-import { readJson } from './exact-json.ts';
+import { canonicalTime } from '../timestamps.ts';
+import { readJson } from '../bodies/exact-json.ts';
 
 /** Replaces the bytes from `start` to `end` with ASCII text. Where both are equal, it adds a key. */
 export interface Edit {
@@ -41,7 +41,8 @@ function planOf(name: string): Plan {
   return plan;
 }
 
-function unsetText({ unset, type, ref }: FieldSchema): string {
+/** The JSON that Go writes for a field with `unset`. */
+export function unsetText({ unset, type, ref }: FieldSchema): string {
   if (unset === 'null') return 'null';
   return type === 'object' ? `{${planOf(ref!).unset.join('').slice(1)}}` : JSON.stringify(zero(type));
 }
@@ -101,8 +102,7 @@ class Scanner {
     if (type === 'object' || first !== quote) return end;
     const stored = this.#text.slice(start + 1, end - 1);
     const time = canonicalTime(stored, type === 'microtime');
-    const isWrong = time === undefined ? timeComplaint(stored, false)?.endsWith('year out of range') : time !== stored;
-    if (isWrong) this.edits.push({ start, end, text: JSON.stringify(time ?? null) });
+    if (time !== stored) this.edits.push({ start, end, text: JSON.stringify(time ?? null) });
     return end;
   }
 
@@ -179,9 +179,4 @@ function withEdits<T extends object>(object: T, schemaName: string, wanted: (edi
   const json = Buffer.from(JSON.stringify(object));
   const edits = goEdits(json, schemaName).filter(wanted);
   return edits.length === 0 ? object : (readJson(edited(json, edits).toString('utf8')) as T);
-}
-
-/** Escapes what Go's encoder escapes. It matters where clients compare embedded JSON byte by byte. */
-export function goEscaped(json: string): string {
-  return json.replace(/[<>&\u2028\u2029]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

@@ -1,0 +1,67 @@
+/** Compares two answers to the same request. Pure. */
+import { isObject } from '../../../src/lib/json.ts';
+import type { Answer, Json } from './servers.ts';
+
+/** Replaces what two clusters never share: uids, the present time, generated names and allocated addresses. */
+function neutralText(text: string): string {
+  return text
+    .replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uid>')
+    .replace(/kube-api-access-\w{5}/g, 'kube-api-access')
+    .replace(/\b10\.43\.\d+\.\d+/g, '<cluster IP>')
+    .replace(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/, (time) =>
+      Math.abs(Date.parse(time) - Date.now()) < 6 * 3_600_000 ? '<now>' : time,
+    );
+}
+
+function neutral(value: Json, key = ''): Json {
+  if (key === 'resourceVersion' && /^\d+$/.test(value)) return '<revision>';
+  if (/nodePort$/i.test(key) && value >= 30_000 && value <= 32_767) return '<node port>';
+  if (typeof value === 'string') return neutralText(value);
+  if (key === 'managedFields' && Array.isArray(value)) {
+    const owner = ({ manager, operation, subresource = '', apiVersion }: Json) =>
+      `(${manager} ${operation} ${subresource} ${apiVersion})`;
+    return Object.fromEntries(value.map((entry) => [owner(entry), neutral(entry.fieldsV1)]));
+  }
+  if (Array.isArray(value)) return value.map((item) => neutral(item));
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, member]) => [neutralText(name), neutral(member, name)]));
+}
+
+const shown = (value: Json) => (value === undefined ? 'missing' : JSON.stringify(value).slice(0, 100));
+
+function* valueDifferences(ours: Json, theirs: Json, path: string): Iterable<string> {
+  if (Array.isArray(ours) && Array.isArray(theirs) && ours.length === theirs.length) {
+    for (const [index, item] of ours.entries()) yield* valueDifferences(item, theirs[index], `${path}[]`);
+  } else if (isObject(ours) && isObject(theirs)) {
+    for (const key of Object.keys({ ...ours, ...theirs })) yield* valueDifferences(ours[key], theirs[key], `${path}.${key}`);
+  } else if (ours !== theirs) yield `object ${path}: ${shown(ours)} instead of ${shown(theirs)}`;
+}
+
+function* setDifferences(what: string, ours: string[], theirs: string[]): Iterable<string> {
+  for (const one of new Set(ours)) if (!theirs.includes(one)) yield `extra ${what} ${one}`;
+  for (const one of new Set(theirs)) if (!ours.includes(one)) yield `missing ${what} ${one}`;
+}
+
+const withoutIndexes = (text: string) => neutralText(text).replace(/\[\d+\]/g, '[]');
+
+function reasonsOf({ body }: Answer): string[] {
+  const causes: Json[] = body.details?.causes ?? [{ message: body.message }];
+  return causes.map(({ field, message }) => withoutIndexes(field ? `${field}: ${message}` : String(message)).slice(0, 400));
+}
+
+/**
+ * One line for each difference, from Kontiki's point of view. Two refusals agree if their code and reason do, and their conflicts. The fields
+ * and messages of validation errors are not compared: test/unit/api/kinds and test/unit/api/bad-input do that for chosen cases.
+ */
+export function differences(ours: Answer, theirs: Answer): string[] {
+  if (ours.code !== theirs.code || (ours.code >= 300 && ours.body.reason !== theirs.body.reason)) {
+    const refusals = [theirs, ours].filter(({ code }) => code >= 300);
+    const reasons =
+      refusals.length === 1 ? refusals.flatMap(reasonsOf) : [refusals.map((each) => reasonsOf(each)[0]).join(' BUT ')];
+    return (reasons.length > 0 ? reasons : ['']).map((reason) => `status ${ours.code} instead of ${theirs.code} ${reason}`);
+  }
+  const warnings = [...setDifferences('warning', ours.warnings.map(withoutIndexes), theirs.warnings.map(withoutIndexes))];
+  if (ours.code < 300) return [...warnings, ...valueDifferences(neutral(ours.body), neutral(theirs.body), '')];
+  const conflicts = (answer: Answer) => (answer.code === 409 && answer.body.details?.causes ? reasonsOf(answer) : []);
+  return [...warnings, ...setDifferences('conflict', conflicts(ours), conflicts(theirs))];
+}

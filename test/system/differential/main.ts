@@ -1,0 +1,30 @@
+/** The long differential test: `npm run test:long -- differential --seed S --stories N [--kinds PATTERN] [--findings FILE]`. */
+import { writeFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { classify } from './exceptions.ts';
+import { compareServers } from './run.ts';
+import { startKontiki, startKubernetes } from './servers.ts';
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+    stories: { type: 'string', default: '450' },
+    kinds: { type: 'string', default: '.' },
+    findings: { type: 'string' },
+  },
+});
+const servers = await Promise.all([startKontiki(), startKubernetes()]);
+try {
+  const options = { seed: Number(values.seed), stories: Number(values.stories), only: new RegExp(values.kinds) };
+  const { codes, findings } = await compareServers(servers, options);
+  const { explained, known, unexpected } = classify(findings);
+  // With the requests that led to each.
+  if (values.findings) writeFileSync(values.findings, JSON.stringify({ unexpected, known }));
+  for (const line of new Set(unexpected.map(({ line }) => line))) console.log(line);
+  const requests = Object.values(codes).reduce((sum, count) => sum + count, 0);
+  console.log(`seed ${values.seed}: ${requests} requests, by status ${JSON.stringify(codes)}`);
+  console.log(`differences: ${explained.length} explained, ${known.length} known, ${unexpected.length} unexpected`);
+  process.exitCode = unexpected.length > 0 ? 1 : 0;
+} finally {
+  await Promise.all(servers.map((server) => server.close()));
+}

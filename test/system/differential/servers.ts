@@ -1,0 +1,130 @@
+/** The two API servers that are compared. Neither runs controllers, so objects change only by the test's requests. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { generateKeyPairSync, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { kinds } from '../../../src/api/kinds/index.ts';
+import { readJson } from '../../../src/machinery/bodies/exact-json.ts';
+import { decodeProtobuf, protobufType } from '../../../src/machinery/bodies/protobuf.ts';
+import { condaPrograms } from '../../support/conda.ts';
+import { freePort } from '../../support/free-port.ts';
+import { testAuthority } from '../../unit/api/certificates.ts';
+import { listeningApi } from '../../unit/api/listening.ts';
+
+// biome-ignore lint/suspicious/noExplicitAny: generated objects of any kind
+export type Json = any;
+
+export interface Request {
+  method: string;
+  path: string;
+  body?: Json;
+  type?: string;
+  accept?: string;
+}
+
+export interface Answer {
+  code: number;
+  body: Json;
+  warnings: string[];
+}
+
+export interface Server {
+  ask(request: Request): Promise<Answer>;
+  close(): Promise<void>;
+}
+
+const serviceCidr = '10.43.0.0/16';
+const startTimeoutMs = 5 * 60_000;
+
+/** Off in 1.34, and on in the release that Kontiki follows. */
+const laterFeatures =
+  `ClusterTrustBundle ClusterTrustBundleProjection ContainerRestartRules DeploymentReplicaSetTerminatingReplicas
+  DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices EnvFiles HostnameOverride
+  HPAConfigurableTolerance HPAScaleToZero ImageVolume MaxUnavailableStatefulSet CoordinatedLeaderElection MutableCSINodeAllocatableCount PodCertificateRequest
+  RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation`.split(/\s+/);
+
+function asker(port: number, agent: https.Agent, credentials: object): Server['ask'] {
+  return async ({ method, path, body, type = 'application/json', accept = 'application/json' }) => {
+    const headers = { ...credentials, accept, 'content-type': type, 'user-agent': 'differential/1' };
+    const request = https.request({ host: '127.0.0.1', port, agent, method, path, headers });
+    request.end(body === undefined || Buffer.isBuffer(body) ? body : JSON.stringify(body));
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    const bytes = await buffer(response);
+    const answered = response.headers['content-type'] ?? '';
+    const text = bytes.toString('utf8');
+    return {
+      code: response.statusCode ?? 0,
+      body: answered === protobufType ? decodeProtobuf(bytes) : answered.includes('json') ? readJson(text) : text,
+      warnings: response.headersDistinct.warning ?? [],
+    };
+  };
+}
+
+export async function startKontiki(): Promise<Server> {
+  const it = await listeningApi({ kinds, serviceCidr });
+  return { ask: asker(it.port, it.agents.admin, {}), close: it.close };
+}
+
+/** kube-apiserver and etcd, on loopback. Nothing that the test stores names a server that they could call. */
+export async function startKubernetes(): Promise<Server> {
+  const [kubernetes, etcd] = [await condaPrograms('kubernetes-server=1.34.3'), await condaPrograms('etcd=3.4.16')];
+  const cwd = mkdtempSync(join(tmpdir(), 'kontiki-differential-'));
+  const authority = await testAuthority();
+  const { cert, key } = await authority.issue('CN=server');
+  const token = randomUUID();
+  const signing = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' });
+  const files = { cert, key, signing, tokens: `${token},admin,,system:masters\n` };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
+  const [port, client, peer] = [await freePort(), await freePort(), await freePort()];
+  const log = openSync(join(cwd, 'log'), 'a');
+  // setpriv ends both when the test is killed.
+  const start = (...command: string[]) =>
+    spawn('setpriv', ['--pdeathsig=KILL', ...command], { cwd, stdio: ['ignore', log, log] });
+  const processes: ChildProcess[] = [
+    start(
+      join(etcd, 'etcd'),
+      '--unsafe-no-fsync',
+      `--listen-client-urls=http://127.0.0.1:${client}`,
+      `--advertise-client-urls=http://127.0.0.1:${client}`,
+      `--listen-peer-urls=http://127.0.0.1:${peer}`,
+    ),
+    start(
+      join(kubernetes, 'kube-apiserver'),
+      `--etcd-servers=http://127.0.0.1:${client}`,
+      `--secure-port=${port}`,
+      `--service-cluster-ip-range=${serviceCidr}`,
+      `--feature-gates=${laterFeatures.map((name) => `${name}=true`).join()}`,
+      ...`--bind-address=127.0.0.1 --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --allow-privileged --watch-cache=false
+        --disable-admission-plugins=TaintNodesByCondition
+        --tls-cert-file=cert --tls-private-key-file=key --token-auth-file=tokens --authorization-mode=RBAC
+        --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=signing
+        --service-account-signing-key-file=signing`.split(/\s+/),
+    ),
+  ];
+  const ended = Promise.all(processes.map((child) => once(child, 'exit')));
+  const agent = new https.Agent({ keepAlive: true, ca: authority.ca });
+  const ask = asker(port, agent, { authorization: `Bearer ${token}` });
+  const close = async () => {
+    agent.destroy();
+    for (const child of processes) child.kill('SIGKILL');
+    await ended;
+    rmSync(cwd, { recursive: true });
+  };
+  const untilMs = Date.now() + startTimeoutMs;
+  for (;;) {
+    const last = await ask({ method: 'GET', path: '/readyz' }).catch((error: Error) => ({ code: 0, body: error.message }));
+    if (last.code === 200) return { ask, close };
+    if (Date.now() > untilMs || processes.some(({ exitCode }) => exitCode !== null)) {
+      const output = readFileSync(join(cwd, 'log'), 'utf8').slice(-3_000);
+      await close();
+      throw new Error(`kube-apiserver did not get ready: ${last.body}\n${output}`);
+    }
+    await sleep(250);
+  }
+}
