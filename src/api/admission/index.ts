@@ -11,6 +11,7 @@ import { defaultStorageClass } from './default-storage-class.ts';
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts';
 import { deviceAdminAccess, deviceClaimStatus } from './device-claims.ts';
 import { deviceOwners } from './device-owners.ts';
+import { dialectWarnings } from './dialect-warnings.ts';
 import { limitRanger } from './limit-ranger.ts';
 import { nodeRestriction } from './node-restriction.ts';
 import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts';
@@ -54,6 +55,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   podTopologyLabels,
   podResize,
   settingsWarnings,
+  dialectWarnings,
 ];
 
 /** Quotas must see the object as it will be stored, so they come after everything that may change it. */
