@@ -157,7 +157,7 @@ function zeroOf(field: ProtoField, depth: number): unknown {
 }
 
 function isOmitted(value: unknown, { type, keepsZero }: ProtoField): boolean {
-  if (value === '' || value === 0 || value === false) return !keepsZero;
+  if ((value === '' && type !== 'intOrString') || value === 0 || value === false) return !keepsZero;
   return type === 'message' && Object.keys(value as JsonObject).length === 0;
 }
 

@@ -29,6 +29,7 @@ export const serviceKind: KindDefinition<Service> = {
     setSpecDefaults(service.spec);
     service.status ??= {};
     service.status.loadBalancer ??= {};
+    for (const ingress of service.status.loadBalancer.ingress ?? []) if (ingress.ip) ingress.ipMode ??= 'VIP';
   },
 
   prepare(next, previous, { creating }) {

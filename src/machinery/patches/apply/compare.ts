@@ -64,7 +64,7 @@ class Comparison {
   #member(name: string, before: Members | undefined, after: Members | undefined, shape: Shape): void {
     const standIn = shape.form === 'struct' ? shape.field(name)?.standIn : undefined;
     const was = before ? (before[name] ?? standIn) : undefined;
-    const is = after ? (after[name] === undefined ? standIn : after[name]) : undefined;
+    const is = after ? (standIn === undefined ? after[name] : (after[name] ?? standIn)) : undefined;
     this.#path.push(`f:${name}`);
     // Go's null comes and goes with its struct.
     if (standIn === null && isAbsent(was) && isAbsent(is) && !(before && after)) this.#add(after ? this.added : this.removed);

@@ -555,10 +555,14 @@ test('a workload selector is immutable', () => {
 test('variables may come from a file in a volume, which they name by a path inside', () => {
   const told = (fileKeyRef: { volumeName: string; path: string; key: string }) =>
     complaints('Pod', {
-      spec: podSpec({ containers: [{ name: 'web', image: 'web', env: [{ name: 'A', valueFrom: { fileKeyRef } }] }] }),
+      spec: podSpec({ containers: [{ name: 'web', image: 'web', env: [{ name: 'A', valueFrom: { fileKeyRef } }] }], volumes: [{ name: 'conf', emptyDir: {} }, { name: 'host', hostPath: { path: '/a' } }] }),
     });
   const at = 'spec.containers[0].env[0].valueFrom.fileKeyRef';
   assert.equal(told({ volumeName: 'conf', path: 'a/env', key: 'A' }), []);
+  assert.equal(told({ volumeName: 'none', path: 'env', key: 'A' }), [`${at}.volumeName: Not found: "none"`]);
+  assert.equal(told({ volumeName: 'host', path: 'env', key: 'A' }), [
+    `${at}.volumeName: Invalid value: "host": referenced volume must be of type emptyDir`,
+  ]);
   assert.equal(told({ volumeName: 'conf', path: '/env', key: 'A' }), [
     `${at}.path: Invalid value: "/env": must be a relative path`,
   ]);

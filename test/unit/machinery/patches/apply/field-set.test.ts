@@ -78,7 +78,7 @@ test('a new object is owned by its creator with its maps and lists, but not with
     'f:metadata': { 'f:labels': { '.': {}, 'f:a': {} } },
     'f:spec': {
       'f:strategy': { 'f:rollingUpdate': { '.': {}, 'f:maxSurge': {} } },
-      'f:template': { 'f:spec': { 'f:containers': { [web]: { '.': {}, 'f:name': {} } } } },
+      'f:template': { 'f:spec': { 'f:containers': { [web]: { '.': {}, 'f:name': {}, 'f:resources': {} } } } },
     },
   });
 });
@@ -92,12 +92,14 @@ test('differences: added, modified, removed; the order of keyed lists is none, t
     '.spec.ports[port=3,protocol="TCP"]',
     '.spec.ports[port=2,protocol="TCP"].name',
     '.spec.ports[port=3,protocol="TCP"].port',
+    '.spec.ports[port=3,protocol="TCP"].targetPort',
   ]);
   assert.equal(pathsOf(found.modified), ['.spec.externalIPs', '.spec.selector']);
   assert.equal(pathsOf(found.removed), [
     '.spec.type',
     '.spec.ports[port=1,protocol="TCP"]',
     '.spec.ports[port=1,protocol="TCP"].port',
+    '.spec.ports[port=1,protocol="TCP"].targetPort',
   ]);
   const reordered = compare(before, { spec: { ...before.spec, ports: [port(2), port(1)] } }, service);
   assert.equal(pathsOf(union(union(reordered.added, reordered.modified), reordered.removed)), []);
@@ -129,13 +131,13 @@ test('keys sort by their members, numbers as numbers, and paths read as kubectl 
 test('a configuration that cannot be owned is told why', () => {
   const spec = {
     replcas: 1,
-    template: { spec: { containers: [{ name: 'a', foo: 1 }, { image: 'x' }, { name: 'a' }] } },
+    template: { spec: { containers: [{ name: 'a', foo: 1 }, { image: 'x' }, { name: 'a' }], hostAliases: ['a'] } },
   };
   assert.equal(complaintsOf({ spec }, deployment), [
     '.spec.replcas: field not declared in schema',
     '.spec.template.spec.containers[name="a"].foo: field not declared in schema',
-    '.spec.template.spec.containers: element 1: associative list with keys has an element that omits all key fields ["name"] (and doesn\'t have default values for any key fields)',
     '.spec.template.spec.containers: duplicate entries for key [name="a"]',
+    '.spec.template.spec.hostAliases: element 0: associative list with keys may not have non-map elements',
   ]);
 });
 
