@@ -1,7 +1,7 @@
 /** The JSON of one object for one reader: see `Reader` in negotiation.ts. */
 import { asBuffer } from '../../lib/bytes.ts';
-import { type Edit, edited, goForm, goJson } from '../../machinery/go-form/go-json.ts';
 import { messageName } from '../../machinery/bodies/protobuf.ts';
+import { type Edit, edited, goForm, goJson } from '../../machinery/go-form/go-json.ts';
 import type { ControllerRevision } from '../../machinery/kind-types.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';

@@ -5,8 +5,8 @@
 
 import { isObject } from '../../lib/json.ts';
 import { checkDepth } from '../../machinery/bodies/depth.ts';
-import { goForm } from '../../machinery/go-form/go-json.ts';
 import { copyJson } from '../../machinery/copy.ts';
+import { goForm } from '../../machinery/go-form/go-json.ts';
 import { groupOf } from '../../machinery/kind.ts';
 import { compare, fieldsOf } from '../../machinery/patches/apply/compare.ts';
 import { complaintsOf } from '../../machinery/patches/apply/configuration.ts';

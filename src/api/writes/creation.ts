@@ -1,7 +1,7 @@
 /** Plans the write that creates an object, for every verb that can. */
 
-import { respell } from '../../machinery/go-form/spelling.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
+import { respell } from '../../machinery/go-form/spelling.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { admitIntoNamespace } from '../admission/namespace-lifecycle.ts';
@@ -58,7 +58,11 @@ export async function planCreation(
   if (target.user === systemUser && isUnclaimedDefinition(kind, next)) establish(next as CustomResourceDefinition, wallMs);
   admitRoleWrite(context.access, { user: target.user, kind, next, previous: undefined });
   const claims = isServiceKind(kind) ? context.claims.claim(next, undefined) : undefined;
-  const errors = uniqueErrors(withEarlier(claims?.errors, objectErrors(kind, next)), kind.validateCreate?.(next) ?? [], target.resolved.version.validate?.(next, undefined) ?? []);
+  const errors = uniqueErrors(
+    withEarlier(claims?.errors, objectErrors(kind, next)),
+    kind.validateCreate?.(next) ?? [],
+    target.resolved.version.validate?.(next, undefined) ?? [],
+  );
   if (errors.length > 0) throw invalidObject(kind, target.name, errors);
   options.warnings.push(...(kind.warnings?.(next, undefined) ?? []));
   await context.admission.validate(request, context);

@@ -4,8 +4,8 @@
  */
 
 import { isObject } from '../../lib/json.ts';
-import { goForm } from '../../machinery/go-form/go-json.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
+import { goForm } from '../../machinery/go-form/go-json.ts';
 import { applyJsonPatch, PatchError } from '../../machinery/patches/json-patch.ts';
 import { applyMergePatch } from '../../machinery/patches/merge-patch.ts';
 import { applyStrategicMerge } from '../../machinery/patches/strategic-merge.ts';

@@ -1,8 +1,8 @@
 /** PUT to an object or its status. */
 
-import { respell } from '../../machinery/go-form/spelling.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
+import { respell } from '../../machinery/go-form/spelling.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { validateMetadata, validateMetadataUpdate } from '../../machinery/metadata.ts';
 import { notFound } from '../../machinery/status.ts';

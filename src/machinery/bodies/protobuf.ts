@@ -238,11 +238,11 @@ function messageOf(bytes: Buffer, name: string, depth: number): JsonObject {
 const unsupported = (what: string) =>
   failure(415, 'UnsupportedMediaType', `the body of the request cannot be decoded: there is no protobuf form of ${what}`);
 
-/** `apps/v1` becomes `apps.v1`. The API's own types (DeleteOptions, Status) may name any group. */
+/** `apps/v1` becomes `apps.v1`. Some old versions have the messages of v1. The API's own types (DeleteOptions, Status) may name any group. */
 export function messageName(apiVersion: string, kind: string): string {
   const [group, version] = apiVersion.includes('/') ? (apiVersion.split('/') as [string, string]) : ['core', apiVersion];
-  const name = `${group.split('.')[0]}.${version}.${kind}`;
-  return messages.get(name) ? name : `meta.v1.${kind}`;
+  const names = [version, 'v1'].map((each) => `${group.split('.')[0]}.${each}.${kind}`);
+  return names.find((name) => messages.get(name)) ?? `meta.v1.${kind}`;
 }
 
 /** Decodes a body of type `application/vnd.kubernetes.protobuf`. StatusError 400 when it is malformed, 415 when the kind is not built in. */

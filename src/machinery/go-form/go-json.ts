@@ -3,9 +3,10 @@
  * not set, and clients rely on them. Earlier releases have also stored values that Go cannot decode. The result is a short list of edits, so
  * that an answer is still a copy of the stored bytes.
  */
+
+import { readJson } from '../bodies/exact-json.ts';
 import { type FieldSchema, schema, zero } from '../schemas.ts';
 import { canonicalTime } from '../timestamps.ts';
-import { readJson } from '../bodies/exact-json.ts';
 
 /** Replaces the bytes from `start` to `end` with ASCII text. Where both are equal, it adds a key. */
 export interface Edit {

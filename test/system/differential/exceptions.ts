@@ -14,7 +14,10 @@ type Entry = [pattern: RegExp, why: string];
 export const explained: Entry[] = [
   [/: object \S+: \[\] instead of null$/, 'an empty list stays a list'],
   [/^DaemonSet .*deprecated\.daemonset\.template\.generation/, 'a remnant of extensions/v1beta1 that Kontiki does not keep'],
-  [/apply\S*: status 500 instead of (409|422) .* BUT failed to create typed patch/, 'of two faults in an apply, a bad value comes first'],
+  [
+    /apply\S*: status 500 instead of (409|422) .* BUT failed to create typed patch/,
+    'of two faults in an apply, a bad value comes first',
+  ],
   [/^HorizontalPodAutoscaler .*apiVersion must specify API group/, 'scaleTargetRef works without an API group'],
   [/^CSIDriver .*extra warning .*seLinuxMount: has no effect/, 'Kontiki warns about what it ignores'],
   [/^CSIDriver .*object .metadata.generation/, 'version skew: CSIDrivers have a generation'],

@@ -178,7 +178,13 @@ test('a watch that begins with many objects writes them as fast as its client re
   const names = numbered(200);
   const { registry, target, clock } = await withWidgets(names);
   makeSlow(clock);
-  const form: Form = { view: { type: 'plain' }, reader: 'external', encoding: 'json', pretty: false, contentType: 'application/json' };
+  const form: Form = {
+    view: { type: 'plain' },
+    reader: 'external',
+    encoding: 'json',
+    pretty: false,
+    contentType: 'application/json',
+  };
   const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
   const closing = new AbortController();
   let written = '';
@@ -207,7 +213,13 @@ test('a watch that begins with many objects writes them as fast as its client re
 test('an event that many watch is written to some of them at a time, and to each of them in order', async () => {
   const { client, registry, target, clock } = await withWidgets(['fan']);
   const closing = new AbortController();
-  const form: Form = { view: { type: 'plain' }, reader: 'external', encoding: 'json', pretty: false, contentType: 'application/json' };
+  const form: Form = {
+    view: { type: 'plain' },
+    reader: 'external',
+    encoding: 'json',
+    pretty: false,
+    contentType: 'application/json',
+  };
   const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
   const written = Array.from({ length: 20 }, () => '');
   const ended = written.map(async (_, index) => {
@@ -250,7 +262,13 @@ test('an event that many watch is written to some of them at a time, and to each
 test('an event that cannot be written down ends its watch with an error, and nothing else', async () => {
   const { client, registry, target } = await withWidgets(['fan']);
   const clock = new ManualClock();
-  const form: Form = { view: { type: 'plain' }, reader: 'external', encoding: 'json', pretty: false, contentType: 'application/json' };
+  const form: Form = {
+    view: { type: 'plain' },
+    reader: 'external',
+    encoding: 'json',
+    pretty: false,
+    contentType: 'application/json',
+  };
   const encoded = Object.assign(new EncodedEvents(), { get: () => assert.unreachable('odd content') });
   let written = '';
   const exchange = {
@@ -290,7 +308,13 @@ test('while events follow each other, a watch that many others share gets them g
   assert.is(Array.from({ length: 60 }, () => crowds.enter('slices', 'routes'))[0]?.pauseMs(), 60);
   const clock = new ManualClock();
   const closing = new AbortController();
-  const form: Form = { view: { type: 'plain' }, reader: 'external', encoding: 'json', pretty: false, contentType: 'application/json' };
+  const form: Form = {
+    view: { type: 'plain' },
+    reader: 'external',
+    encoding: 'json',
+    pretty: false,
+    contentType: 'application/json',
+  };
   const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock), crowd };
   const written: string[] = [];
   const exchange = {
@@ -328,7 +352,13 @@ test('gathered events of watches that share a connection leave together, and bef
   const { client, registry, target } = await withWidgets(['a', 'b', 'own']);
   const clock = new ManualClock();
   const closing = new AbortController();
-  const form: Form = { view: { type: 'plain' }, reader: 'external', encoding: 'json', pretty: false, contentType: 'application/json' };
+  const form: Form = {
+    view: { type: 'plain' },
+    reader: 'external',
+    encoding: 'json',
+    pretty: false,
+    contentType: 'application/json',
+  };
   const crowd = { pauseMs: () => 200, leave: () => undefined };
   const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
   const gathering = new Gathering();

@@ -5,7 +5,14 @@ import type { Service } from '../../../machinery/types.ts';
 import { cidrWarnings, ipWarnings } from '../../objects/addresses.ts';
 import { ageColumn, column, formatMap, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { dropUnused } from './service-type-change.ts';
-import { isExternal, isHeadless, type ServiceSpec, validateBalancerStatus, validateServiceSpec, validateServiceUpdate } from './service-validation.ts';
+import {
+  isExternal,
+  isHeadless,
+  type ServiceSpec,
+  validateBalancerStatus,
+  validateServiceSpec,
+  validateServiceUpdate,
+} from './service-validation.ts';
 
 const affinitySecondsDefault = 10_800;
 const hintsAnnotation = 'service.kubernetes.io/topology-aware-hints';

@@ -4,8 +4,8 @@
  */
 import { isObject } from '../../../lib/json.ts';
 import { goEscaped } from '../../../machinery/bodies/exact-json.ts';
-import { goForm } from '../../../machinery/go-form/go-json.ts';
 import { copyJson } from '../../../machinery/copy.ts';
+import { goForm } from '../../../machinery/go-form/go-json.ts';
 import type { ControllerRevision } from '../../../machinery/kind-types.ts';
 import { checkObject } from '../../../machinery/schemas.ts';
 import type { PodTemplateSpec } from '../../../machinery/types.ts';

@@ -45,14 +45,19 @@ test('Protobuf bodies keep empty messages and zeros, for all groups', async () =
   const definition = example('apiextensions.k8s.io/v1', 'CustomResourceDefinition');
   definition.spec.versions[0].subresources = { status: {} };
   assert.is((await ask('POST', crds, definition, protobufType)).code, 201);
-  assert.equal(stored('apiextensions.k8s.io/customresourcedefinitions/wheels.example.com').spec.versions[0].subresources, { status: {} });
+  assert.equal(stored('apiextensions.k8s.io/customresourcedefinitions/wheels.example.com').spec.versions[0].subresources, {
+    status: {},
+  });
   const pod = example('v1', 'Pod');
   pod.spec.containers[0].lifecycle = { preStop: { sleep: { seconds: 0 } } };
   const { body } = await ask('POST', `${core}/pods?dryRun=All`, pod, protobufType);
   assert.equal(body.spec.containers[0].lifecycle, pod.spec.containers[0].lifecycle);
   for (const [path, object] of [
     [apiServices, example('apiregistration.k8s.io/v1', 'APIService')],
-    ['/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies', example('admissionregistration.k8s.io/v1', 'MutatingAdmissionPolicy')],
+    [
+      '/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies',
+      example('admissionregistration.k8s.io/v1', 'MutatingAdmissionPolicy'),
+    ],
   ]) {
     const answer = await ask('POST', `${path}?dryRun=All`, object, protobufType);
     assert.is(answer.code, 201, answer.text);
@@ -63,7 +68,11 @@ test('a CRD that Go could not decode is refused; one that is stored is served re
   for (const wrong of [
     { subresources: { status: '' } },
     { schema: { openAPIV3Schema: { type: 'object', additionalProperties: 'yes' } } },
-    { schema: { openAPIV3Schema: { type: 'object', properties: { a: { type: 'array', items: { type: 'string', maxLength: '1' } } } } } },
+    {
+      schema: {
+        openAPIV3Schema: { type: 'object', properties: { a: { type: 'array', items: { type: 'string', maxLength: '1' } } } },
+      },
+    },
   ]) {
     const definition = example('apiextensions.k8s.io/v1', 'CustomResourceDefinition');
     Object.assign(definition.spec.versions[0], wrong);
@@ -102,10 +111,19 @@ test('a client that accepts only Protobuf gets objects, lists, errors, discovery
 });
 
 test('times that Go cannot read are refused, and others are stored as Go writes them', async () => {
-  const lease = (renewTime: string) => ask('POST', '/apis/coordination.k8s.io/v1/namespaces/default/leases?dryRun=All', { metadata: { name: 'a' }, spec: { renewTime } });
+  const lease = (renewTime: string) =>
+    ask('POST', '/apis/coordination.k8s.io/v1/namespaces/default/leases?dryRun=All', {
+      metadata: { name: 'a' },
+      spec: { renewTime },
+    });
   assert.match((await lease('2026-01-01T00:00:00.123Z')).body.message, 'cannot parse ".123Z" as ".000000"');
   assert.is((await lease('2026-01-01T02:00:00.123456+02:00')).body.spec.renewTime, '2026-01-01T00:00:00.123456Z');
-  for (const lastTimestamp of ['2026-02-30T00:00:00Z', '2026-01-01T24:00:00Z', '2026-01-01t00:00:00z', '0000-01-01T00:00:00+01:00']) {
+  for (const lastTimestamp of [
+    '2026-02-30T00:00:00Z',
+    '2026-01-01T24:00:00Z',
+    '2026-01-01t00:00:00z',
+    '0000-01-01T00:00:00+01:00',
+  ]) {
     assert.is((await ask('POST', `${core}/events`, { ...example('v1', 'Event'), lastTimestamp })).code, 400, lastTimestamp);
   }
 });
@@ -119,7 +137,10 @@ test('an Event of an earlier release is served with readable times and all keys,
   watch.destroy();
   for (const served of [await get(`${core}/events/old`), (await get(`${core}/events`)).items[0], watched]) {
     const { eventTime, firstTimestamp, lastTimestamp, source } = served;
-    assert.equal([eventTime, firstTimestamp, lastTimestamp, source], ['2026-01-01T00:00:00.123000Z', '2026-03-03T00:00:00Z', null, {}]);
+    assert.equal(
+      [eventTime, firstTimestamp, lastTimestamp, source],
+      ['2026-01-01T00:00:00.123000Z', '2026-03-03T00:00:00Z', null, {}],
+    );
   }
   const newer = await get('/apis/events.k8s.io/v1/namespaces/default/events/old');
   assert.equal([newer.eventTime, newer.deprecatedLastTimestamp], ['2026-01-01T00:00:00.123000Z', null]);
@@ -141,7 +162,8 @@ test('writing back what was served changes nothing, and agents get what is store
   const { resourceVersion } = served.metadata;
   // Go's types write the quantity like this.
   served.spec.template.spec.volumes[0].ephemeral.volumeClaimTemplate.spec.resources.requests.storage = '1Gi';
-  for (const type of [undefined, protobufType]) assert.is((await ask('PUT', path, served, type)).body.metadata.resourceVersion, resourceVersion);
+  for (const type of [undefined, protobufType])
+    assert.is((await ask('PUT', path, served, type)).body.metadata.resourceVersion, resourceVersion);
   assert.equal(await get(path, 'kontiki-agent'), own);
   const { spec } = served;
   await ask('PATCH', `${path}?fieldManager=a&force=true`, { ...deployment, spec }, apply);
@@ -156,7 +178,11 @@ test('a JSON patch may rely on the keys that are served', async () => {
 });
 
 test('each kubectl gets the revisions of a DaemonSet in the bytes that it computes itself', async () => {
-  const template = { $patch: 'replace', metadata: { creationTimestamp: null, labels: { 9: 'a', 10: 'b' } }, spec: { containers: [{ args: ['a&&b'], name: 'a' }] } };
+  const template = {
+    $patch: 'replace',
+    metadata: { creationTimestamp: null, labels: { 9: 'a', 10: 'b' } },
+    spec: { containers: [{ args: ['a&&b'], name: 'a' }] },
+  };
   const revision = (name: string, apiVersion: string) => ({
     metadata: { name, ownerReferences: [{ apiVersion, kind: 'DaemonSet', name: 'a', uid: '1', controller: true }] },
     data: { spec: { template } },
@@ -174,8 +200,17 @@ test('each kubectl gets the revisions of a DaemonSet in the bytes that it comput
 });
 
 test('an apply is refused for an unknown field inside an atomic list', async () => {
-  const route = { apiVersion: 'gateway.networking.k8s.io/v1', kind: 'HTTPRoute', spec: { rules: [{ matches: [{ header: [] }] }] } };
-  const { body } = await ask('PATCH', '/apis/gateway.networking.k8s.io/v1/namespaces/default/httproutes/a?fieldManager=a', route, apply);
+  const route = {
+    apiVersion: 'gateway.networking.k8s.io/v1',
+    kind: 'HTTPRoute',
+    spec: { rules: [{ matches: [{ header: [] }] }] },
+  };
+  const { body } = await ask(
+    'PATCH',
+    '/apis/gateway.networking.k8s.io/v1/namespaces/default/httproutes/a?fieldManager=a',
+    route,
+    apply,
+  );
   assert.match(body.message, '.spec.rules[0].matches[0].header: field not declared in schema');
   const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', rules: [{ resourceName: ['a'] }] };
   const answer = await ask('PATCH', '/apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=a', role, apply);
@@ -185,21 +220,40 @@ test('an apply is refused for an unknown field inside an atomic list', async () 
 test('unknown fields in the metadata of an embedded resource are refused or dropped', async () => {
   const embedded = { type: 'object', 'x-kubernetes-embedded-resource': true, 'x-kubernetes-preserve-unknown-fields': true };
   const path = `${crds}/wheels.example.com`;
-  const versions = [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object', properties: { embedded } } } }];
+  const versions = [
+    { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object', properties: { embedded } } } },
+  ];
   const { body } = await ask('PATCH', path, { spec: { versions } }, merge);
-  await ask('PATCH', `${path}/status`, { status: { acceptedNames: body.spec.names, conditions: [{ type: 'Established', status: 'True' }] } }, merge);
+  await ask(
+    'PATCH',
+    `${path}/status`,
+    { status: { acceptedNames: body.spec.names, conditions: [{ type: 'Established', status: 'True' }] } },
+    merge,
+  );
   const wheel = { metadata: { name: 'a' }, embedded: { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a', lables: {} } } };
   const wheels = '/apis/example.com/v1/namespaces/default/wheels';
-  assert.match((await ask('POST', `${wheels}?fieldValidation=Strict`, wheel)).body.message, 'unknown field "embedded.metadata.lables"');
+  assert.match(
+    (await ask('POST', `${wheels}?fieldValidation=Strict`, wheel)).body.message,
+    'unknown field "embedded.metadata.lables"',
+  );
   assert.equal((await ask('POST', wheels, wheel)).body.embedded.metadata, { name: 'a' });
 });
 
 test('a metrics server takes the place of the built-in APIService and role, by create, apply or Helm', async () => {
   const group = 'metrics.k8s.io';
-  const spec = { group, version: 'v1beta1', groupPriorityMinimum: 100, versionPriority: 100, service: { name: 'a', namespace: 'a' } };
+  const spec = {
+    group,
+    version: 'v1beta1',
+    groupPriorityMinimum: 100,
+    versionPriority: 100,
+    service: { name: 'a', namespace: 'a' },
+  };
   const service = { apiVersion: 'apiregistration.k8s.io/v1', kind: 'APIService', metadata: { name: `v1beta1.${group}` }, spec };
   const role = example('rbac.authorization.k8s.io/v1', 'ClusterRole', 'system:aggregated-metrics-reader');
-  for (const [collection, object] of [[apiServices, service], ['/apis/rbac.authorization.k8s.io/v1/clusterroles', role]]) {
+  for (const [collection, object] of [
+    [apiServices, service],
+    ['/apis/rbac.authorization.k8s.io/v1/clusterroles', role],
+  ]) {
     const path = `${collection}/${object.metadata.name}`;
     assert.equal([(await get(path)).kind, (await get(path, 'Helm/3.19.0')).reason], [object.kind, 'NotFound']);
     assert.is((await ask('PATCH', `${path}?fieldManager=a&dryRun=All`, object, apply)).code, 200);
@@ -216,7 +270,8 @@ test('a metrics server takes the place of the built-in APIService and role, by c
 
 test('a strategic merge patch may name any kind, as that of Ansible for a scale does', async () => {
   await ask('POST', `${apps}/deployments`, example('apps/v1', 'Deployment', 'scaled'));
-  const patch = (path: string, body: Json) => ask('PATCH', `${apps}/deployments/${path}`, body, 'application/strategic-merge-patch+json');
+  const patch = (path: string, body: Json) =>
+    ask('PATCH', `${apps}/deployments/${path}`, body, 'application/strategic-merge-patch+json');
   assert.is((await patch('scaled/scale', { kind: 'Deployment', spec: { replicas: 0 } })).body.kind, 'Scale');
   assert.is((await get(`${apps}/deployments/scaled`)).spec.replicas, 0);
   const whole = { apiVersion: 'apps/v1', kind: 'Deployment', spec: { replicas: 2, template: podTemplate() } };
@@ -228,7 +283,11 @@ test('request headers may have 1 MiB, and longer ones get an answer', async () =
   assert.is((await it.request(`/version?a=${'a'.repeat(1_000_000)}`)).code, 200);
   const refused = await it.request(`/version?a=${'a'.repeat(2_000_000)}`);
   assert.equal([refused.code, refused.json().kind], [431, 'Status']);
-  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.authority.ca, ...it.admin, maxSendHeaderBlockLength: 2 ** 21 });
+  const session = http2.connect(`https://127.0.0.1:${it.port}`, {
+    ca: it.authority.ca,
+    ...it.admin,
+    maxSendHeaderBlockLength: 2 ** 21,
+  });
   try {
     const long = Object.fromEntries(['a', 'b', 'c'].map((name) => [name, 'a'.repeat(40_000)]));
     const [head] = await once(session.request({ ':path': '/version', ...long }), 'response');

@@ -555,7 +555,13 @@ test('a workload selector is immutable', () => {
 test('variables may come from a file in a volume, which they name by a path inside', () => {
   const told = (fileKeyRef: { volumeName: string; path: string; key: string }) =>
     complaints('Pod', {
-      spec: podSpec({ containers: [{ name: 'web', image: 'web', env: [{ name: 'A', valueFrom: { fileKeyRef } }] }], volumes: [{ name: 'conf', emptyDir: {} }, { name: 'host', hostPath: { path: '/a' } }] }),
+      spec: podSpec({
+        containers: [{ name: 'web', image: 'web', env: [{ name: 'A', valueFrom: { fileKeyRef } }] }],
+        volumes: [
+          { name: 'conf', emptyDir: {} },
+          { name: 'host', hostPath: { path: '/a' } },
+        ],
+      }),
     });
   const at = 'spec.containers[0].env[0].valueFrom.fileKeyRef';
   assert.equal(told({ volumeName: 'conf', path: 'a/env', key: 'A' }), []);

@@ -367,7 +367,12 @@ test('a pod shows who made it and who reports on it', async () => {
     ['agent status', 'maker '],
   );
   assert.equal(entries(pod)[0]!.fieldsV1, {
-    'f:status': { 'f:conditions': { '.': {}, 'k:{"type":"Ready"}': { '.': {}, 'f:lastProbeTime': {}, 'f:lastTransitionTime': {}, 'f:status': {}, 'f:type': {} } } },
+    'f:status': {
+      'f:conditions': {
+        '.': {},
+        'k:{"type":"Ready"}': { '.': {}, 'f:lastProbeTime': {}, 'f:lastTransitionTime': {}, 'f:status': {}, 'f:type': {} },
+      },
+    },
   });
 });
 
