@@ -38,7 +38,8 @@ function objectOf(name: string, share: number, random: Random, depth = 0): objec
   const isTooDeep = name.endsWith('JSONSchemaProps') && depth > 5;
   const all = schema(name)!.fields;
   // Protobuf has the type of an object only in the envelope.
-  const isType = (key: string) => all.metadata !== undefined && (key === 'apiVersion' || key === 'kind');
+  const isType = (key: string) =>
+    (all.metadata !== undefined || name.endsWith('Options')) && (key === 'apiVersion' || key === 'kind');
   const fields = Object.entries(all).filter(([key]) => !isType(key) && !isTooDeep && random.float() < share);
   return Object.fromEntries(
     fields.map(([key, field]) => {
