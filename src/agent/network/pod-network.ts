@@ -37,6 +37,8 @@ export interface PodNetworkOptions {
   logger: Logger;
   /** The largest packet on the way to the other machines. 0 or left out: the MTU of this machine's device. */
   underlayMtu?: number;
+  /** The address at which other networks reach this node. */
+  externalIp?: string | undefined;
   /** How packets get to pods of other machines. Left out: 'tunnel'. */
   podRoutes?: PodRoutes | undefined;
   /**

@@ -1,5 +1,6 @@
 /** The pod network, as the rest of the agent sees it. */
 import type { Address, Family } from '../../lib/addresses.ts';
+import type { MeshIdentity } from '../../machinery/network/tunnel-ports.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Range } from './ranges.ts';
 
@@ -45,8 +46,12 @@ export interface MachinePeer {
   nodeIps?: readonly string[];
   /** The machine's pod ranges, one of each family: `10.42.1.0/24,fd42:0:0:1::/64`. */
   podCidr: string;
-  /** The machine's key for WireGuard; left out: it does not encrypt. */
+  /** The address at which other networks reach it, behind 1:1 NAT. */
+  externalIp?: string | undefined;
+  /** Its key for WireGuard if it has `podRoutes: wireguard`. */
   publicKey?: string | undefined;
+  /** Set while it runs WireGuard in any mode, unless its release measures no paths. */
+  mesh?: MeshIdentity | undefined;
 }
 
 export interface ServiceBackend {
@@ -126,6 +131,8 @@ export interface PodNetwork {
   readonly families: readonly Family[];
   /** This machine's key for WireGuard, which the others need; undefined without encryption. */
   readonly publicKey?: string | undefined;
+  /** Annotations of this node's Node. An undefined value removes one; a missing key leaves it as it is. */
+  readonly annotations?: Readonly<Record<string, string | undefined>>;
   /** The error that keeps pods from being connected at present; undefined: they can be. Left out: always, once it has started. */
   problem?(): Promise<unknown>;
   /** The UDP ports that carry packets between machines. Host ports and services never get them. */

@@ -7,7 +7,7 @@ import type { Ingress } from '../kind-types.ts';
 import { currentProbeAnnotation } from '../network-probe.ts';
 import type { Container, EndpointSlice, KubeObject, Node, Pod, Service } from '../types.ts';
 import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from './slice-labels.ts';
-import { wireguardKeyAnnotation } from './tunnel-ports.ts';
+import { meshAnnotation, wireguardKeyAnnotation } from './tunnel-ports.ts';
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
@@ -51,8 +51,8 @@ function partOfNode(object: KubeObject): KubeObject {
   const { apiVersion, kind, metadata, spec, status } = object as Node;
   const { name, uid, resourceVersion, labels, annotations } = metadata;
   const { podCIDR, podCIDRs, unschedulable } = spec ?? {};
-  const key = annotations?.[wireguardKeyAnnotation];
-  const kept = { ...(key !== undefined && { [wireguardKeyAnnotation]: key }), ...currentProbeAnnotation(object as Node) };
+  const keys = [wireguardKeyAnnotation, meshAnnotation].filter((name) => annotations?.[name] !== undefined);
+  const kept = { ...Object.fromEntries(keys.map((name) => [name, annotations?.[name]])), ...currentProbeAnnotation(object as Node) };
   const ready = status?.conditions?.filter(({ type }) => type === 'Ready').map(({ type, status }) => ({ type, status }));
   return {
     apiVersion,
