@@ -1,22 +1,25 @@
 /** The bridge to which this machine's pods are connected. It has the address of their gateway. */
 import { formatAddress } from '../../lib/addresses.ts';
 import { AgentError } from '../errors.ts';
-import type { Executor } from '../host/types.ts';
 import { gatewayOf, macOf, type PodRange } from './address.ts';
 import { type IpTool, isUp, type Link } from './ip-tool.ts';
 import { distrusting } from './neighbour-settings.ts';
 
 export const bridgeName = 'kontiki0';
 
+/**
+ * Files that get `0`. When the first pod comes, the kernel would look for others with the bridge's link-local address for up to two seconds,
+ * and find no pod meanwhile.
+ */
+export const bridgeSettings = [...distrusting(bridgeName), `/proc/sys/net/ipv6/conf/${bridgeName}/accept_dad`];
+
 export class Bridge {
   readonly #ip: IpTool;
-  readonly #executor: Executor;
   /** The bridge's interface index. */
   index = 0;
 
-  constructor(ip: IpTool, executor: Executor) {
+  constructor(ip: IpTool) {
     this.#ip = ip;
-    this.#executor = executor;
   }
 
   /**
@@ -44,10 +47,6 @@ export class Bridge {
         return [`address replace ${gateway}/${prefixBits} dev ${bridgeName}${unchecked}`];
       }),
     ]);
-    // When the first pod comes, the kernel would look for others with the bridge's link-local address for up to two seconds, and find no pod
-    // meanwhile. Missing where IPv6 is switched off.
-    const settings = [...distrusting(bridgeName), `/proc/sys/net/ipv6/conf/${bridgeName}/accept_dad`];
-    await this.#executor.run('tee', settings, { stdin: '0' });
     if (present) this.index = present.ifindex;
     else await this.find();
   }

@@ -7,7 +7,7 @@ import { firstOf, formatAddress, parseAddress } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Executor } from '../host/types.ts';
 import { gatewayOf, parseRange } from './address.ts';
-import type { IpTool, Link } from './ip-tool.ts';
+import { type IpTool, isUp, type Link } from './ip-tool.ts';
 import type { Peer } from './tunnel.ts';
 
 /** Marks our routes and the packets that ask, and names the routing table for these. */
@@ -82,11 +82,17 @@ export class DirectRoutes {
       (peer) => `route replace ${tunnelAddress(peer)} via ${peer.nodeIp} dev ${device.name} src ${from} table ${number}`,
     );
     if (routes.join() !== this.#asked) {
-      await this.#forgetWays();
-      const rule = ['pref', number, 'fwmark', number, 'lookup', number].map(String);
-      await this.#executor.check('ip', [this.#ip.family, 'rule', 'add', ...rule]);
-      await this.#ip.batch(routes);
+      // Set first: `start` may clear it meanwhile.
       this.#asked = routes.join();
+      try {
+        await this.#forgetWays();
+        const rule = ['pref', number, 'fwmark', number, 'lookup', number].map(String);
+        await this.#executor.check('ip', [this.#ip.family, 'rule', 'add', ...rule]);
+        await this.#ip.batch(routes);
+      } catch (error) {
+        this.#asked = '';
+        throw error;
+      }
     }
     const asked = [String(number), String(answerSeconds), from, ...near.map(tunnelAddress)];
     const answers = new Set((await this.#executor.check('perl', ['-e', asking, ...asked])).split('\n'));
@@ -143,9 +149,9 @@ interface Device {
   prefixBits: number;
 }
 
-/** The device with the machine's address. */
+/** The device with the machine's address, unless it is down. */
 function deviceOf(links: readonly Link[], nodeIp: string): Device | undefined {
-  for (const { ifname, addr_info = [] } of links) {
+  for (const { ifname, addr_info = [] } of links.filter(isUp)) {
     const own = ifname === 'lo' ? undefined : addr_info.find(({ local }) => local === nodeIp);
     if (own) return { name: ifname, prefixBits: own.prefixlen };
   }

@@ -15,7 +15,7 @@ import { DirectRoutes } from './direct-routes.ts';
 import { dnsRules } from './dns.ts';
 import type { Part } from './elements.ts';
 import { hostPortPart } from './host-ports.ts';
-import { IpTool, type Link } from './ip-tool.ts';
+import { IpTool, isUp, type Link, linkWith } from './ip-tool.ts';
 import { loopbackRules, loopbackSetting } from './loopback.ts';
 import { masqueradePart } from './masquerade.ts';
 import { PolicyRules } from './policies.ts';
@@ -50,9 +50,9 @@ export class FamilyNetwork {
   readonly family: Family;
   readonly ip: IpTool;
   readonly book: AddressBook;
+  readonly sysctls: Sysctls;
   readonly #logger: Logger;
   readonly #executor: Executor;
-  readonly #sysctls: Sysctls;
   readonly #tunnel: Tunnel;
   readonly #directRoutes: DirectRoutes;
   readonly #findsDirect: boolean;
@@ -60,6 +60,9 @@ export class FamilyNetwork {
   readonly #table: NftTable;
   #range: PodRange | undefined;
   #nodeIp = '';
+  #tunnelSettings = { mtu: 0, fragments: false };
+  /** The `accept_ra` files of the devices that lead to routers. */
+  readonly #routerSettings = new Set<string>();
   /** The other machines with a pod range of this family. */
   #peers: readonly Peer[] = [];
   #otherMachines: readonly string[] = [];
@@ -81,7 +84,7 @@ export class FamilyNetwork {
     this.#executor = executor;
     this.ip = new IpTool(executor, family);
     this.book = new AddressBook(join(dataDir, 'network', addressFiles[family]), logger);
-    this.#sysctls = new Sysctls(executor, this.book);
+    this.sysctls = new Sysctls(executor, this.book);
     this.#tunnel = new Tunnel({ ip: this.ip, family, logger });
     this.#directRoutes = new DirectRoutes({ ip: this.ip, executor, logger });
     this.#findsDirect = direct && !pluginRanges;
@@ -94,19 +97,21 @@ export class FamilyNetwork {
     return this.#range;
   }
 
-  /** Called when the bridge has its address. `links` are the machine's devices before. */
+  /** The files in /proc/sys that `restoreSettings` looks after. */
+  get settings(): string[] {
+    return [...this.sysctls.paths, ...this.#routerSettings];
+  }
+
+  /** Called when the bridge has its address, and followed by `sysctls.reapply`. `links` are the machine's devices before. */
   async start(range: PodRange, nodeIp: string, mtu: number, links: readonly Link[]): Promise<void> {
     // The pod ranges of the other machines are not known yet, but to the kernel they may be.
     const podRanges = (await this.#table.content()).get('pod_ranges')?.keys() ?? [];
     await this.#table.replace({ lines: this.#guards() }, this.#masquerade([range.cidr, ...podRanges], range));
     const tellsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
+    this.#tunnelSettings = { mtu, fragments: !tellsPathMtu };
     if (this.#pluginRanges) await this.#leavePods();
-    else await this.#tunnel.start(range, nodeIp, { mtu, fragments: !tellsPathMtu, links });
-    if (this.family === 'IPv4') {
-      const allowed = this.#pluginRanges ? [] : [bridgeName, this.#tunnel.name].map(loopbackSetting);
-      const redirects = `/proc/sys/net/ipv4/conf/${bridgeName}/send_redirects`;
-      await this.#sysctls.write([[redirects, '0'], ...allowed.map((path) => [path, '1'] as const)]);
-    }
+    else await this.#tunnel.start(range, nodeIp, { ...this.#tunnelSettings, links });
+    this.#keepDeviceSettings(linkWith(links, nodeIp));
     this.#range = range;
     if (!this.#pluginRanges) await this.#directRoutes.start({ podCidr: range.cidr });
     this.#peers = [];
@@ -123,8 +128,7 @@ export class FamilyNetwork {
     this.#otherMachines = [...new Set(addresses)];
     // This comes before the tunnel brings packets from them.
     await this.#table.replace(this.#masquerade(this.#podRanges()), otherMachines(this.#otherMachines, this.#gateways()));
-    if (this.#pluginRanges) return;
-    await this.#route(this.#peers.filter((peer) => peer.device || (this.#findsDirect && this.#directRoutes.has(peer))));
+    if (!this.#pluginRanges) await this.#routeAsBefore();
   }
 
   /** The peers whose pods can be reached without the tunnel. Takes up to a second, and changes nothing. */
@@ -150,9 +154,7 @@ export class FamilyNetwork {
     const { part, done } = this.#services.change(frontends, ranges);
     // The machine itself needs a route to services even without a default route. The kernel then uses the gateway as the source address.
     if (ranges.join() !== this.#serviceRanges.join()) {
-      // Where the bridge has no address, the machine's own is the source.
-      const source = this.#pluginRanges && familyOf(this.#nodeIp) === this.family ? ` src ${this.#nodeIp}` : '';
-      await this.ip.batch(ranges.map((range) => `route replace ${range} dev ${bridgeName}${source}`));
+      await this.ip.batch(ranges.map((range) => this.#serviceRoute(range)));
       this.#serviceRanges = ranges;
     }
     const changed = await this.#table.replace(part);
@@ -169,9 +171,36 @@ export class FamilyNetwork {
     this.#isolations = isolations;
   }
 
-  /** Restores the table if another program has deleted it, or brought back an old one. */
-  async repair(): Promise<void> {
-    if (await this.#table.stands()) return;
+  /** Restores the devices, addresses and routes. The bridge must be right; `links` are the node's devices. */
+  async restoreRoutes(links: readonly Link[], { toPeers }: { toPeers: boolean }): Promise<void> {
+    const { range } = this;
+    const { dnsAddress } = this.book;
+    const loopback = links.find(({ ifname }) => ifname === 'lo');
+    const present = new Set((await this.ip.routes(['dev', bridgeName])).map(({ dst }) => dst));
+    const connected = `route replace ${range.cidr} dev ${bridgeName} proto kernel`;
+    const source = this.family === 'IPv4' ? `src ${formatAddress(gatewayOf(range))}` : 'metric 256';
+    await this.ip.batch([
+      ...(loopback && !isUp(loopback) ? ['link set lo up'] : []),
+      ...(dnsAddress && !linkWith(links, dnsAddress) ? [`address replace ${hostRange(dnsAddress)} dev lo`] : []),
+      ...(this.#pluginRanges || present.has(range.cidr) ? [] : [`${connected} ${source}`]),
+      ...this.#serviceRanges.filter((one) => !present.has(one)).map((one) => this.#serviceRoute(one)),
+    ]);
+    if (this.#pluginRanges) return;
+    await this.#tunnel.start(range, this.#nodeIp, { ...this.#tunnelSettings, links });
+    await this.#directRoutes.start({ podCidr: range.cidr });
+    if (toPeers) await this.#routeAsBefore();
+  }
+
+  async restoreSettings(): Promise<void> {
+    if (this.family === 'IPv6') await this.#acceptRouters();
+    const settings = await this.sysctls.reapply();
+    if (settings.length > 0) this.#logger.info({ settings, code: 'SysctlsRestored' }, 'restored sysctls of the pod network');
+  }
+
+  /** Restores the table if another program has deleted it, or brought back an old one. `isChanged`: one has changed something in it. */
+  async restoreTable(isChanged = false): Promise<void> {
+    if (!isChanged && (await this.#table.stands())) return;
+    this.#table.discard();
     this.#services.forget();
     const services = this.#services.change(this.#frontends, this.#serviceRanges);
     this.#policies.forget();
@@ -189,8 +218,8 @@ export class FamilyNetwork {
     policies.done();
     await this.#table.accept();
     this.#logger.warn(
-      { family: this.family },
-      'restored the Kontiki nftables table, which another process had deleted or replaced',
+      { family: this.family, code: 'TableRestored' },
+      'restored the Kontiki nftables table, which another process had changed or deleted',
     );
     this.#udpLeads = undefined;
     await this.#forgetStaleFlows();
@@ -220,7 +249,7 @@ export class FamilyNetwork {
     await this.#directRoutes.stop();
     await this.#tunnel.stop();
     await this.#table.remove();
-    await this.#sysctls.restore();
+    await this.sysctls.restore();
     await this.book.remove();
   }
 
@@ -260,11 +289,39 @@ export class FamilyNetwork {
     return this.#peers.map(({ podCidr }) => formatAddress(gatewayOf(parseRange(podCidr))));
   }
 
+  #serviceRoute(range: string): string {
+    // Where the bridge has no address, the machine's own is the source.
+    const source = this.#pluginRanges && familyOf(this.#nodeIp) === this.family ? ` src ${this.#nodeIp}` : '';
+    return `route replace ${range} dev ${bridgeName}${source}`;
+  }
+
+  /** Gives each peer a route, and keeps the plain routes that exist. */
+  async #routeAsBefore(): Promise<void> {
+    await this.#route(this.#peers.filter((peer) => peer.device || (this.#findsDirect && this.#directRoutes.has(peer))));
+  }
+
+  /** `uplink` has the node's IP address. Network managers set forwarding for each device that they configure. */
+  #keepDeviceSettings(uplink: Link | undefined): void {
+    const own = this.#pluginRanges ? [] : [bridgeName, this.#tunnel.name];
+    if (this.family === 'IPv6') {
+      this.sysctls.keep(
+        own.map((device) => `/proc/sys/net/ipv6/conf/${device}/disable_ipv6`),
+        '0',
+      );
+      return;
+    }
+    const forwarding = [...own, ...(uplink ? [uplink.ifname] : [])].map(
+      (device) => `/proc/sys/net/ipv4/conf/${device}/forwarding`,
+    );
+    this.sysctls.keep([...forwarding, ...own.map(loopbackSetting)], '1');
+    this.sysctls.keep([`/proc/sys/net/ipv4/conf/${bridgeName}/send_redirects`], '0');
+  }
+
   /** Plain routes to these, the tunnel to the others. Each peer has one of both at any time. */
   async #route(direct: readonly Peer[]): Promise<void> {
     const devices = await this.#directRoutes.add(direct, this.#self());
     if (this.family === 'IPv4') {
-      await this.#sysctls.set(Object.fromEntries(devices.map((device) => [loopbackSetting(device), '1'])));
+      await this.sysctls.set(Object.fromEntries(devices.map((device) => [loopbackSetting(device), '1'])));
     }
     await this.#tunnel.setPeers(this.#peers.filter((peer) => !direct.includes(peer)));
     await this.#directRoutes.keep(direct);
@@ -277,7 +334,7 @@ export class FamilyNetwork {
     // pod that reaches a neighbour through a service address gets the answer from the wrong address.
     const filtered = { '/proc/sys/net/bridge/bridge-nf-call-iptables': '1' };
     const [filter] = Object.keys(filtered) as [string];
-    const present = await this.#sysctls.set({
+    const present = await this.sysctls.set({
       [pathMtu]: '1',
       '/proc/sys/net/ipv4/ip_forward': '1',
       // Pods must reach their neighbours through this machine, so it must not send ICMP redirects.
@@ -287,24 +344,29 @@ export class FamilyNetwork {
     });
     if (!present.has(filter)) {
       await this.#executor.run('modprobe', ['br_netfilter']);
-      if (!(await this.#sysctls.set(filtered)).has(filter))
+      if (!(await this.sysctls.set(filtered)).has(filter))
         this.#logger.warn({}, 'the kernel lacks br_netfilter: Service traffic between pods on the same node may fail');
     }
     return present.has(pathMtu);
   }
 
+  /** False: the kernel cannot tell pods the path MTU. */
+  async #forwardIPv6(): Promise<boolean> {
+    await this.#acceptRouters();
+    const forwarding = '/proc/sys/net/ipv6/conf/all/forwarding';
+    if ((await this.sysctls.set({ [forwarding]: '1' })).has(forwarding)) return false;
+    throw new AgentError('Network', "the cluster has an IPv6 pod CIDR, but IPv6 is disabled in this node's kernel");
+  }
+
   /**
    * A machine that forwards ignores its routers' announcements, and with them its own default route, unless it is told otherwise. Containers and
-   * virtual machines are no routers: one that says so would get this machine's traffic. False: the kernel cannot tell pods the path MTU.
+   * virtual machines are no routers: one that says so would get this machine's traffic. A `0` stays: a network manager reads them itself.
    */
-  async #forwardIPv6(): Promise<boolean> {
-    const settings = '/proc/sys/net/ipv6/conf';
-    const { stdout } = await this.#executor.run('sh', ['-c', `grep -lx 1 ${settings}/*/accept_ra`]);
+  async #acceptRouters(): Promise<void> {
+    const { stdout } = await this.#executor.run('sh', ['-c', 'grep -lx 1 /proc/sys/net/ipv6/conf/*/accept_ra']);
     const toOthers = stdout.split('\n').filter((path) => path && !toGuests.test(path));
-    const forwarding = `${settings}/all/forwarding`;
-    const wanted = { ...Object.fromEntries(toOthers.map((path) => [path, '2'])), [forwarding]: '1' };
-    if ((await this.#sysctls.set(wanted)).has(forwarding)) return false;
-    throw new AgentError('Network', "the cluster has an IPv6 pod CIDR, but IPv6 is disabled in this node's kernel");
+    for (const path of toOthers) this.#routerSettings.add(path);
+    await this.sysctls.setOnce(Object.fromEntries(toOthers.map((path) => [path, '2'])));
   }
 
   async #dropAddress(address: string): Promise<void> {

@@ -26,7 +26,7 @@ export interface Link {
     dynamic?: boolean;
     noprefixroute?: boolean;
   }[];
-  linkinfo?: { info_kind?: string; info_data?: Record<string, unknown> };
+  linkinfo?: { info_kind?: string; info_data?: Record<string, unknown>; info_slave_data?: Record<string, unknown> };
 }
 
 export interface Route {
@@ -43,6 +43,10 @@ export interface Route {
 
 /** Somebody wants it to be up, which a bridge without pods is not. */
 export const isUp = ({ flags = [] }: Link) => flags.includes('UP');
+
+/** The device that has this address. */
+export const linkWith = (links: readonly Link[], address: string) =>
+  links.find(({ addr_info = [] }) => addr_info.some(({ local }) => local === address));
 
 export class IpTool {
   readonly #executor: Executor;

@@ -4,20 +4,19 @@
  * so pods do not notice a restart.
  */
 
-import { createHash } from 'node:crypto';
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { tunnelPorts } from '../../machinery/network/tunnel-ports.ts';
 import { AgentError } from '../errors.ts';
-import { changeNetwork, setInNetwork } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
-import { gatewayOf, macOf, parseRange } from './address.ts';
-import { Bridge, bridgeName } from './bridge.ts';
+import { macOf, parseRange } from './address.ts';
+import { Bridge, bridgeName, bridgeSettings } from './bridge.ts';
 import { FamilyNetwork } from './family-network.ts';
-import { IpTool, type Link } from './ip-tool.ts';
-import { distrusting, podSettings } from './neighbour-settings.ts';
-import { insideMessages, outsideMessages } from './netlink.ts';
+import { IpTool, type Link, linkWith } from './ip-tool.ts';
+import type { KernelChange } from './kernel-watch.ts';
+import { distrusting } from './neighbour-settings.ts';
+import { deviceOf, isPlugged, type Namespace, namespaceAt, PodLinks, podDevices } from './pod-links.ts';
 import { tunnelBytes, tunnelNames } from './tunnel.ts';
 import type {
   DnsPlace,
@@ -48,17 +47,10 @@ export interface PodNetworkOptions {
   pluginRanges?: readonly string[] | undefined;
 }
 
-/** The prefix of the veth devices on the machine's side. */
-export const devicePrefix = 'ktk';
 const ethernetMtu = 1_500;
 
 export function createPodNetwork(options: PodNetworkOptions): PodNetwork {
   return new NodePodNetwork(options);
-}
-
-/** The machine's end of a pod's veth pair: at most 15 characters, the same for every agent. */
-export function deviceOf(podUid: string): string {
-  return `${devicePrefix}${createHash('sha256').update(podUid).digest('hex').slice(0, 12)}`;
 }
 
 /** The latest of everything that was set, for a family that comes later. */
@@ -73,10 +65,12 @@ interface Settings {
 
 class NodePodNetwork implements PodNetwork {
   readonly #logger: Logger;
-  readonly #executor: Executor;
   readonly #underlayMtu: number;
   readonly #ip: IpTool;
   readonly #bridge: Bridge;
+  readonly #links: PodLinks;
+  /** The network namespace of each connected pod, by uid. */
+  readonly #pods = new Map<string, Namespace>();
   readonly #wireguard: WireGuard;
   readonly #encrypts: boolean;
   readonly #connects: boolean;
@@ -87,16 +81,18 @@ class NodePodNetwork implements PodNetwork {
   #mtu = ethernetMtu - tunnelBytes.IPv4;
   #settings: Settings = {};
   #nodeIp = '';
+  /** The check of direct routes that waits for its turn. */
+  #nextCheck: Promise<void> | undefined;
   /** Serializes changes of the whole, and the changes of each pod. */
   readonly #turns = new InTurn();
 
   constructor(options: PodNetworkOptions) {
     const { dataDir, executor, logger, underlayMtu = 0, podRoutes = 'tunnel', pluginRanges } = options;
     this.#logger = logger;
-    this.#executor = executor;
     this.#underlayMtu = underlayMtu;
     this.#ip = new IpTool(executor);
-    this.#bridge = new Bridge(this.#ip, executor);
+    this.#bridge = new Bridge(this.#ip);
+    this.#links = new PodLinks(executor, this.#bridge);
     this.#wireguard = new WireGuard({ ip: this.#ip, executor, dataDir, logger });
     this.#connects = pluginRanges === undefined;
     this.#encrypts = podRoutes === 'wireguard' && this.#connects;
@@ -129,15 +125,20 @@ class NodePodNetwork implements PodNetwork {
         await family.start(ranges[index]!, nodeIp, this.#mtu, links);
         if (!this.#families.includes(family)) await this.#bringUpToDate(family);
       }
-      this.#families = started;
       // Most machines have only one of these devices.
       const tunnels = [...Object.values(tunnelNames), this.#wireguard.device];
-      if (this.#connects) await this.#executor.run('tee', tunnels.flatMap(distrusting), { stdin: '0' });
+      started[0]!.sysctls.keep([...bridgeSettings, ...(this.#connects ? tunnels.flatMap(distrusting) : [])], '0');
+      for (const { sysctls } of started) await sysctls.reapply();
+      this.#families = started;
     });
   }
 
   get families(): readonly Family[] {
     return this.#families.map(({ family }) => family);
+  }
+
+  get sysctls(): readonly string[] {
+    return this.#families.flatMap(({ settings }) => settings);
   }
 
   get publicKey(): string | undefined {
@@ -156,30 +157,15 @@ class NodePodNetwork implements PodNetwork {
 
   async attach(podUid: string, netnsFile: string): Promise<PodNetworkSetup> {
     return this.#turns.run(podUid, async () => {
-      const started = this.#started();
-      const known = started[0]!.book.find(podUid) !== undefined;
-      // A pod that runs keeps the families that it has.
-      const used = known ? started.filter(({ book }) => book.find(podUid) !== undefined) : started;
-      const ips = await Promise.all(used.map(({ book }) => book.claim(podUid)));
-      const setup = { ip: ips[0]!, ips, mac: macOf(parseAddress(ips[0]!) ?? 0) };
-      if (known && (await this.#isAttached(podUid, netnsFile, used, ips))) return setup;
-      try {
-        if (known) await this.#disconnect(podUid, netnsFile);
-        await this.#connect(podUid, netnsFile, used, ips);
-      } catch (error) {
-        // An attempt that was interrupted before the address was stored may have left devices.
-        this.#logger.debug({ podUid, error }, "failed to set up a pod's network; retrying from scratch");
-        await this.#disconnect(podUid, netnsFile);
-        // Somebody else may have recreated the bridge.
-        await this.#bridge.find();
-        await this.#connect(podUid, netnsFile, used, ips);
-      }
+      const setup = await this.#attach(podUid, netnsFile);
+      this.#pods.set(podUid, namespaceAt(netnsFile));
       return setup;
     });
   }
 
   async detach(podUid: string): Promise<void> {
     await this.#turns.run(podUid, async () => {
+      this.#pods.delete(podUid);
       await this.#ip.deleteLinks([deviceOf(podUid)]);
       for (const { book } of this.#families) await book.release(podUid);
     });
@@ -209,9 +195,31 @@ class NodePodNetwork implements PodNetwork {
 
   async repair(): Promise<void> {
     await this.#turns.run('node', async () => {
-      for (const family of this.#families) await family.repair();
+      for (const family of this.#families) await family.restoreTable();
     });
     await this.#findDirect();
+  }
+
+  async restore(changes: ReadonlySet<KernelChange>): Promise<void> {
+    const has = (...kinds: KernelChange[]) => changes.has('unknown') || kinds.some((kind) => changes.has(kind));
+    await this.#turns.run('node', async () => {
+      if (this.#families.length === 0) return;
+      // The table comes first: some of the sysctls are safe only with its rules.
+      for (const family of this.#families) {
+        const table = `table ${family.family}` as const;
+        if (has(table)) await family.restoreTable(changes.has(table));
+      }
+      try {
+        if (has('routes')) await this.#restoreRoutes();
+      } finally {
+        // A recreated device has the default settings, and a wrong setting may be why a route is refused.
+        if (has('routes', 'sysctls')) for (const family of this.#families) await family.restoreSettings();
+      }
+      if (has('routes', 'pods') && this.#pods.size > 0) await this.#restorePods();
+    });
+    if (!has('routes')) return;
+    // Not awaited: the tunnel carries the traffic meanwhile, and the next change must not wait for a silent neighbour.
+    this.#findDirect().catch((error: unknown) => this.#logger.warn({ error }, 'failed to check the direct routes'));
   }
 
   async adopt(pods: ReadonlyMap<string, string>): Promise<void> {
@@ -225,9 +233,13 @@ class NodePodNetwork implements PodNetwork {
       await this.#ip.deleteLinks(orphans);
       if (gone.length + orphans.length > 0)
         this.#logger.info({ pods: gone, devices: orphans }, 'removed orphaned network interfaces and IP allocations');
-      for (const { ifname, mtu } of devices) {
-        const netnsFile = wanted.get(ifname);
-        if (netnsFile) await this.#renew(ifname, netnsFile, mtu === this.#mtu);
+      for (const [podUid, netnsFile] of pods) if (known.has(podUid)) this.#pods.set(podUid, namespaceAt(netnsFile));
+      for (const device of devices) {
+        const netnsFile = wanted.get(device.ifname);
+        if (!netnsFile) continue;
+        await this.#links.renew(device, netnsFile, this.#mtu).catch((error: unknown) => {
+          this.#logger.warn({ device: device.ifname, error }, "failed to update a pod's network settings");
+        });
       }
     });
   }
@@ -235,6 +247,7 @@ class NodePodNetwork implements PodNetwork {
   async stop(): Promise<void> {
     await this.#turns.run('node', async () => {
       this.#families = [];
+      this.#pods.clear();
       const links = await this.#ip.links();
       await this.#ip.deleteLinks([...podDevices(links).map(({ ifname }) => ifname), bridgeName]);
       for (const family of this.#all.values()) await family.stop();
@@ -296,8 +309,9 @@ class NodePodNetwork implements PodNetwork {
   }
 
   /** Asks in a turn of its own, since an answer may take a second. */
-  async #findDirect(): Promise<void> {
-    await this.#turns.run('direct', async () => {
+  #findDirect(): Promise<void> {
+    this.#nextCheck ??= this.#turns.run('direct', async () => {
+      this.#nextCheck = undefined;
       for (const family of this.#families) {
         const found = await family.findDirect();
         await this.#turns.run('node', async () => {
@@ -305,33 +319,63 @@ class NodePodNetwork implements PodNetwork {
         });
       }
     });
+    return this.#nextCheck;
   }
 
-  async #connect(podUid: string, netnsFile: string, used: readonly FamilyNetwork[], ips: readonly string[]): Promise<void> {
-    const device = deviceOf(podUid);
-    const addresses = used.map(({ range }, index) => ({ ip: parseAddress(ips[index]!) ?? 0, gateway: gatewayOf(range) }));
-    const link = { device, mac: macOf(addresses[0]!.ip), mtu: this.#mtu, addresses };
-    await changeNetwork(this.#executor, insideMessages(link), netnsFile);
-    // This comes before the other end is up: nobody has been heard yet.
-    await setInNetwork(this.#executor, netnsFile, '0', podSettings);
-    await changeNetwork(this.#executor, outsideMessages(device, this.#bridge.index));
+  /** Runs in the pod's turn. */
+  async #attach(podUid: string, netnsFile: string): Promise<PodNetworkSetup> {
+    const started = this.#started();
+    const known = started[0]!.book.find(podUid) !== undefined;
+    // A pod that runs keeps the families that it has.
+    const used = known ? started.filter(({ book }) => book.find(podUid) !== undefined) : started;
+    const ips = await Promise.all(used.map(({ book }) => book.claim(podUid)));
+    const setup = { ip: ips[0]!, ips, mac: macOf(parseAddress(ips[0]!) ?? 0) };
+    const link = { podUid, netnsFile, used, ips };
+    if (known && (await this.#links.isConnected(link))) return setup;
+    try {
+      if (known) await this.#links.disconnect(link);
+      await this.#links.connect(link, this.#mtu);
+    } catch (error) {
+      // An attempt that was interrupted before the address was stored may have left devices.
+      this.#logger.debug({ podUid, error }, "failed to set up a pod's network; retrying from scratch");
+      await this.#links.disconnect(link);
+      // Somebody else may have recreated the bridge.
+      await this.#bridge.find();
+      await this.#links.connect(link, this.#mtu);
+    }
+    return setup;
   }
 
-  async #disconnect(podUid: string, netnsFile: string): Promise<void> {
-    await this.#ip.deleteLinks([deviceOf(podUid)]);
-    if (await this.#ip.link('eth0', netnsFile)) await this.#ip.batch(['link delete dev eth0'], netnsFile);
+  async #restoreRoutes(): Promise<void> {
+    const links = await this.#ip.links();
+    const ranges = this.#families.map(({ range }) => range);
+    await this.#bridge.start(ranges, this.#mtu, links, { isGateway: this.#connects });
+    if (this.#encrypts) {
+      await this.#wireguard.start(this.#mtu, ranges);
+      await this.#wireguard.setPeers(this.#encrypted(this.#settings.peers ?? []));
+    }
+    // Until the peers are known, the routes of the previous agent must stay.
+    for (const family of this.#families) await family.restoreRoutes(links, { toPeers: this.#settings.peers !== undefined });
   }
 
-  async #isAttached(podUid: string, netnsFile: string, used: readonly FamilyNetwork[], ips: readonly string[]): Promise<boolean> {
-    const [outside, inside, ...routes] = await Promise.all([
-      this.#ip.link(deviceOf(podUid)),
-      this.#ip.link('eth0', netnsFile),
-      ...used.map(({ ip }) => ip.routes(['default'], netnsFile)),
-    ]);
-    // Carrier on the machine's end means that the other end is up. For halves of different pairs one would be down.
-    const isUp = outside?.master === bridgeName && outside.operstate === 'UP' && inside?.operstate === 'UP';
-    const present = new Set((inside?.addr_info ?? []).map(({ local }) => local));
-    return isUp && routes.every((list) => list.length > 0) && ips.every((ip) => present.has(ip));
+  async #restorePods(): Promise<void> {
+    const pods = [...this.#pods.keys()];
+    const links = new Map((await this.#ip.links()).map((link) => [link.ifname, link]));
+    const broken = pods.filter((podUid) => !isPlugged(links.get(deviceOf(podUid)), this.#mtu));
+    const errors: unknown[] = [];
+    for (const podUid of broken) {
+      const restored = this.#turns.run(podUid, async () => {
+        const namespace = this.#pods.get(podUid);
+        // The pair goes with its namespace. The next `attach` brings a new one.
+        if (namespace?.inode === undefined || namespaceAt(namespace.file).inode !== namespace.inode) return;
+        if (links.has(deviceOf(podUid))) await this.#links.plug(deviceOf(podUid), this.#mtu);
+        else await this.#attach(podUid, namespace.file);
+        this.#logger.info({ podUid, code: 'PodLinkRestored' }, "restored a pod's network interface");
+      });
+      // One pod must not keep the others cut off.
+      await restored.catch((error: unknown) => errors.push(error));
+    }
+    if (errors.length > 0) throw errors[0];
   }
 
   /** They would lose their connections, and nobody would notice. */
@@ -342,32 +386,15 @@ class NodePodNetwork implements PodNetwork {
     throw new AgentError('Network', `${message}: reboot the node, or set agent.network back to builtin`, { pods: length });
   }
 
-  /**
-   * Gives a running pod what new ones have; its connections continue. Neighbours with different MTUs would lose each other's large packets.
-   */
-  async #renew(device: string, netnsFile: string, hasMtu: boolean): Promise<void> {
-    try {
-      await setInNetwork(this.#executor, netnsFile, '0', podSettings);
-      if (hasMtu) return;
-      await this.#ip.batch([`link set dev ${device} mtu ${this.#mtu}`]);
-      await this.#ip.batch([`link set dev eth0 mtu ${this.#mtu}`], netnsFile);
-    } catch (error) {
-      this.#logger.warn({ device, error }, "failed to update a pod's network settings");
-    }
-  }
-
   #started(): readonly FamilyNetwork[] {
     if (this.#families.length === 0) throw new AgentError('Network', 'the pod network is not started');
     return this.#families;
   }
 }
 
-const podDevices = (links: readonly Link[]) =>
-  links.filter(({ ifname, master }) => ifname.startsWith(devicePrefix) && master === bridgeName);
-
 /** The MTU of the device with the node's address. */
 function deviceMtu(links: readonly Link[], nodeIp: string): number {
-  const device = links.find(({ addr_info = [] }) => addr_info.some(({ local }) => local === nodeIp));
+  const device = linkWith(links, nodeIp);
   // The loopback leads to no other machine.
   return device?.mtu && device.ifname !== 'lo' ? device.mtu : ethernetMtu;
 }

@@ -10,31 +10,56 @@ const writing = 'set -e; while [ $# -gt 0 ]; do echo "$2" > "$1"; shift 2; done'
 export class Sysctls {
   readonly #executor: Executor;
   readonly #book: AddressBook;
+  readonly #kept = new Map<string, string>();
 
   constructor(executor: Executor, book: AddressBook) {
     this.#executor = executor;
     this.#book = book;
   }
 
-  /** Sets them in this order. Returns the paths of those that the kernel has. */
+  /** The settings that `reapply` restores. */
+  get paths(): string[] {
+    return [...this.#kept.keys()];
+  }
+
+  /** Sets them in this order, and keeps them. Returns the paths of those that the kernel has. */
   async set(wanted: Readonly<Record<string, string>>): Promise<ReadonlySet<string>> {
+    for (const [path, value] of Object.entries(wanted)) this.#kept.set(path, value);
+    return this.setOnce(wanted);
+  }
+
+  /** The same for settings that others may change later. */
+  async setOnce(wanted: Readonly<Record<string, string>>): Promise<ReadonlySet<string>> {
     const present = await this.#read(Object.keys(wanted));
     const changed = Object.entries(wanted).filter(([path, value]) => present.has(path) && present.get(path) !== value);
     for (const [path] of changed) await this.#book.rememberSysctl(path, present.get(path)!);
-    await this.write(changed);
+    await this.#write(changed);
     return new Set(present.keys());
   }
 
-  /** Writes settings of our own devices, which go with them. AgentError 'CommandFailed' when one is missing. */
-  async write(settings: readonly (readonly [path: string, value: string])[]): Promise<void> {
+  /** Adds settings for `reapply` that need no undoing, such as those of our own devices. */
+  keep(paths: readonly string[], value: string): void {
+    for (const path of paths) this.#kept.set(path, value);
+  }
+
+  /** Writes the kept settings that differ, as far as the kernel has them. Returns their paths. */
+  async reapply(): Promise<string[]> {
+    const present = await this.#read(this.paths);
+    const changed = [...this.#kept].filter(([path, value]) => present.has(path) && present.get(path) !== value);
+    await this.#write(changed);
+    return changed.map(([path]) => path);
+  }
+
+  async #write(settings: readonly (readonly [path: string, value: string])[]): Promise<void> {
     if (settings.length > 0) await this.#executor.check('sh', ['-c', writing, 'sh', ...settings.flat()]);
   }
 
   async restore(): Promise<void> {
+    this.#kept.clear();
     const originals = Object.entries(this.#book.sysctls);
     // The settings of a device go with it.
     const present = await this.#read(originals.map(([path]) => path));
-    await this.write(originals.filter(([path]) => present.has(path)));
+    await this.#write(originals.filter(([path]) => present.has(path)));
   }
 
   async #read(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {

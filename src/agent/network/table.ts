@@ -21,6 +21,8 @@ export class NftTable {
   #content: Map<string, ReadonlyMap<string, string>> | undefined;
   /** The kernel's number for the table that has everything of ours. One that somebody makes anew gets another number. */
   #handle: string | undefined;
+  /** The next change deletes the table first. */
+  #isDiscarded = false;
 
   constructor(executor: Executor, family: Family = 'IPv4') {
     this.#executor = executor;
@@ -29,6 +31,7 @@ export class NftTable {
 
   /** The elements that the kernel has. A set that is missing here does not exist, or is unknown. */
   async content(): Promise<Content> {
+    if (this.#isDiscarded) return new Map();
     this.#content ??= new Map(await this.#read());
     return this.#content;
   }
@@ -45,11 +48,13 @@ export class NftTable {
       ...parts.flatMap((part) => part.lines),
       ...all.flatMap(({ kind, name, elements }) => updateOf(kind, name, elements, before.get(name))),
     ];
-    const content = this.#content;
+    const content = this.#isDiscarded ? new Map() : this.#content;
     for (const { name, elements } of all) content?.set(name, elements);
     if (lines.length === 0) return false;
     this.#content = undefined;
-    await this.#apply([`add table ${table}`, ...lines]);
+    const deletion = this.#isDiscarded ? [`add table ${table}`, `delete table ${table}`] : [];
+    this.#isDiscarded = false;
+    await this.#apply([...deletion, `add table ${table}`, ...lines]);
     this.#content = content;
     this.#handle ??= await this.#readHandle();
     return true;
@@ -63,6 +68,11 @@ export class NftTable {
     const stands = this.#handle !== undefined && (await this.#readHandle()) === this.#handle;
     if (!stands) this.#content = undefined;
     return stands;
+  }
+
+  /** The next `replace` must bring all parts: it removes everything else, in the same transaction. */
+  discard(): void {
+    this.#isDiscarded = true;
   }
 
   /** Must be called when everything has been written again. */

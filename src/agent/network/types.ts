@@ -2,6 +2,7 @@
 import type { Address, Family } from '../../lib/addresses.ts';
 import type { MeshIdentity } from '../../machinery/network/tunnel-ports.ts';
 import type { Pod } from '../../machinery/types.ts';
+import type { KernelChange } from './kernel-watch.ts';
 import type { Range } from './ranges.ts';
 
 /** A port of this machine that is forwarded to a pod. */
@@ -163,8 +164,12 @@ export interface PodNetwork {
    * Everything else is removed.
    */
   adopt(pods: ReadonlyMap<string, string>): Promise<void>;
-  /** Restores rules that another program has deleted. To be called regularly. */
+  /** Checks what sends no notification, such as whether neighbours still answer. To be called regularly. */
   repair(): Promise<void>;
+  /** Restores what another program has changed in the kernel. Leaves alone what is right. */
+  restore?(changes: ReadonlySet<KernelChange>): Promise<void>;
+  /** The files in /proc/sys whose changes `restore` must be told of. */
+  readonly sysctls?: readonly string[];
   /** Removes bridge, VXLAN and rules, which undoes start(). */
   stop(): Promise<void>;
 }

@@ -38,12 +38,12 @@ export function controlRoutes(context: DaemonContext, controlled: ControlledPart
   const { config, clock } = context;
   const { state, membership, administration, opened, api, shared } = controlled;
   const { local } = state;
-  const { joinService, questions } = membership;
+  const { joinService, inviter, questions } = membership;
   const { store } = opened.encryption;
   const orders = new KeyOrders({ store, administration, api, nodeHealth: controlled.health, clock });
   return {
     ...machineRoutes({ ...controlled, ...opened, config, joinService, clock }),
-    ...memberRoutes({ administration, orders, joinService, config, store, clock }),
+    ...memberRoutes({ administration, orders, joinService, inviter, config, store, clock }),
     ...accessRoutes(
       () => controlled.people,
       () => serverUrl(config, controlled.addressTrouble() ? undefined : shared.sharedAddress),

@@ -5,6 +5,7 @@ import type { ClusterStore } from '../../store/types.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { ControlRoutes } from '../control-server.ts';
 import type { JoinService } from '../members/entering/join.ts';
+import { type Inviter, parseDialTarget } from '../members/entering/reverse-join.ts';
 import { listTokens, revokeToken } from '../members/tokens.ts';
 import type { MemberAdministration } from '../members/voting/administration.ts';
 import type { KeyOrders } from '../rotation/orders.ts';
@@ -21,6 +22,7 @@ export interface MemberRoutesOptions {
   administration: MemberAdministration;
   orders: KeyOrders;
   joinService: JoinService;
+  inviter?: Pick<Inviter, 'invite'>;
   config: NodeConfig;
   store: ClusterStore;
   clock: Clock;
@@ -33,10 +35,18 @@ export async function joinOffer(
   { machines = 1, forWorkers }: { machines?: number; forWorkers?: boolean } = {},
 ): Promise<{ address: string; token: string }> {
   const token = await joinService.issueToken(addTokenTtlMs, machines, forWorkers);
-  return { address: hostPort(config.nodeIp, config.peer.port), token };
+  return { address: hostPort(config.nodeExternalIp ?? config.nodeIp, config.peer.port), token };
 }
 
-export function memberRoutes({ administration, orders, joinService, config, store, clock }: MemberRoutesOptions): ControlRoutes {
+export function memberRoutes({
+  administration,
+  orders,
+  joinService,
+  inviter,
+  config,
+  store,
+  clock,
+}: MemberRoutesOptions): ControlRoutes {
   return {
     'GET /members': () => administration.list(),
     'POST /members/remove': async (body, signal) => {
@@ -54,7 +64,12 @@ export function memberRoutes({ administration, orders, joinService, config, stor
     'POST /members/demote': async (body, signal) => ({
       message: await administration.demote(textOf(body, 'name'), flagOf(body, 'force'), signal),
     }),
-    'POST /members/add': (body) => joinOffer(config, joinService, body as Parameters<typeof joinOffer>[2]),
+    'POST /members/add': async (body) => {
+      const targets = [(body as { dial?: unknown } | undefined)?.dial ?? []].flat().map(parseDialTarget);
+      const offer = await joinOffer(config, joinService, body as Parameters<typeof joinOffer>[2]);
+      inviter?.invite(targets, offer.token);
+      return offer;
+    },
     'GET /tokens': async () => listTokens(store, clock.wallMs()),
     'POST /tokens/revoke': (body, signal) => revokeToken(store, textOf(body, 'id'), signal),
   };

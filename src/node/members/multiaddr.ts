@@ -9,5 +9,5 @@ export function multiaddrOf(address: string): string {
   const match = /^(?:\[([\da-f:]+)\]|([^:/\s]+)):(\d{1,5})$/i.exec(address.trim());
   if (!match) throw new NodeError('JoinRefused', `"${address}" is not a valid peer address; use the form 10.0.0.1:7420`);
   const [, ipv6, host = ipv6 ?? '', port = ''] = match;
-  return isIP(host) ? peerAddress(host, Number(port)) : `/dns4/${host}/tcp/${port}`;
+  return isIP(host) ? peerAddress(host, Number(port)) : `/dns/${host}/tcp/${port}`;
 }

@@ -7,7 +7,8 @@ import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { Member } from '../peer/peer-protocol.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
 
-export type AskPeer = (address: string, request: Uint8Array) => Promise<{ from: string; answer: Uint8Array }>;
+/** `peer`: who is expected at the address. With it, a member that cannot be dialed is asked over its link, or over a connection that it opens. */
+export type AskPeer = (address: string, request: Uint8Array, peer?: string) => Promise<{ from: string; answer: Uint8Array }>;
 
 type Question =
   | { type: 'standing' }

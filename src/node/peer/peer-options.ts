@@ -1,3 +1,4 @@
+import { replicationSocketIn } from '../../agent/mirror/peer-link.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../identity.ts';
 
@@ -9,12 +10,14 @@ export function commonPeerOptions(config: NodeConfig, identity: Identity, paths:
     incarnation: identity.incarnation,
     nodeName: config.nodeName,
     nodeIp: config.nodeIp,
+    externalIp: config.nodeExternalIp,
     peerPort: config.peer.port,
     agentSocket: paths.agentSocket,
     agentExpectedUntilMs: awayUntilMs,
     streamsSocket: paths.streamsSocket,
     leaseSocket: paths.leaseSocket,
     imagesSocket: paths.imagesSocket,
+    replicationSocket: replicationSocketIn(paths.agent),
     aloneFile: paths.aloneFile,
     doorSocket: paths.doorSocket,
     logLevel: config.log.level,

@@ -25,6 +25,8 @@ export interface PeerThreadOptions {
   incarnation: number;
   nodeName: string;
   nodeIp: string;
+  /** The address of 1:1 NAT. */
+  externalIp?: string | undefined;
   peerPort: number;
   /** Undefined on a worker, which holds no log and takes no part in consensus. */
   raftDir: string | undefined;
@@ -37,6 +39,8 @@ export interface PeerThreadOptions {
   leaseSocket: string;
   /** Where this machine's agent tells others of its images. */
   imagesSocket: string;
+  /** Where this node's replication process takes streams. Left out: it takes none. */
+  replicationSocket?: string;
   /** See alone.ts. */
   aloneFile: string;
   /** The socket at which this machine's daemon serves other members when it holds the state: see MemberDoor. */
@@ -72,7 +76,12 @@ export interface PeerCalls {
   status(argument: null): Promise<ConsensusStatus>;
   /** The machine that serves this worker, and what it has heard about the leader. */
   served(argument: null): Promise<Served>;
-  ask(argument: { address: string; request: Uint8Array }): Promise<{ from: string; answer: Uint8Array }>;
+  /** See AskPeer. */
+  ask(argument: {
+    address: string;
+    request: Uint8Array;
+    peer?: string | undefined;
+  }): Promise<{ from: string; answer: Uint8Array }>;
   askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
   /** How far a member's log was on its disk, as its latest heartbeat said. */
   loggedBy(peer: string): Promise<number | undefined>;

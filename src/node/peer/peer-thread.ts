@@ -44,8 +44,10 @@ import { farTimeoutMs, sendState } from './log/peer-snapshot.ts';
 import { watchMainThread } from './main-watch.ts';
 import type { MainCalls, MainNotices, Member, PeerCalls, PeerNotices, PeerThreadData } from './peer-protocol.ts';
 import { RemoteStateMachine } from './remote-state-machine.ts';
+import { serveReplication } from './replication-streams.ts';
 import { StateHolders } from './state-holders.ts';
 import { serveStreams } from './streams-server.ts';
+import { transportMembers } from './transport-members.ts';
 import { type RelayedService, relayedServices, VoterRelay } from './voter-relay.ts';
 
 assert(parentPort, 'the peer thread must be a worker thread');
@@ -69,6 +71,7 @@ const logger = createLogger('peer', options.logLevel);
 const transport = await createTransport({
   privateKey: Buffer.from(options.privateKey, 'base64'),
   listen: [peerAddress(options.nodeIp, options.peerPort)],
+  announce: options.externalIp ? [peerAddress(options.externalIp, options.peerPort)] : [],
   logger: logger.child({ part: 'transport' }),
   clock,
 });
@@ -121,7 +124,7 @@ const handlers: PeerCalls & { [Notice in keyof PeerNotices]: (argument: PeerNoti
   transferLeadership: (to) => started().transferLeadership(to),
   status: async () => started().status(),
   served: async () => ({ by: voterRelay.present, ...gossip.leader() }),
-  ask: ({ address, request }) => transport.ask(address, request, AbortSignal.timeout(10_000)),
+  ask: ({ address, request, peer }) => transport.ask(address, request, AbortSignal.timeout(10_000), peer),
   askMember: ({ peer, request }) => transport.askMember(peer, request, AbortSignal.timeout(3_000)),
   loggedBy: async (peer) => gossip.loggedBy(peer),
   refusedBy: async () => transport.refusedBy(),
@@ -188,7 +191,7 @@ function setMembers(members: Member[]): void {
 
 function reach(): void {
   reachable = learned.merge(recorded);
-  transport.setMembers(reachable);
+  transport.setMembers(transportMembers(reachable));
 }
 
 function learnAddresses(peer: string, addresses: readonly string[]): void {
@@ -378,6 +381,8 @@ const images = {
   join,
 };
 serveImages(images);
+const { replicationSocket } = options;
+if (replicationSocket) serveReplication({ transport, replicationSocket, members: () => reachable, join });
 
 if (!isWorker) {
   // A member that must replace its state asks for ours, and a witness for one from which its log can go on.

@@ -1,12 +1,12 @@
 /**
  * The main thread and the agent open streams to other machines here. The first line names the peer, and the service unless it is the agent; then
  * bytes pass through. The peer `*` stands for whichever machine serves this one, except the one named by a third word; it sends one byte before the
- * others. `?` asks which machines there are (machinesQuestion).
+ * others. `?` asks which machines there are (machinesQuestion). `@NAME` names a peer by its node.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { machinesQuestion } from '../../agent/images/sharing/messages.ts';
+import { type Machines, machinesQuestion } from '../../agent/images/sharing/messages.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { RelayedService } from './voter-relay.ts';
 
@@ -16,7 +16,7 @@ const openMs = 5_000;
 
 export interface StreamsServerOptions {
   socketPath: string;
-  machines: (names: readonly string[], image: string | undefined) => Promise<object>;
+  machines: (names: readonly string[], image: string | undefined) => Promise<Machines>;
   /** See VoterRelay. */
   openRelayed: (service: RelayedService, signal: AbortSignal, except: string | undefined) => Promise<Duplex>;
   openStream: (peer: string, service: string, signal: AbortSignal) => Promise<Duplex>;
@@ -50,7 +50,10 @@ async function passThrough(socket: Duplex, { machines, openRelayed, openStream, 
     socket.write('\n');
     return join(socket, stream);
   }
-  const stream = await openStream(peer, second ?? 'agent', AbortSignal.timeout(openMs));
+  const name = peer.startsWith('@') ? peer.slice(1) : undefined;
+  const id = name === undefined ? peer : (await machines([name], undefined)).others.find(({ nodeName }) => nodeName === name)?.id;
+  if (id === undefined) throw new Error(`no link to node ${name}`);
+  const stream = await openStream(id, second ?? 'agent', AbortSignal.timeout(openMs));
   if (rest.length > 0) stream.write(rest);
   join(socket, stream);
 }

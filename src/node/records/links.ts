@@ -49,6 +49,12 @@ export function knownAmong<M extends Placed>(members: readonly M[]): (id: string
   };
 }
 
+/** Names the members whose paths one of them reports: all with which it has links, but in a large cluster no workers. */
+export function reportedPaths<M extends Placed>(members: readonly M[]): (own: Placed) => M[] {
+  const listed = members.length > meshMax ? members.filter((member) => !isWorker(member)) : members;
+  return (own) => listed.filter((member) => member.id !== own.id && areLinked(own, member, members.length));
+}
+
 /**
  * The members to which the service `kubernetes` leads pods. Workers of a large cluster are left out: every machine follows that service, so each
  * one that comes or goes would send a list of all of them to all of them.

@@ -9,9 +9,9 @@ import { writeDurably } from '../disk/durable-file.ts';
 import { NodeError } from '../errors.ts';
 import { type Identity, saveIdentity } from '../identity.ts';
 import { readGivenToken } from '../members/entering/given-token.ts';
-import { joinCluster } from '../members/entering/join.ts';
 import type { Joining } from '../members/entering/own-membership.ts';
 import { askForReplacement, finishReplacement } from '../members/entering/replacement.ts';
+import { Joiner } from '../members/entering/reverse-join.ts';
 import type { AskPeer } from '../members/questions.ts';
 import type { Member } from '../peer/peer-protocol.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
@@ -35,10 +35,11 @@ export async function becomeMember({ config, paths, identity, members, reason, j
   const transport = await createTransport({
     privateKey: Buffer.from(identity.privateKey, 'base64'),
     listen: [peerAddress(config.nodeIp, config.peer.port)],
+    announce: config.nodeExternalIp ? [peerAddress(config.nodeExternalIp, config.peer.port)] : [],
     logger: logger.child({ part: 'transport' }),
   });
   try {
-    const ask: AskPeer = (address, request) => transport.ask(address, request, AbortSignal.timeout(askMs));
+    const ask: AskPeer = (address, request, peer) => transport.ask(address, request, AbortSignal.timeout(askMs), peer);
     const self: MemberRecord = {
       id: identity.id,
       nodeName: config.nodeName,
@@ -63,7 +64,10 @@ export async function becomeMember({ config, paths, identity, members, reason, j
       const cure = 'create one on a member: kontiki member add --witness';
       throw new NodeError('JoinRefused', `this host is not a cluster member yet, and needs a join token: ${cure}`);
     }
-    const all = await joinCluster({ address, token, self, networks: ownNetworks(), ask });
+    const joiner = new Joiner(systemClock);
+    const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));
+    transport.onAsk(async (from, request) => joiner.answer(from, request) ?? refusal);
+    const all = await joiner.join({ address, token, self, networks: ownNetworks(), ask });
     const holders = all.filter(({ log }) => log !== 'none');
     writeDurably(paths.members, JSON.stringify(holders));
     saveIdentity(paths, Object.assign(identity, { member: true, witness: true }));

@@ -56,6 +56,8 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
     dataDir,
     nodeIp: config.nodeIp,
     isNodeIpGiven: config.isNodeIpGiven,
+    externalIp: config.nodeExternalIp,
+    nodeInterface: config.nodeInterface,
     peerPort: config.peer.port,
     logLevel: config.log.level,
     program: [process.execPath, ...process.execArgv, process.argv[1]!],

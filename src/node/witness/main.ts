@@ -23,12 +23,13 @@ import { releaseLock, takeLock } from '../machine-lock.ts';
 import { askConfirmed } from '../members/entering/confirmed.ts';
 import { logDamage, noteDamage } from '../members/entering/log-damage.ts';
 import { RemovalWatch } from '../members/leaving/removal-watch.ts';
-import { decodeAnswer, encodeQuestion, type LogMembersAnswer, readQuestion } from '../members/questions.ts';
+import { type AskPeer, decodeAnswer, encodeQuestion, type LogMembersAnswer, readQuestion } from '../members/questions.ts';
 import { GossipLoop } from '../peer/heartbeats/gossip-loop.ts';
 import { LearnedAddresses } from '../peer/learned-addresses.ts';
 import { readOffered } from '../peer/log/snapshot-head.ts';
 import type { Member } from '../peer/peer-protocol.ts';
 import { takenByte, VoterRelay } from '../peer/voter-relay.ts';
+import { callOver, jsonOf } from './calls.ts';
 import { serveControl } from './control.ts';
 import { KeptSnapshot } from './kept-snapshot.ts';
 import { returnPages } from './return-pages.ts';
@@ -41,6 +42,8 @@ const tickMs = 50;
 const limits = { logEntriesMax: 4_000, logBytesMax: 4 << 20, logFullBytes: 32 << 20 };
 const membersEveryMs = 10_000;
 const askMs = 3_000;
+/** How long a question that is passed on may take. Whoever has asked waits for 10 s. */
+const forwardMs = 8_000;
 /** The status comes without what another machine does not tell within this time. */
 const newsMsMax = 2_000;
 const settledMs = 5_000;
@@ -58,6 +61,7 @@ takeLock(paths);
 const transport = await createTransport({
   privateKey: Buffer.from(identity.privateKey, 'base64'),
   listen: [peerAddress(options.nodeIp, options.peerPort)],
+  announce: options.externalIp ? [peerAddress(options.externalIp, options.peerPort)] : [],
   logger: logger.child({ part: 'transport' }),
   clock,
 });
@@ -83,7 +87,7 @@ const snapshot = new KeptSnapshot({
   logger,
 });
 const storage = await FileLogStorage.open(paths.raft);
-const ask = (address: string, request: Uint8Array) => transport.ask(address, request, AbortSignal.timeout(askMs));
+const ask: AskPeer = (address, request, peer) => transport.ask(address, request, AbortSignal.timeout(askMs), peer);
 const expectsLog = identity.logged === true;
 const node = new ConsensusNode({
   id,
@@ -172,6 +176,8 @@ const removal = new RemovalWatch({
 /** What a machine asks that joins, or has been away. Others know all else. */
 transport.onAsk(async (from, request) => {
   const answer = (value: object) => Buffer.from(JSON.stringify(value));
+  const refusal = (why: string) =>
+    answer({ type: 'refused', message: `${nodeName} is a witness, which ${why}: use another node of the cluster` });
   switch (readQuestion(request)?.type) {
     case 'hello':
       return answer({ type: 'hello', knowsWitness: true });
@@ -181,13 +187,23 @@ transport.onAsk(async (from, request) => {
       const { role, lastIndex, progress } = node.status();
       return answer({ type: 'progress', ...(role === 'leader' && { leader: { lastIndex, progress } }) });
     }
+    case 'join':
+    case 'standing':
+      return forward(from, request).catch((error: unknown) => refusal(`could not ask a node (${errorMessage(error)})`));
     default:
-      return answer({
-        type: 'refused',
-        message: `${nodeName} is a witness, which only votes: use another node of the cluster`,
-      });
+      return refusal('only votes');
   }
 });
+
+/** Passes a question on to a node, as a worker does. The witness may be the only member that another site can reach. */
+async function forward(from: string, request: Uint8Array): Promise<Uint8Array> {
+  const signal = AbortSignal.timeout(forwardMs);
+  const body = { asked: id, from, request: Buffer.from(request).toString('base64') };
+  const reply = await callOver(await relay.open('door-control', signal), 'POST /cluster/ask', body, signal);
+  const { answer } = await jsonOf<{ answer: string }>(reply);
+  follow.now();
+  return Buffer.from(answer, 'base64');
+}
 
 const relay = new VoterRelay({
   linked: () => transport.connected(),
@@ -224,6 +240,7 @@ const addresses = options.isNodeIpGiven
   ? undefined
   : new AddressWatch({
       address: options.nodeIp,
+      device: options.nodeInterface,
       onMoved: () => void startAnew("the node's IP address changed"),
       clock,
       logger,

@@ -6,6 +6,10 @@ export interface WitnessOptions {
   nodeIp: string;
   /** Whether the configuration names it. */
   isNodeIpGiven: boolean;
+  /** The address of 1:1 NAT. */
+  externalIp?: string | undefined;
+  /** The interface that the node IP must be on. */
+  nodeInterface?: string | undefined;
   peerPort: number;
   logLevel: LogLevel;
   /** `kontiki`, which starts it anew. */

@@ -110,7 +110,7 @@ export async function askForClusterKey(
   for (const { id, addresses } of others) {
     for (const address of addresses) {
       try {
-        const { from, answer } = await ask(address, encodeQuestion({ type: 'cluster-key' }));
+        const { from, answer } = await ask(address, encodeQuestion({ type: 'cluster-key' }), id);
         if (from !== id) continue;
         const { key = '', others: more = [] } = decodeAnswer<ClusterKeyAnswer>('cluster-key', answer) ?? {};
         const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === keyBytes);

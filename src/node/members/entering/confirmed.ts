@@ -33,7 +33,7 @@ export async function askConfirmed(
 }
 
 async function heardBy(member: string, address: string, ask: AskPeer): Promise<number> {
-  const { from, answer } = await ask(address, encodeQuestion({ type: 'logged' }));
+  const { from, answer } = await ask(address, encodeQuestion({ type: 'logged' }), member);
   const index = from === member ? decodeAnswer<LoggedAnswer>('logged', answer)?.index : undefined;
   if (index === undefined) throw new Error('the member did not report a log index');
   return index;

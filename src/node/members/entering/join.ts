@@ -11,6 +11,7 @@ import { errorMessage } from '../../../lib/errors.ts';
 import { version } from '../../../lib/version.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import type { Network } from '../../config/addresses.ts';
+import { familyProblem } from '../../config/ranges.ts';
 import { NodeError } from '../../errors.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import {
@@ -163,7 +164,7 @@ export class JoinService {
       return { type: 'refused', message: `the join token ${why}; create a new one on a member with: kontiki token create` };
     }
     const { nodeName, addresses, apiAddress, apiPort, incarnation, networks, ownKeysOnly } = request.member;
-    const misplaced = misplacement(store, from, apiAddress, networks);
+    const misplaced = misplacement(store, from, apiAddress, networks) ?? wrongFamily(store, request.member);
     if (misplaced) return { type: 'refused', message: misplaced };
     if (!ownKeysOnly && membersIn(store).every((member) => member.ownKeysOnly)) {
       return {
@@ -257,6 +258,13 @@ function misplacement(store: StoreReader, id: string, apiAddress: string, networ
   const others = membersIn(store).filter((member) => isIP(member.apiAddress));
   const isUsual = others.some((member) => member.id === id || rangeProblems(settings, member.apiAddress).length > 0);
   return isUsual ? undefined : problem;
+}
+
+/** A node of an IP family that the pod CIDR lacks would never become Ready. A witness has no pods. */
+function wrongFamily(store: StoreReader, { apiAddress, log }: Newcomer): string | undefined {
+  const record = store.get(settingsKey);
+  if (!record || !isIP(apiAddress) || isWitness({ log })) return undefined;
+  return familyProblem(decodeJson<SettingsRecord>(record.value), apiAddress);
 }
 
 /** Why a cluster with these members cannot admit the newcomer `id`: it, or they, cannot deal with a witness. Pure. */

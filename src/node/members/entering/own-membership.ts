@@ -25,10 +25,11 @@ import { ClusterRelay } from '../workers/cluster-relay.ts';
 import { membersOf } from '../workers/cluster-routes.ts';
 import { askConfirmed } from './confirmed.ts';
 import { readGivenToken } from './given-token.ts';
-import { JoinService, joinCluster } from './join.ts';
+import { JoinService } from './join.ts';
 import { logDamage } from './log-damage.ts';
 import { MemberQuestions } from './member-questions.ts';
 import { askForReplacement } from './replacement.ts';
+import { Inviter, Joiner } from './reverse-join.ts';
 
 const retryMs = 500;
 
@@ -51,10 +52,12 @@ export interface OwnMembershipOptions extends DaemonContext {
 
 export class OwnMembership {
   readonly joinService: JoinService;
+  readonly inviter: Inviter;
   readonly questions: MemberQuestions;
   /** Asks whoever listens at an address. */
   readonly ask: AskPeer;
   readonly #options: OwnMembershipOptions;
+  readonly #joiner: Joiner;
   readonly #encryption = deferred<Encryption>();
   /** The members when this machine started, until its copy has caught up. */
   #earlier: readonly Member[] = [];
@@ -62,11 +65,14 @@ export class OwnMembership {
   readonly #watches: { stop(): Promise<void> }[] = [];
 
   constructor(options: OwnMembershipOptions) {
-    const { identity, state, paths, clock } = options;
+    const { identity, state, paths, clock, logger } = options;
     this.#options = options;
-    this.ask = (address, request) => state.peer.call('ask', { address, request });
+    this.ask = (address, request, peer) => state.peer.call('ask', { address, request, peer });
     const decrypted = this.#encryption.promise.then(({ store }) => store);
     this.joinService = new JoinService(decrypted, clock);
+    const { signal } = this.#closing;
+    this.inviter = new Inviter({ ownId: identity.id, store: decrypted, ask: this.ask, clock, logger, signal });
+    this.#joiner = new Joiner(clock);
     this.questions = new MemberQuestions({
       id: identity.id,
       store: state.cluster,
@@ -75,7 +81,7 @@ export class OwnMembership {
       loggedBy: (peer) => state.peer.call('loggedBy', peer),
       clusterKeys: () => readClusterKeys(paths.clusterKey),
     });
-    state.onQuestion((from, request) => this.questions.answer(from, request));
+    state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
   }
 
   /** This machine's record, as of this start. */
@@ -188,7 +194,7 @@ export class OwnMembership {
           'this host is not a cluster member yet: also pass a join token, from: kontiki token create',
         );
       }
-      members = await joinCluster({ address, token, self, networks: ownNetworks(), ask: this.ask });
+      members = await this.#joiner.join({ address, token, self, networks: ownNetworks(), ask: this.ask });
     } else if (!identity.member) {
       identity.founder = true;
     }

@@ -112,7 +112,7 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
   let refusal = 'no known address';
   for (const address of member.addresses.slice(0, addressesMax)) {
     try {
-      const { from, answer } = await ask(address, question);
+      const { from, answer } = await ask(address, question, member.id);
       if (from !== member.id) refusal = 'another node has its address';
       else {
         const { outcome } = decodeAnswer<ReplacementAnswer>('replace', answer) ?? { outcome: 'malformed response' };

@@ -70,7 +70,7 @@ export class RemovalWatch {
     const { ask, logger } = this.#options;
     for (const address of addresses.slice(0, addressesMax)) {
       try {
-        const { from, answer } = await ask(address, encodeQuestion({ type: 'standing' }));
+        const { from, answer } = await ask(address, encodeQuestion({ type: 'standing' }), id);
         if (from === id) return decodeAnswer<MembershipAnswer>('standing', answer)?.member;
       } catch (error) {
         logger.debug({ nodeName, address, error: errorMessage(error) }, 'a member did not respond to the membership check');
@@ -98,7 +98,7 @@ export function watchForRemoval(context: {
     clock,
     logger,
     refusers,
-    ask: (address, request) => peer.call('ask', { address, request }),
+    ask: (address, request, member) => peer.call('ask', { address, request, peer: member }),
     onRemoved: (toldBy) => {
       logger.warn({ toldBy }, 'a member reports that this node was removed');
       onRemoved().catch((error: unknown) => logger.error({ error }, 'failed to clean up completely after leaving the cluster'));

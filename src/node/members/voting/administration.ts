@@ -19,6 +19,7 @@ import { membersIn } from '../../records/recorded-members.ts';
 import { guardRemoval } from '../leaving/removal-guard.ts';
 import { decodeAnswer, encodeQuestion, type ProgressAnswer } from '../questions.ts';
 import { votersMax } from './control-plane-size.ts';
+import { type MemberPaths, memberPaths } from './member-paths.ts';
 import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './membership-keeper.ts';
 import { recordedMembers } from './membership-task.ts';
 import type { MembershipView } from './membership-view.ts';
@@ -30,7 +31,7 @@ import type { MembershipView } from './membership-view.ts';
 const patienceMs = 80_000;
 const pollMs = 100;
 
-export interface MemberView {
+export interface MemberView extends MemberPaths {
   name: string;
   id: string;
   /** 'client': a worker, which holds no log; earlier releases answer with this word, too. 'joining': will hold the log, but is not in Raft's membership yet. */
@@ -77,6 +78,7 @@ export class MemberAdministration {
     const { items } = await this.#options.client.list(nodes, { resourceVersion: '0' });
     const versions = new Map(items.map(({ metadata, status }) => [metadata.name, versionIn(status?.nodeInfo?.kubeletVersion)]));
     const byName = this.#records().sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+    const pathsOf = memberPaths(byName, nodeHealth, items);
     return byName.map((record) => {
       const { id, nodeName, addresses, apiPort, incarnation, wanted = 'auto', log = 'held' } = record;
       const votes = voters.includes(id) || votersOutgoing.includes(id);
@@ -99,6 +101,7 @@ export class MemberAdministration {
         lag,
         incarnation: incarnation ?? null,
         version,
+        ...pathsOf(record),
       };
     });
   }

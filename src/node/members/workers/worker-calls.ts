@@ -45,8 +45,16 @@ const ownSteps: readonly (readonly [LogPlace, LogPlace])[] = [
   ['called', 'held'],
   ['dismissed', 'none'],
 ];
-/** Questions that a worker may pass on for those who asked it. All others must ask themselves, since nobody else can prove who they are. */
+/** Questions that a worker or a witness may pass on for those who asked it. All others must ask themselves, since nobody else can prove who they are. */
 const passedQuestions = new Set(['standing', 'hello', 'join']);
+
+interface PassedQuestion {
+  asked: string;
+  /** Base64. */
+  request: string;
+}
+
+const mayPassOn = (id: string, { asked, request }: PassedQuestion) => asked === id && passedQuestions.has(typeOf(request));
 
 export interface WorkerCallsOptions {
   store: ClusterStore;
@@ -61,6 +69,10 @@ const openCalls = (routes: ControlRoutes): ControlRoutes =>
 export const witnessCalls = ({ id }: Pick<MemberRecord, 'id'>, routes: ControlRoutes): ControlRoutes => ({
   ...openCalls(routes),
   'POST /cluster/program': async (body, signal) => routes['POST /cluster/program']?.({ ...(body as object), id }, signal),
+  'POST /cluster/ask': async (body, signal) => {
+    if (!mayPassOn(id, body as PassedQuestion)) throw new NodeError('MemberRefused', 'a witness may not pass on this request');
+    return routes['POST /cluster/ask']?.(body, signal);
+  },
 });
 
 export function workerCalls(
@@ -102,9 +114,7 @@ export function workerCalls(
       own((argument?.nodeName ?? argument?.to?.nodeName ?? nodeName) === nodeName),
     ),
     ...checked('POST /snapshot', (wanted: { encrypted?: boolean } | null) => own(wanted?.encrypted === true)),
-    ...checked('POST /cluster/ask', ({ asked, request }: { asked: string; request: string }) =>
-      own(asked === id && passedQuestions.has(typeOf(request))),
-    ),
+    ...checked('POST /cluster/ask', (question: PassedQuestion) => own(mayPassOn(id, question))),
   };
 }
 

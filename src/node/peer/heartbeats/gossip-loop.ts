@@ -30,6 +30,7 @@ import { AgentSummary, type Summary } from './agent-summary.ts';
 import { healthViews } from './health-views.ts';
 import { HeartbeatWay, heartbeatMs } from './heartbeat-way.ts';
 import { endOf } from './kernel-counts.ts';
+import { LinkPaths } from './link-paths.ts';
 import { Testimony, testimonyKind } from './testimony.ts';
 
 /** What a heartbeat says about this peer, besides the agent's summary. */
@@ -98,6 +99,7 @@ export class GossipLoop {
   readonly #tick: RepeatingTask;
   readonly #agent: AgentSummary;
   readonly #links = new SlowLinks();
+  readonly #paths: LinkPaths;
   readonly #measure: RepeatingTask;
   #sequence = 0;
   #members: Member[] = [];
@@ -122,6 +124,7 @@ export class GossipLoop {
       tickIntervalMs: tickMs,
     });
     this.#testimony = new Testimony(options.id, this.#detector);
+    this.#paths = new LinkPaths(options.id, context.transport);
     this.#way = new HeartbeatWay({
       self: options.id,
       transport: context.transport,
@@ -183,6 +186,7 @@ export class GossipLoop {
     if (wasAlone && !this.#isAlone) for (const task of [this.#publish, this.#tick]) task.now();
     this.#testimony.setMembers(members);
     this.#way.setMembers(members);
+    this.#paths.setMembers(members);
     const others = members.map((member) => member.id);
     this.#detector.expect(others, this.#context.clock.monotonicMs(), linksAmong(members));
   }
@@ -309,6 +313,7 @@ export class GossipLoop {
       heardMs: this.#detector.heardMs(clock.monotonicMs(), this.#testimony.told),
       reachesAll: this.reachesAll(),
       badLinks: this.#links.bad(),
+      paths: this.#paths.indirect(),
       fencedAfterMs,
       overLinks: true,
       ...own,
@@ -374,8 +379,9 @@ export class GossipLoop {
     });
     const connections = transport.connections();
     const living = this.#detector.members().filter(({ verdict }) => verdict === 'alive');
-    const measured = living.map(({ heartbeat: { peer } }) => {
-      const id = connections.get(peer);
+    const measured = living.map(({ heartbeat }) => {
+      const { peer } = heartbeat;
+      const id = this.#paths.hasLostDirect(heartbeat) ? undefined : connections.get(peer);
       return [peer, id === undefined ? undefined : { id, counted: counted.get(endOf(id)) }] as const;
     });
     this.#links.measured(new Map(measured));
@@ -436,7 +442,13 @@ export class GossipLoop {
     this.#gathered = undefined;
     onHealth(
       healthViews({
-        own: { ...own, nodeName: options.nodeName, agentReady: this.#agent.isReady, badLinks: this.#links.bad() },
+        own: {
+          ...own,
+          nodeName: options.nodeName,
+          agentReady: this.#agent.isReady,
+          badLinks: this.#links.bad(),
+          paths: this.#paths.indirect(),
+        },
         self: options.id,
         members: this.#members,
         detector: this.#detector,

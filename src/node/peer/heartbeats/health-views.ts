@@ -5,7 +5,8 @@ import { isWitness } from '../../records/cluster-records.ts';
 import type { Member } from '../peer-protocol.ts';
 
 export interface HealthSources {
-  own: Required<Pick<NodeHealthView, 'nodeName' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> & Pick<Heartbeat, 'badLinks'>;
+  own: Required<Pick<NodeHealthView, 'nodeName' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> &
+    Pick<Heartbeat, 'badLinks' | 'paths'>;
   self: string;
   members: readonly Member[];
   detector: Pick<FailureDetector, 'members' | 'verdict'>;
@@ -27,13 +28,30 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
     });
     return badLinks.length > 0 && { badLinks };
   };
+  const namedPaths = (paths: Heartbeat['paths']) =>
+    paths && {
+      paths: Object.entries(paths).flatMap(([peer, relays]) => {
+        const to = names.get(peer);
+        return to === undefined ? [] : { to, via: relays.map((relay) => names.get(relay) ?? relay) };
+      }),
+    };
   const fencing = (peer: string) => {
     const atMs = fencedAtMs(peer);
     return atMs === undefined ? undefined : { fencedAtMs: Math.round(wallMs + atMs - nowMs), fenced: nowMs >= atMs };
   };
   const { nodeName, agentReady, leaseMs, diskLow, syncMs, badLinks } = own;
   return [
-    { nodeName, verdict: 'alive', agentReady, lastHeartbeatMs: Math.round(wallMs), leaseMs, diskLow, syncMs, ...named(badLinks) },
+    {
+      nodeName,
+      verdict: 'alive',
+      agentReady,
+      lastHeartbeatMs: Math.round(wallMs),
+      leaseMs,
+      diskLow,
+      syncMs,
+      ...named(badLinks),
+      ...namedPaths(own.paths),
+    },
     ...others.map(({ id, nodeName, log }): NodeHealthView => {
       const member = heard.get(id);
       const silenceMs = member ? nowMs - member.lastHeardMs : wallMs;
@@ -49,6 +67,7 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
         ...(member?.heartbeat.syncMs === undefined ? {} : { syncMs: member.heartbeat.syncMs }),
         ...(member?.heartbeat.version === undefined ? {} : { version: member.heartbeat.version }),
         ...named(member?.heartbeat.badLinks),
+        ...namedPaths(member?.heartbeat.paths),
         ...fencing(id),
       };
     }),

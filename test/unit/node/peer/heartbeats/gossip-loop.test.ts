@@ -30,6 +30,7 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
     },
     connected: () => connected,
     connections: () => new Map(connected.map((peer) => [peer, `/ip4/10.0.0.${peer.charCodeAt(0)}/tcp/7420`])),
+    relaysTo: (peer: string) => (connected.includes(peer) ? [] : undefined),
     reconnect: (peer: string) => again.push(peer),
     send: (_to: string, _purpose: string, frame: Uint8Array) => greetings.push(frame) > 0,
   } as unknown as Transport;
