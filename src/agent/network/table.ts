@@ -10,6 +10,7 @@ import { AgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { type Content, type Part, readContent, table, updateOf } from './elements.ts';
 import { lineFor } from './family.ts';
+import { lacksSocketMatch, withoutSocketMatch } from './socket-match.ts';
 
 /** Compressed, since the executor passes on a limited length. */
 const listing = 'nft -j list table "$1" kontiki | gzip -1 | base64 -w 0';
@@ -107,6 +108,9 @@ export class NftTable {
   async #apply(lines: readonly string[]): Promise<void> {
     const stdin = lines.map((line) => `${lineFor(this.#family, line)}\n`).join('');
     const { exitCode, stderr } = await this.#executor.run('nft', ['-f', '-'], { stdin });
-    if (exitCode !== 0) throw new AgentError('Network', `nft: ${stderr.trim() || `exit code ${exitCode}`}`, { lines });
+    if (exitCode === 0) return;
+    const reduced = withoutSocketMatch(lines);
+    if (reduced.length < lines.length && (await lacksSocketMatch(this.#executor))) return this.#apply(reduced);
+    throw new AgentError('Network', `nft: ${stderr.trim() || `exit code ${exitCode}`}`, { lines });
   }
 }
