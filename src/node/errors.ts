@@ -12,6 +12,8 @@ export type NodeErrorCode =
   | 'MemberRefused'
   | 'NoHistory'
   | 'GitFailed'
+  /** kustomize or Helm is missing, has failed or has exceeded a limit. */
+  | 'ProgramFailed'
   | 'AgentUnavailable'
   /** The store returned other bytes than were written, and no other machine has them. */
   | 'StateDamaged'

@@ -1,0 +1,31 @@
+/** Finds the programs that GitOps runs. The packages bring them, and their launcher puts them first on PATH. */
+import { accessSync, constants, realpathSync, statSync } from 'node:fs';
+import { delimiter, isAbsolute, join } from 'node:path';
+
+/** Returns the real path of the first `name` on PATH. */
+export function findProgram(name: string): string | undefined {
+  const paths = (process.env.PATH ?? '').split(delimiter).filter(isAbsolute);
+  const found = paths.map((directory) => join(directory, name)).find(isExecutable);
+  return found && realpathSync(found);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    // A shell also goes on to the next directory, whatever the reason.
+    return false;
+  }
+}
+
+export const notInstalled = (what: string): string =>
+  `${what} is not installed on the leader: install it on PATH on all control-plane nodes, or use a release package, which includes it`;
+
+/** The kustomize in kubectl stands in for a missing one. As in Flux, a kustomization may name files outside its own directory. */
+export function kustomizeCommand(directory: string, usesHelm: boolean): [string, ...string[]] {
+  const options = ['--load-restrictor=LoadRestrictionsNone', ...(usesHelm ? ['--enable-helm'] : []), directory];
+  return !findProgram('kustomize') && findProgram('kubectl')
+    ? ['kubectl', 'kustomize', ...options]
+    : ['kustomize', 'build', ...options];
+}
