@@ -1,0 +1,29 @@
+/** Admission: Helm runs with an administrator's rights, so only administrators may tell it what to install. */
+import { type HelmChartConfig, helmChartConfigs, helmCharts, helmGroup, helmWarnings } from '../machinery/helm-charts.ts';
+import { customResourceDefinitions } from '../machinery/resources.ts';
+import { sameJson } from '../machinery/same-json.ts';
+import type { StoreReader } from '../store/types.ts';
+import { isAbout, refusal, warn } from './admission/lookups.ts';
+import type { AdmissionPlugin } from './admission/types.ts';
+import { objectOf } from './objects/stored-objects.ts';
+import { isUnclaimed } from './writes/unclaimed-definitions.ts';
+
+/** Whether Kontiki installs the HelmCharts. It does not once another controller has brought its own CRD, or while the CRD is being deleted. */
+export function servesHelmCharts(store: Pick<StoreReader, 'get'>): boolean {
+  const { group, resource: plural } = customResourceDefinitions;
+  const record = store.get(`/registry/${group}/${plural}/${helmCharts.resource}.${helmGroup}`);
+  return record !== undefined && isUnclaimed({ group, plural }, objectOf(record));
+}
+
+export const helmChartAccess: AdmissionPlugin = {
+  name: 'HelmChartAccess',
+  handles: (request) =>
+    [helmCharts, helmChartConfigs].some(({ resource }) => isAbout(request, helmGroup, resource, ['CREATE', 'UPDATE'])),
+  validate(request, { store, access }) {
+    const [next, before] = [request.object, request.oldObject].map((one) => (one as HelmChartConfig | undefined)?.spec);
+    if (!servesHelmCharts(store) || sameJson(next, before)) return;
+    if (!access.authorizer.decide({ user: request.target.user, verb: '*', group: '*', resource: '*' }).allowed)
+      throw refusal(request, 'charts are installed with the rights of cluster-admin, so only a cluster-admin may set the spec');
+    for (const text of helmWarnings(next)) warn(request, text);
+  },
+};

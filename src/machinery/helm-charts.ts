@@ -1,0 +1,68 @@
+/** The kinds HelmChart and HelmChartConfig of k3s. Pure. */
+import type { Resource } from './resources.ts';
+import type { KubeObject } from './types.ts';
+
+export const helmGroup = 'helm.cattle.io';
+
+export interface HelmValues {
+  valuesContent?: string;
+  values?: object;
+  valuesSecrets?: { name?: string; keys?: string[]; ignoreUpdates?: boolean }[];
+  failurePolicy?: 'abort' | 'reinstall' | 'retry';
+  serverSide?: 'true' | 'false' | 'auto';
+  forceConflicts?: boolean;
+}
+
+export interface HelmChartSpec extends HelmValues {
+  chart?: string;
+  chartContent?: string;
+  version?: string;
+  repo?: string;
+  repoCA?: string;
+  repoCAConfigMap?: { name?: string };
+  authSecret?: { name?: string };
+  authPassCredentials?: boolean;
+  dockerRegistrySecret?: { name?: string };
+  insecureSkipTLSVerify?: boolean;
+  plainHTTP?: boolean;
+  targetNamespace?: string;
+  createNamespace?: boolean;
+  takeOwnership?: boolean;
+  set?: Record<string, string | number>;
+  timeout?: string;
+  driver?: 'secret' | 'configmap';
+}
+
+export interface HelmChart extends KubeObject {
+  spec?: HelmChartSpec;
+  status?: {
+    /** The hash of the configuration that the conditions are about. */
+    configHash?: string;
+    conditions?: { type: 'Ready' | 'Failed'; status: 'True' | 'False'; reason: string; message: string }[];
+  };
+}
+
+export interface HelmChartConfig extends KubeObject {
+  spec?: HelmValues;
+}
+
+const served = { group: helmGroup, version: 'v1', namespaced: true };
+export const helmCharts: Resource<HelmChart> = { ...served, resource: 'helmcharts', kind: 'HelmChart' };
+export const helmChartConfigs: Resource<HelmChartConfig> = { ...served, resource: 'helmchartconfigs', kind: 'HelmChartConfig' };
+
+export const isHelmChart = (object: KubeObject): object is HelmChart =>
+  object.kind === helmCharts.kind && object.apiVersion === `${helmGroup}/v1`;
+
+export const targetNamespaceOf = ({ metadata, spec }: HelmChart): string =>
+  spec?.targetNamespace || metadata.namespace || 'default';
+
+/** Explains the fields that work differently here than in k3s. */
+export function helmWarnings(spec: HelmValues = {}): string[] {
+  const ofJobs = ['jobImage', 'backOffLimit', 'podSecurityContext', 'securityContext'].filter((field) => field in spec);
+  return [
+    ...ofJobs.map((field) => `spec.${field} is ignored: Helm runs on the leader, not in a Job`),
+    ...(spec.failurePolicy === 'reinstall'
+      ? ['spec.failurePolicy: reinstall acts as retry, since uninstalling may delete data']
+      : []),
+  ];
+}
