@@ -1,10 +1,10 @@
 /** The manifests that a person names as for `kubectl apply -f` or `-k`. */
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { ManifestMistake } from '../../machinery/errors.ts';
-import type { Files } from '../../machinery/manifests/files.ts';
-import { kustomized } from '../../machinery/manifests/kustomize/build.ts';
 import { isManifestFile, type Manifest, manifestsIn } from '../../machinery/manifests/reading.ts';
+import { findProgram, kustomizeCommand } from '../../node/programs/find-program.ts';
 
 const standardInput = 0;
 
@@ -23,19 +23,13 @@ const inFolder = (folder: string) =>
     .map(({ name }) => join(folder, name))
     .sort();
 
-/** All of this computer, since a kustomization may name what is beside its folder. */
-const filesHere: Files = {
-  read: (path) => (statSync(`/${path}`, { throwIfNoEntry: false })?.isFile() ? readFileSync(`/${path}`) : undefined),
-  list: (folder) => (statSync(`/${folder}`, { throwIfNoEntry: false })?.isDirectory() ? readdirSync(`/${folder}`) : undefined),
-};
+const outputBytesMax = 256 << 20;
 
-/** What the kustomization of a folder makes. Throws ManifestMistake. */
-export function kustomizationHere(folder: string): Manifest[] {
-  const shown = (file: string) => relative(process.cwd(), `/${file}`) || '.';
-  try {
-    return kustomized(filesHere, resolve(folder).slice(1)).map((one) => ({ ...one, file: shown(one.file) }));
-  } catch (error) {
-    if (!(error instanceof ManifestMistake)) throw error;
-    throw new ManifestMistake({ ...error.place, file: shown(error.place.file) }, error.why);
-  }
+/** What kustomize makes of a directory. It runs with the user's own rights, as for `kubectl apply -k`. Throws ManifestMistake. */
+export function kustomizationHere(directory: string): Manifest[] {
+  const [program, ...args] = kustomizeCommand(resolve(directory), findProgram('helm') !== undefined);
+  const { error, status, stdout, stderr } = spawnSync(program, args, { maxBuffer: outputBytesMax });
+  if (error) throw new ManifestMistake({ file: directory }, `install kustomize or kubectl to build it (${error.message})`);
+  if (status !== 0) throw new ManifestMistake({ file: directory }, stderr.toString().trim());
+  return manifestsIn(stdout, directory).map(({ object }) => ({ object, file: directory, line: 1 }));
 }

@@ -11,13 +11,21 @@ const pauses = {
     'is missing, but so is its directory, or that was replaced: its objects are kept. To prune them, put an empty file there',
 };
 
-export function manifestLines(all: readonly ManifestStatus[]): string[] {
+/** `-o json` lists more. */
+const skippedMax = 10;
+
+export function manifestLines(sources: readonly ManifestStatus[]): string[] {
+  const skipped = sources.flatMap(({ kind, name, skipped = [] }) =>
+    skipped.map((file) => (kind === 'git' ? `${name}:${file}` : file)),
+  );
+  const all = sources.filter(({ name, kind, skipped, pending }) => kind === 'git' || !skipped?.includes(name) || pending);
   const calm = all.filter(isCalm);
   const objects = calm.reduce((sum, one) => sum + one.objects, 0);
   const names = calm.map(({ name, title }) => (title ? `${name} at ${title}` : name));
   return [
     ...(calm.length > 0 ? [`manifests: ${listed(names)} applied, ${counted(objects, 'object')}`] : []),
     ...all.filter((one) => !isCalm(one)).flatMap(troubleLines),
+    ...(skipped.length > 0 ? [`manifests: skipped, not manifests: ${listed(skipped, 'and', skippedMax)}`] : []),
   ];
 }
 

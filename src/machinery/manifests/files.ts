@@ -24,3 +24,26 @@ export function pathFrom(folder: string, path: string): string | undefined {
   }
   return parts.join('/');
 }
+
+/** The paths of all files in a directory and its subdirectories, or that of a single file. */
+export function filesBelow(files: Files, path: string): string[] {
+  const names = files.list(path);
+  if (names) return names.toSorted().flatMap((name) => filesBelow(files, path === '' ? name : `${path}/${name}`));
+  return files.read(path) || files.gap?.(path) ? [path] : [];
+}
+
+export function filesOf(contents: ReadonlyMap<string, Uint8Array>, gaps: ReadonlyMap<string, Gap> = new Map()): Files {
+  const folders = new Map<string, Set<string>>([['', new Set()]]);
+  for (const path of [...contents.keys(), ...gaps.keys()]) {
+    const parts = path.split('/');
+    for (const [depth, name] of parts.entries()) {
+      const folder = parts.slice(0, depth).join('/');
+      folders.set(folder, (folders.get(folder) ?? new Set()).add(name));
+    }
+  }
+  return {
+    read: (path) => contents.get(path),
+    gap: (path) => gaps.get(path),
+    list: (folder) => folders.get(folder) && [...folders.get(folder)!],
+  };
+}

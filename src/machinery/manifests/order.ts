@@ -22,6 +22,7 @@ const first = [
   'PersistentVolume',
   'PersistentVolumeClaim',
   'Service',
+  'HelmChartConfig',
 ];
 /** These would refuse the others until their program runs. */
 const last = ['APIService', 'MutatingWebhookConfiguration', 'ValidatingWebhookConfiguration'];

@@ -1,4 +1,5 @@
 /** Manifests as people save them: several documents, lists, JSON. Each object knows where it is written. Pure. */
+import { isObject } from '../../lib/json.ts';
 import { decodeText } from '../bodies/text-encoding.ts';
 import { readYaml, YamlComplaint, type YamlPlace } from '../bodies/yaml-text.ts';
 import { ManifestMistake } from '../errors.ts';
@@ -15,11 +16,46 @@ export interface Manifest {
 /** The endings of files that are manifests, as for kubectl. */
 export const isManifestFile = (name: string): boolean => /\.(?:ya?ml|json)$/.test(name);
 
+/** Whether an entry of a directory with these names belongs to a Helm chart, so that only Helm can read it. */
+export const isChartPart = (name: string, names: readonly string[]): boolean =>
+  ['templates', 'charts', 'crds'].includes(name) && names.includes('Chart.yaml') && !names.includes('Chart.yaml.skip');
+
 /** Throws ManifestMistake. `file` is its name for people. */
 export function manifestsIn(source: Uint8Array, file: string): Manifest[] {
   const { text, problem } = decodeText(source);
   if (problem !== undefined) throw new ManifestMistake({ file }, problem);
-  return documentsIn(text).flatMap((document) => objectsIn(document, file));
+  return valuesIn(text, file).flatMap(({ value, place }) => itemsOf(value, place, file));
+}
+
+/** The documents that are not empty. Throws ManifestMistake. */
+export const valuesIn = (text: string, file: string): { value: unknown; place: YamlPlace }[] =>
+  documentsIn(text).flatMap((document) => parsed(document, file));
+
+/** The values of all documents, a list as its items. Duplicate keys are tolerated. Undefined for text that is not YAML. */
+export function parsedDocuments(text: string): unknown[] | undefined {
+  try {
+    return documentsIn(text).flatMap((document) => [readYaml(document.text, { places: true }).value ?? []].flat());
+  } catch (error) {
+    if (!(error instanceof YamlComplaint)) throw error;
+    return undefined;
+  }
+}
+
+/**
+ * Whether the file configures something else, as values.yaml or renovate.json do. A manifest with a typo does not count, and neither does
+ * what a failed download leaves, such as `404: Not Found`: these are errors.
+ */
+export function isOtherFile(content: Uint8Array): boolean {
+  const { text } = decodeText(content);
+  // This spares most manifests a second parse.
+  if (/^apiVersion:/m.test(text) && /^kind:/m.test(text)) return false;
+  const count = (value: object, pattern: RegExp) => Object.keys(value).filter((key) => pattern.test(key)).length;
+  const isOther = (value: unknown) =>
+    isObject(value) &&
+    count(value, /^(?:apiVersion|kind|metadata|spec)$/i) < 2 &&
+    count(value, /^(?:\d{3}|message|errors?)$/) === 0;
+  const values = parsedDocuments(text) ?? [];
+  return values.length > 0 && values.every(isOther);
 }
 
 interface Document {
@@ -43,7 +79,7 @@ function documentsIn(text: string): Document[] {
   return documents;
 }
 
-function objectsIn({ text, line }: Document, file: string): Manifest[] {
+function parsed({ text, line }: Document, file: string): ReturnType<typeof valuesIn> {
   let read: ReturnType<typeof readYaml>;
   try {
     read = readYaml(text, { places: true, firstLine: line });
@@ -54,7 +90,7 @@ function objectsIn({ text, line }: Document, file: string): Manifest[] {
   const { value, place, duplicates, more } = read;
   if (duplicates[0] !== undefined) throw new ManifestMistake({ file }, duplicates[0]);
   if (more) throw new ManifestMistake({ file, line }, 'missing document separator: put a --- line between the documents');
-  return value === null || value === undefined ? [] : itemsOf(value, place!, file);
+  return value === null || value === undefined ? [] : [{ value, place: place! }];
 }
 
 function itemsOf(value: unknown, place: YamlPlace, file: string): Manifest[] {

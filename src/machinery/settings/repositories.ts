@@ -13,6 +13,7 @@ export interface ManifestsConfig {
 export interface RepositoryConfig {
   name?: string;
   git?: string;
+  /** A branch, a tag or a commit hash. */
   branch?: string;
   path: string;
   /** The Secret, as NAMESPACE/NAME. */
@@ -24,7 +25,7 @@ export interface RepositoryConfig {
 /** What it is called: the last part of its URL, unless somebody has named it. */
 export function repositoryName({ name, git = '' }: Pick<RepositoryConfig, 'name' | 'git'>): string {
   const last = git.replace(/\/+$/, '').replace(/\.git$/, '');
-  return name ?? last.slice(last.lastIndexOf('/') + 1);
+  return name ?? last.slice(last.lastIndexOf(last.includes('/') ? '/' : ':') + 1);
 }
 
 /** What the schema cannot say. */

@@ -40,7 +40,7 @@ export interface MadeObject extends ObjectName {
 }
 
 /** A reason to suspect that an object was dropped by accident. It sticks to the object until that is pruned or returns. */
-export type Doubt = Suspect['doubt'] | 'bulk' | 'older-file' | 'other-origin' | 'restored';
+export type Doubt = Suspect['doubt'] | 'bulk' | 'older-file' | 'other-origin' | 'rebuilt' | 'restored';
 
 export interface DroppedObject extends MadeObject {
   /** The store revision at which its source dropped it. */
@@ -57,6 +57,8 @@ export interface Provenance {
   /** The modification time of a file. */
   mtimeMs?: number;
   suspects: Suspect[];
+  /** The version, if kustomize has built it. */
+  built?: string;
 }
 
 export interface AppliedSource {
@@ -76,6 +78,8 @@ export interface AppliedSource {
   problems?: string[];
   /** Entries of a repository that may hold manifests and were not read. */
   unread?: string[];
+  /** The YAML and JSON files that are no manifests. */
+  ignored?: string[];
   /** What people are told of the version, such as the commit. */
   title?: string;
   /** Why its repository cannot be read now. */

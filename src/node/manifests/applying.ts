@@ -4,11 +4,14 @@ import type { Logger } from '../../lib/logger.ts';
 import { destroy } from '../../lib/removal.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
+import { isHelmChart, targetNamespaceOf } from '../../machinery/helm-charts.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import type { Contents } from '../../machinery/manifests/below.ts';
+import { type Contents, otherToolAt } from '../../machinery/manifests/below.ts';
+import type { Files } from '../../machinery/manifests/files.ts';
 import { inOrder, resourceOf } from '../../machinery/manifests/order.ts';
 import type { Manifest } from '../../machinery/manifests/reading.ts';
-import type { Resource } from '../../machinery/resources.ts';
+import { redacted } from '../../machinery/manifests/sops.ts';
+import { namespaces, type Resource } from '../../machinery/resources.ts';
 import { isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { plain } from '../../machinery/words.ts';
@@ -22,6 +25,8 @@ import { hashOf } from './saved-files.ts';
 const home = 'default';
 const objectsMax = 2_000;
 const problemsMax = 10;
+/** Further files that are no manifests are not listed. */
+const ignoredMax = 100;
 /** How long a new definition takes at most until its objects can be written. */
 const kindMsMax = 10_000;
 const kindPollMs = 100;
@@ -36,12 +41,12 @@ export interface WantedSource extends Pick<Provenance, 'origins' | 'mtimeMs'> {
   program: string;
   /** Why there may be a newer version that nobody can read. */
   trouble?: string;
-  /** Throws ManifestMistake. */
-  read(): Contents;
+  /** Returns the files, and the file or directory among them to apply. Throws ManifestMistake. */
+  open(): { files: Files; path: string };
 }
 
 /** The contents of one version without the manifests' bodies. */
-export interface Summary extends Omit<Contents, 'manifests' | 'skipped'> {
+export interface Summary extends Omit<Contents, 'manifests' | 'skipped' | 'secrets'> {
   objects: MadeObject[];
   skipped: MadeObject[];
 }
@@ -72,6 +77,8 @@ export interface Wishes {
   logger: Logger;
   /** Notes what may be there from now on. False when another machine leads. */
   note(source: AppliedSource): Promise<boolean>;
+  /** Throws ManifestMistake. */
+  read(): Promise<Contents>;
 }
 
 /** What is made of a manifest, without what is not known of it yet. A kind that is not served counts as one of namespaces. */
@@ -105,7 +112,7 @@ export class SourceWork {
     const isNew = before?.version !== version;
     const sinceMs = isNew ? this.#cluster.clock.wallMs() : before.sinceMs;
     const { objects = [], dropped = [], provenance: former } = before ?? {};
-    const { unread = [], suspects = [] } = summary ?? {};
+    const { unread = [], suspects = [], ignored = [], isBuilt } = summary ?? {};
     const state = {
       id,
       version,
@@ -114,30 +121,74 @@ export class SourceWork {
       dropped,
       ...(former && { provenance: former }),
       ...(unread.length > 0 && { unread: unread.slice(0, problemsMax) }),
+      ...(ignored.length > 0 && { ignored: ignored.slice(0, ignoredMax) }),
       ...(title && { title }),
       ...(trouble && { trouble }),
     };
     const { clusterId, revision } = this.#wishes;
-    const provenance: Provenance = { clusterId, origins, ...(mtimeMs !== undefined && { mtimeMs }), suspects };
-    // The count differs where an older release has read less of the same commit.
-    if (!isNew && before.isDone && summary?.objects.length === objects.length) {
+    const provenance: Provenance = {
+      clusterId,
+      origins,
+      ...(mtimeMs !== undefined && { mtimeMs }),
+      suspects,
+      ...(isBuilt && { built: version }),
+    };
+    // The same commit can give other objects with another release of Kontiki, of kustomize or of a chart.
+    const keys = new Set(objects.map(keyOf));
+    const isSame =
+      summary?.objects.length === keys.size &&
+      (!isBuilt || (former?.built && summary.objects.every((one) => keys.has(keyOf(one)))));
+    if (!isNew && before.isDone && isSame) {
       // The former cluster id stays until the next version, since a node may not have read its directory since the restore.
       const same = { ...provenance, clusterId: former?.clusterId ?? clusterId };
       return { ...state, isDone: true, provenance: same, objects: await this.#lookAfter(wanted, objects) };
     }
-    let manifests: readonly Manifest[];
+    let contents: Contents;
     try {
-      ({ manifests } = wanted.read());
+      contents = await this.#wishes.read();
     } catch (error) {
       if (!(error instanceof ManifestMistake)) throw error;
-      return { ...state, isDone: false, problems: [error.message] };
+      return { ...state, isDone: false, problems: this.#forOtherTool(wanted) ?? [error.message] };
     }
+    const { manifests, secrets } = contents;
+    const shown = (all: readonly string[]) => all.slice(0, problemsMax).map((problem) => redacted(problem, secrets));
     const problems = this.#clashes(wanted, manifests);
-    if (problems.length === 0) problems.push(...(await this.#refusals(manifests)));
-    if (problems.length > 0) return { ...state, isDone: false, problems: problems.slice(0, problemsMax) };
-    const written = await this.#write(wanted, manifests, state);
-    if (!written?.source.isDone) return written?.source;
+    const refused = problems.length === 0 ? await this.#refusals(manifests) : new Map<Manifest, string>();
+    const isInvalid = problems.length > 0 || refused.keys().some((one) => !this.#mayAwaitChart(one, manifests));
+    problems.push(...refused.values());
+    if (isInvalid) return { ...state, isDone: false, problems: this.#forOtherTool(wanted) ?? shown(problems) };
+    const accepted = manifests.filter((one) => !refused.has(one));
+    const written = await this.#write(wanted, accepted, state);
+    if (!written) return undefined;
+    problems.push(...(written.source.problems ?? []));
+    if (problems.length > 0) return { ...written.source, isDone: false, problems: shown(problems) };
     return dropping({ ...written.source, provenance }, written.keys, revision, doubtBetween(former, provenance));
+  }
+
+  /** Whether a HelmChart of the same source may bring the object's CRD or namespace. The chart must then go first, as in k3s. */
+  #mayAwaitChart(manifest: Manifest, all: readonly Manifest[]): boolean {
+    const charts = all.map(({ object }) => object).filter(isHelmChart);
+    const kinds = this.#cluster.kinds();
+    const { resource, namespace = '' } = madeOf(manifest, kinds);
+    if (resource.group.includes('.') && !kinds.some(({ group }) => group === resource.group)) return charts.length > 0;
+    const isCreated = charts.some((chart) => chart.spec?.createNamespace && targetNamespaceOf(chart) === namespace);
+    const isDeclared = all.some(({ object }) => object.kind === 'Namespace' && object.metadata.name === namespace);
+    return isCreated && !isDeclared && !this.#cluster.live({ resource: namespaces, name: namespace });
+  }
+
+  /** Replaces the many errors of a source that is written for a tool which the cluster does not have. */
+  #forOtherTool(wanted: WantedSource): string[] | undefined {
+    let tool: ReturnType<typeof otherToolAt>;
+    try {
+      const { files, path } = wanted.open();
+      tool = otherToolAt(files, path);
+    } catch (error) {
+      if (!(error instanceof ManifestMistake)) throw error;
+    }
+    if (!tool || this.#cluster.kinds().some(({ group }) => group === tool.group)) return undefined;
+    return [
+      `${tool.file}: these manifests are for ${tool.name}; install ${tool.name}, which runs on Kontiki, and let it sync them`,
+    ];
   }
 
   #clashes({ id }: WantedSource, manifests: readonly Manifest[]): string[] {
@@ -158,15 +209,15 @@ export class SourceWork {
   }
 
   /** What the cluster would say to each, after those before it. */
-  async #refusals(manifests: readonly Manifest[]): Promise<string[]> {
+  async #refusals(manifests: readonly Manifest[]): Promise<Map<Manifest, string>> {
     const signal = this.#signal;
     const copy = await this.#cluster.suppose(signal);
     try {
-      const refusals: string[] = [];
+      const refusals = new Map<Manifest, string>();
       const trial = { copy, namespace: home, fieldManager, replacesJobs: true, clock: this.#cluster.clock, signal };
       for (const manifest of inOrder(manifests)) {
         const { change, object, why, file, line } = await tryManifest(manifest, trial);
-        if (change === 'refused') refusals.push(`${placeOf({ file, line })}: ${object}: ${why}`);
+        if (change === 'refused') refusals.set(manifest, `${placeOf({ file, line })}: ${object}: ${why}`);
       }
       return refusals;
     } finally {
@@ -264,7 +315,7 @@ export class SourceWork {
         looked.push(made);
         continue;
       }
-      manifests ??= new Map(wanted.read().manifests.map((one) => [keyOf(madeOf(one, this.#cluster.kinds())), one]));
+      manifests ??= new Map((await this.#wishes.read()).manifests.map((one) => [keyOf(madeOf(one, this.#cluster.kinds())), one]));
       const object = manifests.get(key)?.object;
       const next = object && (await this.#compared(wanted, made, object, live?.object));
       // What could not be compared is looked at again soon.

@@ -1,4 +1,5 @@
 /** Makes the daemon's parts for manifests: what follows this machine's folder, and what the leader does with all. */
+import { readFile } from 'node:fs/promises';
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { User } from '../../api/requests/user.ts';
 import type { Api } from '../../api/types.ts';
@@ -10,11 +11,14 @@ import { secrets } from '../../machinery/resources.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { pathsOf } from '../config/config.ts';
 import type { DaemonContext } from '../daemon-context.ts';
+import { HelmController } from '../helm/controller.ts';
+import { sandboxWith } from '../programs/sandbox.ts';
 import type { FollowedSettings } from '../settings/followed-settings.ts';
 import type { Cluster } from './applying.ts';
 import { folderKeeper } from './folder-keeper.ts';
 import { Repositories } from './git/repositories.ts';
 import { ManifestsKeeper } from './keeper.ts';
+import { toolsOf } from './tools.ts';
 
 /** Whom the history of an object names. */
 const user: User = { name: 'system:manifests', groups: ['system:masters', authenticatedGroup] };
@@ -58,6 +62,7 @@ export function manifestsParts(
 ) {
   const logger = all.child({ part: 'manifests' });
   const { nodeName, manifestsPath: folder } = config;
+  const sandbox = sandboxWith(clock);
   return {
     folder: folderKeeper({ folder, nodeName, store, clock, logger }),
     /** The parts for one term. */
@@ -72,6 +77,7 @@ export function manifestsParts(
       const keeper = new ManifestsKeeper({
         store,
         cluster: clusterOf({ api, store, clock }),
+        tools: (signal) => toolsOf(sandbox, api.client(user), signal),
         repositories,
         onChange(listener) {
           const ends = [
@@ -90,7 +96,16 @@ export function manifestsParts(
         clock,
         logger,
       });
-      return [repositories, keeper];
+      const helm = new HelmController({
+        client: api.client(),
+        store: store.local,
+        sandbox,
+        kubeconfig: () => readFile(pathsOf(config.dataDir).kubeconfig, 'utf8'),
+        events: new EventRecorder({ client: api.client(), component: 'kontiki-helm', host: nodeName, clock, logger }),
+        clock,
+        logger,
+      });
+      return [repositories, keeper, helm];
     },
   };
 }

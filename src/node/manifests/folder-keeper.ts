@@ -9,6 +9,7 @@ import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { appliedSources, fileId } from './applied-sources.ts';
 import { type FoundFile, foldersTo, isRemoved, isRenamed, type Look, lookAt } from './folder.ts';
+import { bundled, findKustomizations, hasLeftFiles, isKustomization, joinKustomizations } from './kustomizations.ts';
 import {
   forgetting,
   hashOf,
@@ -70,6 +71,8 @@ export class FolderKeeper {
   #before = new Map<string, string>();
   /** What was told of each file. */
   readonly #told = new Map<string, string>();
+  /** The kustomizations are parsed again only when a file has changed. */
+  #kustomizations = { stamps: '', inputs: new Map<string, string[]>() };
 
   constructor(options: FolderKeeperOptions) {
     this.#options = options;
@@ -97,6 +100,7 @@ export class FolderKeeper {
   async #changes(renamedBefore: readonly string[]): Promise<Changes> {
     const { folder, store, nodeName, logger } = this.#options;
     const look = await lookAt(folder);
+    if (look?.files.keys().some(isKustomization)) this.#join(look);
     const known = new Map(savedFiles(store.local, nodeName).map((file) => [file.name, file]));
     const before = this.#before;
     this.#before = new Map();
@@ -126,12 +130,12 @@ export class FolderKeeper {
     for (const [name, file] of known) {
       if (look?.files.has(name)) continue;
       this.#told.delete(name);
-      const isGone = isRemoved(file, look);
+      const isGone = isRemoved(file, look) || look?.ignored.has(name) === true;
       if (!hasSettled(name, isGone ? 'removed' : 'missing')) continue;
       if (isGone) {
         logger.info({ name }, 'manifest file removed');
         operations.push(forgetting(file));
-        if (isRenamed(file, look!)) renamed.push(name);
+        if (isRenamed(file, look!) || hasLeftFiles(name, look!)) renamed.push(name);
       } else if (file.pause !== 'missing') {
         logger.warn(
           { name, folder },
@@ -143,10 +147,17 @@ export class FolderKeeper {
     return { operations, told, isChanging, problems: [...(look?.problems ?? [])].slice(0, problemsMax), renamed };
   }
 
+  #join(look: Look): void {
+    const stamps = JSON.stringify([...look.files, ...look.ignored]);
+    if (stamps !== this.#kustomizations.stamps)
+      this.#kustomizations = { stamps, inputs: findKustomizations(this.#options.folder, look, fileBytesMax) };
+    joinKustomizations(look, this.#kustomizations.inputs);
+  }
+
   /** Undefined: it has changed meanwhile. */
   async #fileOf(name: string, found: FoundFile, look: Look, known: SavedFile | undefined): Promise<SavedFile | undefined> {
     const { nodeName } = this.#options;
-    const source = found.stamp === undefined || found.bytes > fileBytesMax ? undefined : await this.#read(name, found.stamp);
+    const source = found.stamp === undefined || found.bytes > fileBytesMax ? undefined : await this.#read(name, found);
     if (source === 'changed') return undefined;
     const content = source && packed(source);
     const isLarge = found.bytes > fileBytesMax || (content !== undefined && content.length > contentBytesMax);
@@ -169,7 +180,16 @@ export class FolderKeeper {
     };
   }
 
-  async #read(name: string, stamp: string): Promise<Buffer | 'changed' | undefined> {
+  async #read(name: string, { stamp, inputs }: FoundFile): Promise<Buffer | 'changed' | undefined> {
+    if (inputs) {
+      const contents = new Map<string, Buffer>();
+      for (const [path, input] of inputs) {
+        const content = await this.#read(path, input);
+        if (!Buffer.isBuffer(content)) return content;
+        contents.set(path, content);
+      }
+      return bundled(contents);
+    }
     const path = join(this.#options.folder, name);
     try {
       const source = await readFile(path);

@@ -2,7 +2,8 @@
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode } from '../../lib/errors.ts';
-import { isManifestFile } from '../../machinery/manifests/reading.ts';
+import { kustomizationNames } from '../../machinery/manifests/kustomization.ts';
+import { isChartPart, isManifestFile } from '../../machinery/manifests/reading.ts';
 import type { SavedFile } from './saved-files.ts';
 
 /** Further files and deeper directories are not read, and nothing is pruned while there are any. */
@@ -19,14 +20,16 @@ export interface FoundFile {
   isSkipped: boolean;
   /** Every user of this machine may write it, or what is in its folder. */
   isOpen: boolean;
+  /** The files that a kustomization uses, itself included. The other fields then cover all of them. */
+  inputs?: ReadonlyMap<string, FoundFile>;
 }
 
 export interface Look {
   files: Map<string, FoundFile>;
   /** The folders, by path; that of the folder itself is empty. */
   folders: Map<string, { identity: string; entries: ReadonlySet<string>; isOpen: boolean }>;
-  /** The modification times of the files that are ignored because of their names. */
-  ignored: Map<string, number>;
+  /** The files that are no sources, because of their names or because they belong to a kustomization. */
+  ignored: Map<string, FoundFile>;
   /** Why there may be manifests that were not found. */
   problems: Set<string>;
 }
@@ -43,7 +46,7 @@ export async function lookAt(root: string): Promise<Look | undefined> {
   return look;
 }
 
-async function lookInto(root: string, path: string, look: Look, depth: number): Promise<void> {
+async function lookInto(root: string, path: string, look: Look, depth: number, isInChart = false): Promise<void> {
   const folder = join(root, path);
   const { ino, birthtimeMs, mode } = await stat(folder);
   const isOpen = isForAll(mode) || look.folders.get(dirname(path) === '.' ? '' : dirname(path))?.isOpen === true;
@@ -56,12 +59,16 @@ async function lookInto(root: string, path: string, look: Look, depth: number): 
     const isHidden = entry.startsWith('.');
     if (found?.isDirectory()) {
       if (isHidden) continue;
-      if (depth < depthMax) await lookInto(root, name, look, depth + 1);
+      if (depth < depthMax) await lookInto(root, name, look, depth + 1, isInChart || isChartPart(entry, [...entries]));
       else look.problems.add(`${name} is more than ${depthMax} directories deep`);
       continue;
     }
-    if (isHidden || !isManifestFile(entry)) {
-      if (found) look.ignored.set(name, found.mtimeMs);
+    const { mtimeMs = 0, size: bytes = 0, mode: own = 0 } = found ?? {};
+    const stamp = found?.isFile() ? `${mtimeMs}/${bytes}/${found.ino}` : undefined;
+    const isSkipped = entries.has(`${entry}${skipEnding}`);
+    const file = { ...(stamp && { stamp }), mtimeMs, bytes, isSkipped, isOpen: isOpen || isForAll(own) };
+    if (isHidden || isInChart || !(isManifestFile(entry) || kustomizationNames.includes(entry))) {
+      if (found) look.ignored.set(name, file);
       else if (!isHidden) look.problems.add(`${name} is a broken symlink or cannot be read`);
       continue;
     }
@@ -69,10 +76,7 @@ async function lookInto(root: string, path: string, look: Look, depth: number): 
       look.problems.add(`the directory has more than ${filesMax} manifest files`);
       return;
     }
-    const { mtimeMs = 0, size: bytes = 0, mode: own = 0 } = found ?? {};
-    const stamp = found?.isFile() ? `${mtimeMs}/${bytes}/${found.ino}` : undefined;
-    const isSkipped = entries.has(`${entry}${skipEnding}`);
-    look.files.set(name, { ...(stamp && { stamp }), mtimeMs, bytes, isSkipped, isOpen: isOpen || isForAll(own) });
+    look.files.set(name, file);
   }
 }
 
@@ -114,5 +118,5 @@ const stemOf = (name: string) =>
 
 /** Whether a removed file seems to have a name now that is ignored, such as `shop.ymal` or `shop.yaml.bak`. A rename keeps the time. */
 export function isRenamed({ name, mtimeMs }: Pick<SavedFile, 'name' | 'mtimeMs'>, { ignored }: Look): boolean {
-  return [...ignored].some(([other, otherMs]) => otherMs === mtimeMs || [name, stemOf(name)].includes(stemOf(other)));
+  return [...ignored].some(([other, found]) => found.mtimeMs === mtimeMs || [name, stemOf(name)].includes(stemOf(other)));
 }

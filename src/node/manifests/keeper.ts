@@ -5,6 +5,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
+import type { Tools } from '../../machinery/manifests/below.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
 import { settingsName } from '../../machinery/settings/cluster-settings.ts';
 import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
@@ -32,6 +33,7 @@ export interface ManifestsKeeperOptions {
   /** Shows the records of this folder decrypted. */
   store: ClusterStore;
   cluster: Cluster;
+  tools: (signal: AbortSignal) => Tools;
   repositories: {
     states(): readonly RepositoryState[];
     /** Fetches all of them soon. */
@@ -46,7 +48,7 @@ export interface ManifestsKeeperOptions {
 }
 
 /** What all sources share in one round. */
-type Round = Omit<Wishes, 'note'>;
+type Round = Omit<Wishes, 'note' | 'read'>;
 
 /** Runs on the leader. */
 export class ManifestsKeeper {
@@ -94,7 +96,7 @@ export class ManifestsKeeper {
   }
 
   async #applyAll(signal: AbortSignal): Promise<void> {
-    const { store, repositories, settings } = this.#options;
+    const { store, repositories, settings, tools } = this.#options;
     await store.barrier(signal);
     const [saved, present, revision] = [savedFiles(store), controlPlane(store), store.revision];
     const old = superseded(saved, present).slice(0, forgottenAtOnceMax);
@@ -106,6 +108,8 @@ export class ManifestsKeeper {
     const unread = all.filter((one) => !one.wanted);
     const resting = [...files.filter(({ pause }) => pause).map(({ name }) => fileId(name)), ...unread.map(({ id }) => id)];
     for (const { id, trouble } of unread) await this.#noteTrouble(id, trouble, known.get(id), signal);
+    for (const source of wanted) await this.#summaries.load(source, tools(signal), !this.#isWaiting(source));
+    for (const file of files) if (file.pause === 'skip') await this.#summaries.load(wantedFile(file), tools(signal), false);
     const applied = [...known.values()].map(({ source }) => source);
     const round: Round = {
       owners: this.#owners(wanted, applied, resting),
@@ -155,19 +159,24 @@ export class ManifestsKeeper {
     await noteApplied(this.#options.store, id, { ...(known?.source ?? nothing), trouble }, known?.revision ?? 0, signal);
   }
 
+  #isWaiting({ id, version }: WantedSource): boolean {
+    const refused = this.#refused.get(id);
+    return refused?.version === version && this.#options.clock.monotonicMs() < refused.againMs;
+  }
+
   async #bringUp(wanted: WantedSource, before: Inventory | undefined, round: Round, signal: AbortSignal): Promise<void> {
-    const { cluster, store, clock } = this.#options;
+    const { cluster, store, clock, tools } = this.#options;
     const { id, version } = wanted;
     const refused = this.#refused.get(id);
-    const isWaiting = refused?.version === version && clock.monotonicMs() < refused.againMs;
-    if (isWaiting && before?.source.version === version && !before.source.isDone) return;
+    if (this.#isWaiting(wanted) && before?.source.version === version && !before.source.isDone) return;
     let revision = before?.revision ?? 0;
     const note = async (source: AppliedSource) => {
       const written = await noteApplied(store, id, source, revision, signal);
       revision = written ?? revision;
       return written !== undefined;
     };
-    const work = new SourceWork(cluster, { ...round, note }, signal);
+    const read = () => this.#summaries.contents(wanted, tools(signal));
+    const work = new SourceWork(cluster, { ...round, note, read }, signal);
     const after = await work.bringUp(wanted, this.#summaries.of(wanted), before && afterRestore(before.source, round.clusterId));
     if (!after) return;
     if (after.isDone) this.#refused.delete(id);
@@ -180,7 +189,7 @@ export class ManifestsKeeper {
 
   /** A source that is gone drops all its objects. Whether they are pruned is for the plan to decide. */
   async #dropAll({ source, revision }: Inventory, round: Round, signal: AbortSignal): Promise<void> {
-    const { problems: _, trouble: _trouble, unread: _unread, ...rest } = source;
+    const { problems: _, trouble: _trouble, unread: _unread, ignored: _ignored, ...rest } = source;
     const gone = afterRestore(
       dropping({ ...rest, version: '', isDone: true }, new Set(), round.revision, undefined),
       round.clusterId,
@@ -194,7 +203,11 @@ export class ManifestsKeeper {
     if (problem !== undefined) {
       if (problem !== before?.problems?.[0])
         this.#record('Warning', 'ManifestsRefused', `${problem}; previously applied objects are kept`);
-    } else if (after.isDone && (before?.version !== after.version || !before.isDone)) {
+    } else if (
+      after.isDone &&
+      !(after.ignored && after.objects.length === 0) &&
+      (before?.version !== after.version || !before.isDone)
+    ) {
       const title = after.title ? ` at ${after.title}` : '';
       this.#record(
         'Normal',

@@ -29,6 +29,8 @@ export interface ManifestStatus {
   changed: { object: string; fields: string[] | 'deleted' }[];
   /** Entries of a repository or directory that may hold manifests and were not read. */
   unread?: string[];
+  /** The YAML and JSON files that are skipped because they are no manifests. */
+  skipped?: string[];
   /** The file or repository is gone, and only dropped objects are left. */
   isRemoved?: true;
   /** The objects that the source has dropped and that are not pruned. `why` is `reason` as text. */
@@ -44,7 +46,17 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
   const errors = [...report.blockers, ...report.failures];
   const pendingOf = Map.groupBy(report.pending, ({ source }) => source);
   const about = (id: string) => {
-    const { objects = [], dropped = [], problems = [], isDone = false, title, trouble, unread, version } = applied.get(id) ?? {};
+    const {
+      objects = [],
+      dropped = [],
+      problems = [],
+      isDone = false,
+      title,
+      trouble,
+      unread,
+      ignored,
+      version,
+    } = applied.get(id) ?? {};
     const changed = objects.flatMap((made) => (made.changed ? [{ object: nameOf(made), fields: made.changed }] : []));
     const pending = (dropped.length > 0 ? (pendingOf.get(id) ?? []) : []).map((one) => {
       const { object, action, reason } = one;
@@ -58,6 +70,7 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
       problems,
       changed,
       ...(unread && { unread }),
+      ...(ignored && { skipped: ignored }),
       ...(version === '' && isDone && !trouble && { isRemoved: true as const }),
       ...(pending.length > 0 && { pending }),
       ...(pending.length > 0 && errors.length > 0 && { pruneErrors: errors }),

@@ -1,7 +1,8 @@
 /** Gathers what is known of all files and repositories, for applying and for pruning. */
 import { ManifestMistake } from '../../machinery/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { contentsOf } from '../../machinery/manifests/below.ts';
+import { type Contents, contentsAt, type Tools } from '../../machinery/manifests/below.ts';
+import { filesOf } from '../../machinery/manifests/files.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { holdsState, type SettingsRecord, settingsKey } from '../records/cluster-records.ts';
@@ -17,6 +18,7 @@ import {
 } from './applied-sources.ts';
 import { madeOf, type Summary, type WantedSource } from './applying.ts';
 import { type FileSource, fileSources } from './file-sources.ts';
+import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
 import { type Pause, savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
 
 export interface RepositoryState {
@@ -47,41 +49,66 @@ export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
   program: name,
   origins: on,
   mtimeMs: file.mtimeMs,
-  read: () => contentsOf(sourceOf(file), name),
+  open() {
+    const content = sourceOf(file);
+    if (!isKustomization(name)) return { files: filesOf(new Map([[name, content]])), path: name };
+    const inputs = unbundled(content);
+    if (!inputs) throw new ManifestMistake({ file: name }, `upgrade Kontiki on ${file.nodeName} to use a kustomization here`);
+    return { files: filesOf(inputs), path: directoryOf(name) };
+  },
 });
 
-/** Parses each version of a source once. */
+type Reading = { version: string } & (
+  | { summary: Summary; contents?: Contents; mistake?: undefined }
+  | { mistake: ManifestMistake; summary?: undefined; contents?: undefined }
+);
+
+/** Reads each version of a source once. */
 export class Summaries {
-  readonly #known = new Map<string, { version: string; summary: Summary | undefined }>();
+  readonly #known = new Map<string, Reading>();
   readonly #kinds: () => readonly KindDefinition[];
 
   constructor(kinds: () => readonly KindDefinition[]) {
     this.#kinds = kinds;
   }
 
-  /** Undefined: the source cannot be parsed. */
-  of(source: WantedSource): Summary | undefined {
-    const known = this.#known.get(source.id);
-    if (known?.version === source.version) return known.summary;
-    const summary = this.#parse(source);
-    this.#known.set(source.id, { version: source.version, summary });
-    return summary;
+  has = ({ id, version }: WantedSource): boolean => this.#known.get(id)?.version === version;
+
+  /** Undefined: the source is not loaded, or cannot be read. */
+  of = (source: WantedSource): Summary | undefined => (this.has(source) ? this.#known.get(source.id)?.summary : undefined);
+
+  /** `retry` reads a version again that has failed: a key, a program or a chart may be there by now. */
+  async load(source: WantedSource, tools: Tools, retry: boolean): Promise<void> {
+    if (this.has(source) && (!retry || this.of(source))) return;
+    const { id, version } = source;
+    try {
+      const contents = await read(source, tools);
+      const { manifests, skipped, secrets, ...rest } = contents;
+      const made = (all: typeof manifests) => all.map((one) => madeOf(one, this.#kinds()));
+      const summary = { ...rest, objects: made(manifests), skipped: made(skipped) };
+      // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
+      this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
+    } catch (mistake) {
+      if (!(mistake instanceof ManifestMistake)) throw mistake;
+      this.#known.set(id, { version, mistake });
+    }
+  }
+
+  /** The contents of a source that is loaded. Throws ManifestMistake. */
+  async contents(source: WantedSource, tools: Tools): Promise<Contents> {
+    const { contents, mistake } = this.#known.get(source.id) ?? {};
+    if (mistake) throw mistake;
+    return contents ?? read(source, tools);
   }
 
   keepOnly(ids: ReadonlySet<string>): void {
     for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
   }
+}
 
-  #parse(source: WantedSource): Summary | undefined {
-    try {
-      const { manifests, skipped, ...rest } = source.read();
-      const kinds = this.#kinds();
-      return { ...rest, objects: manifests.map((one) => madeOf(one, kinds)), skipped: skipped.map((one) => madeOf(one, kinds)) };
-    } catch (error) {
-      if (error instanceof ManifestMistake) return undefined;
-      throw error;
-    }
-  }
+function read(source: WantedSource, tools: Tools): Promise<Contents> {
+  const { files, path } = source.open();
+  return contentsAt(files, path, tools);
 }
 
 const pauses: Record<Exclude<Pause, 'skip'>, string> = {
@@ -95,8 +122,8 @@ const pauses: Record<Exclude<Pause, 'skip'>, string> = {
 export interface SourceFacts {
   id: string;
   mode: PruneMode;
-  /** `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. */
-  state: 'present' | 'skipped' | 'removed' | 'renamed';
+  /** `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. `ignored`: it is no manifest. */
+  state: 'present' | 'skipped' | 'ignored' | 'removed' | 'renamed';
   /** Whether nodes have different copies of the file. */
   differs: boolean;
   objects: readonly MadeObject[];
@@ -149,17 +176,19 @@ export function survey({ store, repositories, directoryMode, summaries }: Survey
       const isRenamed = directories.some(({ renamed }) => renamed.some((one) => fileId(one) === id));
       return { ...facts, ...none, state: isRenamed ? 'renamed' : 'removed' };
     }
+    if (file?.pause === 'skip' && !summaries.has(wanted!)) busy.push(`${name} is not read yet`);
     if (file?.pause === 'skip') return { ...facts, ...none, state: 'skipped', skipped: summary?.objects ?? [] };
     if (file?.pause) blockers.push(`${name} ${pauses[file.pause]}`);
     else if (repository?.trouble !== undefined) blockers.push(`failed to fetch ${name}: ${repository.trouble}`);
     else if (!wanted || applied?.version !== wanted.version) busy.push(`${name} is not applied yet`);
     else if (!applied.isDone) blockers.push(`${name} is not applied${applied.problems ? `: ${applied.problems[0]}` : ''}`);
-    else blockers.push(...(summary?.unread ?? []).map((entry) => `in ${name}, ${entry}`));
+    else if (!summary) busy.push(`${name} is not read yet`);
+    else blockers.push(...summary.unread.map((entry) => `in ${name}, ${entry}`));
     return {
       ...facts,
       ...none,
       ...(summary && { skipped: summary.skipped, hasUnknownSkipped: summary.hasUnknownSkipped }),
-      state: 'present',
+      state: file && summary?.ignored.includes(name) && dropped.length === 0 ? 'ignored' : 'present',
     };
   };
 

@@ -1,5 +1,5 @@
-/** Finds and reads the latest commit of a branch. Nothing of it is checked out, so no file of it means anything to git or to this machine. */
-import type { Files, Gap } from '../../../machinery/manifests/files.ts';
+/** Finds and reads the latest commit of a branch or tag. Nothing of it is checked out, so no file of it means anything to git or to this machine. */
+import { type Files, filesOf, type Gap } from '../../../machinery/manifests/files.ts';
 import { isManifestFile } from '../../../machinery/manifests/reading.ts';
 import { NodeError } from '../../errors.ts';
 import type { Git } from './program.ts';
@@ -7,14 +7,15 @@ import type { Git } from './program.ts';
 export interface Head {
   branch: string;
   hash: string;
+  /** What to fetch. */
+  ref: string;
 }
 
-export interface Commit extends Head {
+export interface Commit extends Omit<Head, 'ref'> {
   subject: string;
   files: Files;
 }
 
-const branches = 'refs/heads/';
 /** Larger files are not read, nor those that exceed the total. The source reports them if they may hold its manifests. */
 const fileBytesMax = 16 << 20;
 const allBytesMax = 32 << 20;
@@ -23,21 +24,25 @@ const smallBytesMax = 1 << 20;
 const lfsPointer = Buffer.from('version https://git-lfs.github.com/spec/');
 const subjectMax = 72;
 
-/** `branch`: left out for the repository's own. */
+/** `branch` is a branch, else a tag, else a full commit hash. Without it, the default branch is used. */
 export async function latestHead(git: Git, url: string, branch: string | undefined, signal: AbortSignal): Promise<Head> {
-  const asked = branch === undefined ? ['--symref', url, 'HEAD'] : [url, `${branches}${branch}`];
-  const lines = (await git.run(['ls-remote', ...asked], signal)).toString().split('\n');
-  const link = lines.map((line) => /^ref: refs\/heads\/(\S+)\tHEAD$/.exec(line)?.[1]).find(Boolean);
-  const hash = lines.map((line) => /^([0-9a-f]{40,64})\t/.exec(line)?.[1]).find(Boolean);
-  if (!hash) throw new NodeError('GitFailed', branch === undefined ? 'the repository is empty' : `branch ${branch} not found`);
-  return { branch: branch ?? link ?? 'HEAD', hash };
+  // The name with ^{} gives the commit of an annotated tag.
+  const refs = branch === undefined ? ['HEAD'] : [`refs/heads/${branch}`, `refs/tags/${branch}^{}`, `refs/tags/${branch}`];
+  const listing = (await git.run(['ls-remote', '--symref', '--', url, ...refs], signal)).toString();
+  const link = /^ref: refs\/heads\/(\S+)\tHEAD$/m.exec(listing)?.[1];
+  const hashes = new Map([...listing.matchAll(/^([0-9a-f]{40,64})\t(.*)$/gm)].map(([, hash = '', ref = '']) => [ref, hash]));
+  const ref = refs.find((one) => hashes.has(one));
+  if (ref) return { branch: branch ?? link ?? 'HEAD', hash: hashes.get(ref)!, ref: ref.replace('^{}', '') };
+  if (branch === undefined) throw new NodeError('GitFailed', 'the repository is empty');
+  if (/^[0-9a-f]{40}$/i.test(branch)) return { branch: 'commit', hash: branch.toLowerCase(), ref: branch };
+  const hint = /^[0-9a-f]{7,}$/i.test(branch) ? '; a commit needs all 40 digits of its hash' : '';
+  throw new NodeError('GitFailed', `branch ${branch} not found${hint}`);
 }
 
-export async function fetchCommit(git: Git, url: string, { branch }: Head, signal: AbortSignal): Promise<Commit> {
+export async function fetchCommit(git: Git, url: string, { branch, ref }: Head, signal: AbortSignal): Promise<Commit> {
   const here = ['--git-dir=repository'];
   await git.run(['init', '--quiet', '--bare', 'repository'], signal);
-  const from = branch === 'HEAD' ? 'HEAD' : `${branches}${branch}`;
-  await git.run([...here, 'fetch', '--quiet', '--depth=1', '--no-tags', url, `+${from}:refs/kontiki/head`], signal);
+  await git.run([...here, 'fetch', '--quiet', '--depth=1', '--no-tags', url, `+${ref}:refs/kontiki/head`], signal);
   const about = (await git.run([...here, 'log', '-1', '--format=%H %s', 'refs/kontiki/head'], signal)).toString();
   const [, hash = '', subject = ''] = /^(\S+) (.*)$/m.exec(about) ?? [];
   const tree = (await git.run([...here, 'ls-tree', '-r', '-l', '-z', '--full-tree', hash], signal)).toString();
@@ -101,20 +106,4 @@ function blobsIn(output: Buffer): Buffer[] {
     at = end + 1 + size + 1;
   }
   return blobs;
-}
-
-export function filesOf(contents: ReadonlyMap<string, Uint8Array>, gaps: ReadonlyMap<string, Gap> = new Map()): Files {
-  const folders = new Map<string, Set<string>>([['', new Set()]]);
-  for (const path of [...contents.keys(), ...gaps.keys()]) {
-    const parts = path.split('/');
-    for (const [depth, name] of parts.entries()) {
-      const folder = parts.slice(0, depth).join('/');
-      folders.set(folder, (folders.get(folder) ?? new Set()).add(name));
-    }
-  }
-  return {
-    read: (path) => contents.get(path),
-    gap: (path) => gaps.get(path),
-    list: (folder) => folders.get(folder) && [...folders.get(folder)!],
-  };
 }

@@ -4,7 +4,6 @@ import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
-import { contentsBelow } from '../../../machinery/manifests/below.ts';
 import { pathFrom } from '../../../machinery/manifests/files.ts';
 import { type RepositoryConfig, repositoryName } from '../../../machinery/settings/repositories.ts';
 import type { Secret } from '../../../machinery/types.ts';
@@ -151,6 +150,6 @@ export function wantedCommit(
     program: `${name} ${short}`,
     // A URL may contain a token.
     origins: [hashOf(Buffer.from(JSON.stringify([git, branch, path])))],
-    read: () => contentsBelow(files, pathFrom('', path) ?? ''),
+    open: () => ({ files, path: pathFrom('', path) ?? '' }),
   };
 }

@@ -45,6 +45,9 @@ const dataTypes = [
   'PersistentVolume',
   'VolumeSnapshot.snapshot.storage.k8s.io',
   'VolumeSnapshotContent.snapshot.storage.k8s.io',
+  // Helm deletes the PVCs of a release when it is uninstalled, or upgraded without their values.
+  'HelmChart.helm.cattle.io',
+  'HelmChartConfig.helm.cattle.io',
 ];
 
 export const holdsData = (object: KubeObject): boolean => dataTypes.includes(typeOf(object));

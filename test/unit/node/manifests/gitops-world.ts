@@ -5,14 +5,16 @@ import { dirname, join } from 'node:path';
 import { manifestLines } from '../../../../src/cli/machines/manifests-text.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { EventRecorder } from '../../../../src/machinery/client/events.ts';
-import type { Gap } from '../../../../src/machinery/manifests/files.ts';
+import type { Tools } from '../../../../src/machinery/manifests/below.ts';
+import { filesOf, type Gap } from '../../../../src/machinery/manifests/files.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { ManifestsConfig, RepositoryConfig } from '../../../../src/machinery/settings/repositories.ts';
 import { ifFound } from '../../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
+import { NodeError } from '../../../../src/node/errors.ts';
 import { clusterOf } from '../../../../src/node/manifests/daemon-part.ts';
 import { FolderKeeper } from '../../../../src/node/manifests/folder-keeper.ts';
-import { type Commit, filesOf } from '../../../../src/node/manifests/git/commit.ts';
+import type { Commit } from '../../../../src/node/manifests/git/commit.ts';
 import { wantedCommit } from '../../../../src/node/manifests/git/repositories.ts';
 import { ManifestsKeeper } from '../../../../src/node/manifests/keeper.ts';
 import { type PruneResult, pruneReport } from '../../../../src/node/manifests/pruning/records.ts';
@@ -20,6 +22,7 @@ import { pruneRoutes } from '../../../../src/node/manifests/pruning/routes.ts';
 import { manifestStatus } from '../../../../src/node/manifests/report.ts';
 import { hashOf } from '../../../../src/node/manifests/saved-files.ts';
 import type { RepositoryState } from '../../../../src/node/manifests/survey.ts';
+import { toolsOf } from '../../../../src/node/manifests/tools.ts';
 import { memberKey } from '../../../../src/node/records/cluster-records.ts';
 import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
 
@@ -44,6 +47,8 @@ export interface Remote extends RepositoryConfig {
 export interface World extends WholeCluster {
   machines: Record<'a' | 'b', Machine>;
   settings: Pick<ManifestsConfig, 'undoChanges' | 'directory'>;
+  /** Tier 1 has no kustomize, so by default every build fails. test/system/gitops runs the real one. */
+  programs: Pick<Tools, 'kustomize'>;
   /** The configured repositories by name. */
   remotes: Map<string, Remote>;
   /** Polls all sources without moving the clock. */
@@ -134,10 +139,13 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   const warnings: unknown[] = [];
   const removals: unknown[] = [];
+  const programs: World['programs'] = { kustomize: async () => ({ failure: 'kustomize is not installed' }) };
+  const noSandbox = () => Promise.reject(new NodeError('ProgramFailed', 'no sandbox'));
   const lead = () => {
     const keeper = new ManifestsKeeper({
       store,
       cluster: clusterOf({ api, store, clock }),
+      tools: (signal) => ({ ...toolsOf(noSandbox, client, signal), kustomize: (build) => programs.kustomize(build) }),
       repositories: { states: () => fetched, now: fetch },
       onChange(listener) {
         onChange = listener;
@@ -162,7 +170,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   const world: World = {
     ...cluster,
-    ...{ machines, settings, remotes, removals, poll },
+    ...{ machines, settings, programs, remotes, removals, poll },
     async settle() {
       await poll();
       await clock.advance(25_000);

@@ -7,11 +7,21 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { contentsAt } from '../../../../../src/machinery/manifests/below.ts';
 import type { RepositoryConfig } from '../../../../../src/machinery/settings/repositories.ts';
 import { Repositories } from '../../../../../src/node/manifests/git/repositories.ts';
 import type { RepositoryState } from '../../../../../src/node/manifests/survey.ts';
 
 const map = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`;
+
+/** The real kustomize runs in test/system/gitops. This one returns the file that the kustomizations here name. */
+function read(state: RepositoryState | undefined) {
+  const { files, path } = state!.wanted!.open();
+  return contentsAt(files, path, {
+    kustomize: async (build) => build.files.get('plain/a.yaml') ?? { failure: 'app/link.yaml: no such file or directory' },
+    ageKeys: async () => [],
+  });
+}
 
 function repositoryAt(folder: string) {
   mkdirSync(folder);
@@ -79,12 +89,12 @@ test('the latest commit of a branch, as manifests or as a kustomization', async 
       'plain/.hidden/c.yaml': 'no: manifest',
       'plain/off.yaml': 'no: manifest',
       'plain/off.yaml.skip': '',
-      'built/kustomization.yaml': 'resources: [../plain/a.yaml]\nnamePrefix: new-\n',
+      'built/kustomization.yaml': 'resources: [../plain/a.yaml]\n',
     });
-    const names = ([state]: RepositoryState[]) =>
-      state?.wanted?.read().manifests.map(({ object, file }) => `${file} ${object.metadata.name}`);
+    const names = async ([state]: RepositoryState[]) =>
+      (await read(state)).manifests.map(({ object, file }) => `${file} ${object.metadata.name}`);
     const states = await next();
-    assert.equal(names(states), ['plain/a.yaml a', 'plain/deeper/b.yaml b']);
+    assert.equal(await names(states), ['plain/a.yaml a', 'plain/deeper/b.yaml b']);
     assert.is(states[0]?.id, 'git/home');
     assert.equal([states[0]?.wanted?.title, states[0]?.wanted?.program], [`trunk ${first} (Begin )`, `home ${first}`]);
     home.git('checkout', '--quiet', '-b', 'test');
@@ -92,13 +102,33 @@ test('the latest commit of a branch, as manifests or as a kustomization', async 
     const changed = await next(() =>
       configs.splice(0, 1, { git: `file://${join(root, 'home')}`, branch: 'test', path: 'built', name: 'x' }),
     );
-    assert.equal(names(changed), ['plain/a.yaml new-changed']);
+    assert.equal(await names(changed), ['built/kustomization.yaml changed']);
     assert.is(changed[0]?.wanted?.title, `test ${second} (Change)`);
     rmSync(join(root, 'home'), { recursive: true });
     const [gone] = await next();
     assert.ok(gone?.trouble?.includes('fatal: '));
     assert.is(gone?.wanted?.trouble, gone?.trouble);
     assert.is(gone?.wanted?.title, `test ${second} (Change)`, 'what was read still counts');
+  });
+});
+
+test('a tag or a commit pins the version', async () => {
+  const configs: RepositoryConfig[] = [];
+  await withRepositories(configs, async (root, next) => {
+    const home = repositoryAt(join(root, 'home'));
+    const git = `file://${join(root, 'home')}`;
+    const first = home.commit('One', { 'a.yaml': map('one') });
+    home.git('tag', 'light');
+    home.git('tag', '--message', 'Release', 'v1.0');
+    const hash = home.git('rev-parse', 'HEAD');
+    home.commit('Two', { 'a.yaml': map('two') });
+    const at = async (branch: string) => (await next(() => configs.splice(0, 1, { git, path: '', branch })))[0];
+    for (const [branch, shown] of [['light'], ['v1.0'], [hash, 'commit']] as [string, string?][]) {
+      const state = await at(branch);
+      assert.is(state?.wanted?.title, `${shown ?? branch} ${first} (One)`);
+      assert.is((await read(state)).manifests[0]?.object.metadata.name, 'one');
+    }
+    assert.match((await at(first))?.trouble ?? '', 'all 40 digits');
   });
 });
 
@@ -122,7 +152,7 @@ test('files up to 16 MiB are read; larger ones, symlinks, submodules and LFS poi
     home.git('add', '--all');
     home.git('update-index', '--add', '--cacheinfo', `160000,${home.git('rev-parse', first)},app/vendor`);
     home.git('commit', '--quiet', '--message', 'Link');
-    const { manifests, unread } = (await next())[0]!.wanted!.read();
+    const { manifests, unread } = await read((await next())[0]);
     assert.equal(
       manifests.map(({ file }) => file),
       ['app/large.yaml'],
@@ -135,7 +165,7 @@ test('files up to 16 MiB are read; larger ones, symlinks, submodules and LFS poi
     ]);
     for (const path of ['built', 'linked']) {
       const [state] = await next(() => configs.splice(0, 1, { git, path }));
-      assert.throws(() => state?.wanted?.read(), /is a symlink/);
+      assert.match(await read(state).then(String, String), /is a symlink/);
     }
   });
 });

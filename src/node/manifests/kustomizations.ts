@@ -1,0 +1,66 @@
+/** Makes each kustomization in a node's manifests directory one source, together with the files that it uses. */
+import { readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { tryParse } from '../../lib/json.ts';
+import type { Files } from '../../machinery/manifests/files.ts';
+import { inputsOf, kustomizationNames } from '../../machinery/manifests/kustomization.ts';
+import type { FoundFile, Look } from './folder.ts';
+
+export const isKustomization = (name: string): boolean => kustomizationNames.includes(basename(name));
+export const directoryOf = (name: string): string => name.slice(0, Math.max(0, name.lastIndexOf('/')));
+const isIn = (name: string, other: string) => directoryOf(other) === '' || name.startsWith(`${directoryOf(other)}/`);
+
+/** Whether a kustomization is gone while the manifests beside it are not, as after a typo in its name. */
+export const hasLeftFiles = (name: string, { files }: Look): boolean =>
+  isKustomization(name) && files.keys().some((other) => isIn(other, name));
+
+/** Returns the inputs of each kustomization that is built by itself: it is neither below another one nor the base of one. */
+export function findKustomizations(root: string, look: Look, bytesMax: number): Map<string, string[]> {
+  const files: Files = {
+    list: (path) => look.folders.get(path)?.entries.values().toArray(),
+    read(path) {
+      const found = look.files.get(path) ?? look.ignored.get(path);
+      return found?.stamp && found.bytes <= bytesMax ? readFileSync(join(root, path)) : undefined;
+    },
+    gap: (path) => (look.files.has(path) || look.ignored.has(path) ? { why: 'is not read', mayBeDirectory: false } : undefined),
+  };
+  const all = [...look.files.keys()].filter(isKustomization);
+  const outer = all.filter((name) => !all.some((other) => isIn(name, other) && (!isIn(other, name) || other < name)));
+  const inputs = new Map(outer.map((name) => [name, [...inputsOf(files, directoryOf(name)).files.keys()]]));
+  const uses = (one: string, other: string) => inputs.get(one)!.includes(other);
+  return new Map([...inputs].filter(([name]) => !outer.some((other) => uses(other, name) && !uses(name, other))));
+}
+
+/** Replaces the files of the kustomizations in `look` by one entry for each. */
+export function joinKustomizations(look: Look, kustomizations: ReadonlyMap<string, readonly string[]>): void {
+  const all = new Map([...look.ignored, ...look.files]);
+  const used = new Set([...kustomizations.values()].flat());
+  const owners = [...look.files.keys()].filter(isKustomization);
+  for (const [name, found] of look.files) {
+    if (kustomizations.has(name) || !(used.has(name) || owners.some((owner) => isIn(name, owner)))) continue;
+    look.files.delete(name);
+    look.ignored.set(name, found);
+  }
+  for (const [name, paths] of kustomizations) {
+    const inputs = new Map(paths.map((path): [string, FoundFile] => [path, all.get(path)!]));
+    const parts = [...inputs.values()];
+    look.files.set(name, {
+      ...(parts.every(({ stamp }) => stamp) && { stamp: JSON.stringify([...inputs]) }),
+      mtimeMs: parts.reduce((latest, { mtimeMs }) => Math.max(latest, mtimeMs), 0),
+      bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),
+      isSkipped: all.get(name)!.isSkipped,
+      isOpen: parts.some(({ isOpen }) => isOpen),
+      inputs,
+    });
+  }
+}
+
+/** An older leader refuses this form, and keeps the objects. */
+export const bundled = (files: ReadonlyMap<string, Buffer>): Buffer =>
+  Buffer.from(JSON.stringify({ inputs: [...files].map(([path, content]) => [path, content.toString('base64')]) }));
+
+/** Undefined for what a node with an older release has saved. */
+export function unbundled(content: Buffer): Map<string, Buffer> | undefined {
+  const { inputs } = (tryParse(content.toString()) ?? {}) as { inputs?: [string, string][] };
+  return Array.isArray(inputs) ? new Map(inputs.map(([path, text]) => [path, Buffer.from(text, 'base64')])) : undefined;
+}

@@ -1,0 +1,44 @@
+/** The real kustomize, Helm and sops, in the versions that the packages have. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { gitOpsPrograms } from '../../../scripts/package/gitops-programs.ts';
+import { condaPrograms } from '../../support/conda.ts';
+
+/** Puts them first on PATH, also for the nodes that start afterwards. */
+export async function installPrograms(): Promise<void> {
+  for (const spec of [...gitOpsPrograms.map((one) => `${one.package}=${one.version}`), 'go-sops=3.13.1'])
+    process.env.PATH = `${await condaPrograms(spec)}:${process.env.PATH}`;
+}
+
+export type Tree = Record<string, string | Buffer>;
+
+export function writeTree(root: string, files: Tree): void {
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, name)), { recursive: true });
+    writeFileSync(join(root, name), content);
+  }
+}
+
+/** Returns what sops makes of a file of this name. */
+export function encrypted(
+  directory: string,
+  recipient: string,
+  name: string,
+  content: string | Buffer,
+  ...options: string[]
+): string {
+  writeTree(directory, { [name]: content });
+  return execFileSync('sops', ['encrypt', '--age', recipient, ...options, name], { cwd: directory, encoding: 'utf8' });
+}
+
+export const configMap = (name: string, value = '1'): string =>
+  `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\ndata: {value: "${value}"}\n`;
+
+/** The files of a chart with one ConfigMap, which shows all values. */
+export const chartFiles = (directory: string): Tree => ({
+  [`${directory}/Chart.yaml`]: 'apiVersion: v2\nname: demo\nversion: 1.0.0\n',
+  [`${directory}/values.yaml`]: 'a: default\n',
+  [`${directory}/templates/map.yaml`]:
+    'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .Release.Name }}\ndata:\n  value: {{ toJson .Values | quote }}\n',
+});
