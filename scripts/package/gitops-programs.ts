@@ -1,6 +1,6 @@
 /** kustomize and Helm, which GitOps runs. Debian 12 has neither, so micromamba fetches conda-forge's builds. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, copyFileSync, cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, copyFileSync, cpSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Architecture } from './tree.ts';
@@ -56,4 +56,35 @@ export function addGitOpsPrograms(tree: string, architecture: Architecture): obj
   } finally {
     rmSync(work, { recursive: true });
   }
+}
+
+/** Runs `pack` while `tree` has helm.xz in place of Helm, which makes the single binary 6 MB smaller. unpack.sh decompresses it. */
+export function withHelmCompressed<T>(tree: string, pack: () => T): T {
+  const helm = join(tree, 'programs/helm');
+  if (!existsSync(helm)) return pack();
+  const content = readFileSync(helm);
+  execFileSync('xz', ['--threads=1', '-6', helm], { env: { PATH: process.env.PATH } });
+  try {
+    return pack();
+  } finally {
+    rmSync(`${helm}.xz`);
+    writeFileSync(helm, content, { mode: 0o755 });
+  }
+}
+
+/**
+ * kustomize needs no library, but names glibc's loader, which some hosts lack. patchelf breaks it, so this appends `room` and points the ELF
+ * header PT_INTERP at it. Returns the lines for tools/places. Helm is fully static.
+ */
+export function makeRoomForLoader(tree: string, room: string, loader: string): string[] {
+  const program = 'programs/kustomize';
+  if (!existsSync(join(tree, program))) return [];
+  const elf = readFileSync(join(tree, program));
+  const headers = Array.from({ length: elf.readUInt16LE(56) }, (_, index) => Number(elf.readBigUInt64LE(32)) + 56 * index);
+  const interpreter = headers.find((at) => elf.readUInt32LE(at) === 3);
+  if (interpreter === undefined) return [];
+  elf.writeBigUInt64LE(BigInt(elf.length), interpreter + 8);
+  elf.writeBigUInt64LE(BigInt(room.length + 1), interpreter + 32);
+  writeFileSync(join(tree, program), Buffer.concat([elf, Buffer.from(`${room}\0`)]));
+  return [`${elf.length} ${program} ${loader}\n`];
 }
