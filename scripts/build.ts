@@ -49,6 +49,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/host/executor.pl',
     'agent/host/lease-guard.pl',
     'agent/host/network-changes.pl',
+    'agent/network-probe/probe.pl',
     'agent/pods/containers/volume-seed.pl',
     'agent/streams/attach-input.pl',
     'agent/streams/pod-connection.pl',

@@ -13,6 +13,7 @@ export const edges: Record<string, string> = {
   'src/agent/network/family-network.ts': 'the language of nftables',
   'src/agent/network/services.ts': 'the language of nftables',
   'src/agent/network/stale-flows.ts': 'conntrack',
+  'src/agent/network-probe/trace.ts': 'the trace and the counters of nftables',
   'src/agent/pods/admission/user-ranges.ts': "the kernel's list of mounts",
   'src/agent/pods/probes/probe-checks.ts': 'OpenSSL',
   'src/agent/runtime/container-runtime.ts': 'crun and runc',

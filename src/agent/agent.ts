@@ -10,15 +10,19 @@ import { composeDevices } from './composition/devices.ts';
 import { composeIoMonitor } from './composition/io-monitor.ts';
 import { composeLease } from './composition/lease.ts';
 import { composeMachine } from './composition/machine.ts';
+import { composeProbe } from './composition/network-probe.ts';
 import { composeNetworking } from './composition/networking.ts';
 import { composePods } from './composition/pods.ts';
 import { composeServing } from './composition/serving.ts';
 import { composeVolumes } from './composition/volumes.ts';
+import { ProbeService } from './network-probe/probe-service.ts';
 import { loseDevice } from './pods/device-loss.ts';
 import { loseVolume } from './pods/volume-loss.ts';
 
 /** Ingresses are served after this time even without a pod network. */
 const connectedMs = 5_000;
+/** An agent without quorum stops after this time, and leaves its network condition as it is. */
+const withdrawMs = 1_000;
 
 export interface Agent {
   /** Sets the certificate of the kubelet port, which opens with the first one. */
@@ -31,6 +35,8 @@ export interface Agent {
   start(): Promise<void>;
   /** The machine is being switched off. Resolves when no pod runs any more, or when their time is over. */
   endPods(): Promise<void>;
+  /** Ends the pod network probe and removes its results from the Node. Called before `stop`, while the API client works. Never rejects. */
+  withdraw(): Promise<void>;
   /** Containers, mounts and network stay, and the next agent adopts them. */
   stop(): Promise<void>;
 }
@@ -38,7 +44,8 @@ export interface Agent {
 export async function createAgent(parts: AgentParts): Promise<Agent> {
   const stopping = new AbortController();
   const { signal } = stopping;
-  const basis = basisOf(parts, signal);
+  const probeService = parts.probesNetwork ? new ProbeService(parts.network) : undefined;
+  const basis = basisOf({ ...parts, network: probeService?.network ?? parts.network }, signal);
   const machine = composeMachine(basis);
   const networking = composeNetworking(basis, machine);
   const held = composeDevices(basis, machine);
@@ -46,7 +53,8 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const ioMonitor = composeIoMonitor(basis, volumes);
   const lease = composeLease(basis, machine, networking);
   const pods = await composePods(basis, machine, networking, held, volumes, lease);
-  const serving = composeServing(basis, machine, networking, volumes, pods);
+  const probing = composeProbe(basis, machine, pods, probeService);
+  const serving = composeServing(basis, machine, networking, volumes, pods, probing);
 
   const { options, clock, logger, notice } = parts;
   const { containers, keeper, imageCollector, tellPeople } = machine;
@@ -56,6 +64,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const { leaseGate, keepLeaseGuard, leaseWatch } = lease;
   const { manager, cpuManager, pressure, switchOff, exits, watchExits, signing } = pods;
   const { stats, history, server, imageDoor, kubeletPort } = serving;
+  const { probe } = probing;
   let followed: Promise<unknown> | undefined;
   return {
     renewTls: (tls) => kubeletPort?.renewTls(tls),
@@ -101,12 +110,15 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
         onNetworkStarted: () =>
           networking.onNetworkStarted(() => new Map(manager.all().map(({ uid, paths }) => [uid, paths.netns]))),
         pressure: () => pressure.conditions,
+        probed: () => probe?.state,
         switchedOff: () => switchOff.begun,
         kubeletPort: () => kubeletPort?.port ?? 0,
         devices: () => devices.amounts(),
         deviceStates: () => devices.states(),
         tokenKey: () => (manager.all().every((worker) => worker.hasCurrentTokens()) ? signing.key : undefined),
       });
+      // After the first report, so that the probe does not delay the node's readiness.
+      void keeper.connectedTold.then(() => probe?.start());
       devices.follow({
         processors: () => cpuManager.allocatable,
         retry: (podUid) => manager.get(podUid)?.runs().waits.retry(),
@@ -126,8 +138,15 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       await imageDoor?.listen();
       logger.info({ node: options.nodeName, socket: options.agentSocket }, 'agent started');
     },
+    async withdraw() {
+      probe?.stop();
+      await keeper
+        .withdrawProbe(AbortSignal.timeout(withdrawMs))
+        .catch((error: unknown) => logger.debug({ error }, 'failed to remove the network condition'));
+    },
     async stop() {
       stopping.abort(new Error('the agent is stopping'));
+      probe?.stop();
       stats.stop();
       await history.stop();
       await kubeletPort?.close();

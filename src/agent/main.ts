@@ -64,9 +64,13 @@ async function main(): Promise<void> {
     tellDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined });
   });
   const stopping = new AbortController();
+  let isStopping = false;
   const stop = async (why: string) => {
-    if (stopping.signal.aborted) return;
+    if (isStopping) return;
+    isStopping = true;
     logger.info({ why }, 'stopping the agent; containers keep running');
+    // An orphan has no API.
+    if (why === 'SIGTERM') await agent?.withdraw();
     stopping.abort(new Error(why));
     // What still waits for a command must not keep this process alive: if the daemon has gone, nobody is left who would kill it.
     clock.setTimer(stopMsMax, () => process.exit(1));
@@ -118,6 +122,8 @@ async function main(): Promise<void> {
     cgroups,
     ...(await chooseRuntime({ options, executor, cgroups, clock, logger })),
     network,
+    // Plugins need a Pod in the API to connect a namespace, and some maintain the condition themselves.
+    probesNetwork: !options.cni?.podNetwork,
     machine,
     clock,
     random: systemRandom,

@@ -12,8 +12,10 @@ export interface ProbeReport {
   ips: string[];
   /** The pod IP addresses of other nodes' probes that it cannot reach. */
   unreachable: string[];
-  /** Its condition NetworkUnavailable is true, so its failures say nothing about other nodes. */
+  /** Its condition NetworkUnavailable is true. */
   unavailable: boolean;
+  /** It has found the cause on itself, so its losses say nothing about other nodes. */
+  atFault: boolean;
 }
 
 /** The reasons of the condition while it is true, each with its fix. */
@@ -41,10 +43,12 @@ export function networkFix(reason: string | undefined): string {
   return 'allow the ports of the pod network between these nodes (security groups, routers), and run kontiki doctor on both';
 }
 
-const conditionOf = ({ status }: Node, type: string) => status?.conditions?.find((each) => each.type === type);
+type WithStatus = { status?: Node['status'] | undefined };
+
+const conditionOf = ({ status }: WithStatus, type: string) => status?.conditions?.find((each) => each.type === type);
 
 /** The condition, if the probe wrote it. CNI plugins and cloud controllers write one of the same type. */
-export function probeCondition(node: Node): NodeCondition | undefined {
+export function probeCondition(node: WithStatus): NodeCondition | undefined {
   const condition = conditionOf(node, networkConditionType);
   const reason = condition?.reason;
   return isNetworkCause(reason) || reason === 'PodNetworkReady' || reason === 'PeerUnreachable' ? condition : undefined;
@@ -67,8 +71,9 @@ export function currentProbeAnnotation(node: Node): Record<string, string> {
 
 /** Undefined for a node without a probe, and for a malformed value. */
 export function probeReportOf(node: Node): ProbeReport | undefined {
-  const { ips, unreachable, unavailable } = (jsonIn(node, probeAnnotation) ?? {}) as Record<string, unknown>;
-  return isAddressList(ips) && isAddressList(unreachable) ? { ips, unreachable, unavailable: unavailable === true } : undefined;
+  const { ips, unreachable, unavailable, atFault } = (jsonIn(node, probeAnnotation) ?? {}) as Record<string, unknown>;
+  if (!isAddressList(ips) || !isAddressList(unreachable)) return undefined;
+  return { ips, unreachable, unavailable: unavailable === true, atFault: atFault === true };
 }
 
 const isAddressList = (value: unknown): value is string[] =>

@@ -31,6 +31,8 @@ export interface AgentParts {
   /** A notice for people. */
   notice?: string;
   network: MachineNetwork;
+  /** Probes the pod network, which must be the built-in one. */
+  probesNetwork?: boolean;
   machine: Machine;
   /** The disk that holds images; left out: that of the data folder. */
   disk?: () => Promise<DiskUsage>;

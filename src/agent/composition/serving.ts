@@ -9,6 +9,7 @@ import { usageMeter } from '../usage-history/meter.ts';
 import { UsageHistory } from '../usage-history/usage-history.ts';
 import type { Basis } from './agent-parts.ts';
 import type { MachineParts } from './machine.ts';
+import type { ProbeParts } from './network-probe.ts';
 import type { NetworkingParts } from './networking.ts';
 import type { PodParts } from './pods.ts';
 import type { VolumeParts } from './volumes.ts';
@@ -19,6 +20,7 @@ export function composeServing(
   { dns, ingress, led }: NetworkingParts,
   { localDisk, localVolumes, mirrors, drivers, driverVolumes }: VolumeParts,
   { manager, diskMeter }: PodParts,
+  { testConnection }: ProbeParts,
 ) {
   const { options, client, executor, cgroups, images, machine, clock, logger } = basis;
   const { nodeName, dataDir } = options;
@@ -79,6 +81,7 @@ export function composeServing(
       for (const worker of manager.all()) worker.runs().waits.lookForImages();
     },
     led,
+    testConnection,
     clock,
     logger,
   });

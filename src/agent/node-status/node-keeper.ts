@@ -16,6 +16,7 @@ import { type DeviceState, deviceAnnotations } from '../../machinery/device-user
 import { findingAnnotation } from '../../machinery/findings.ts';
 import { byPlugins, policiesAnnotation } from '../../machinery/network/policy-enforcement.ts';
 import { wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
+import { probeAnnotation, probeCondition } from '../../machinery/network-probe.ts';
 import { nodes } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -26,8 +27,16 @@ import { findingOf } from '../findings.ts';
 import type { Machine } from '../host/machine.ts';
 import type { ImageStore } from '../images/types.ts';
 import type { MachinePeer, PodNetwork } from '../network/types.ts';
+import type { ProbeState } from '../network-probe/path-monitor.ts';
 import { Waker } from '../pod-facts/waker.ts';
-import { type DeviceAmounts, nodeLabels, nodeStatus, statusDiffers, statusPatch } from './node-object.ts';
+import {
+  type DeviceAmounts,
+  nodeLabels,
+  nodeStatus,
+  statusDiffers,
+  statusPatch,
+  withoutNetworkCondition,
+} from './node-object.ts';
 
 export interface NodeKeeperOptions {
   client: Client;
@@ -49,6 +58,8 @@ export interface NodeFacts {
   onNetworkStarted: () => Promise<void>;
   /** The resources that are short. Call `refresh` after a change. */
   pressure: () => ReadonlySet<PressureCondition>;
+  /** What the pod network probe has found; undefined while none runs. Call `refresh` after a change. */
+  probed: () => ProbeState | undefined;
   /** The machine is being switched off. Call `refresh` after a change. */
   switchedOff: () => boolean;
   /** 0 when it is closed. Call `refresh` after a change. */
@@ -173,6 +184,14 @@ export class NodeKeeper {
     await Promise.all(this.#loops);
   }
 
+  /** Removes what the probe has published: the next agent may be of a release that would leave it there forever. */
+  async withdrawProbe(signal: AbortSignal): Promise<void> {
+    if (!probeCondition(this.#node)) return;
+    const { client, options } = this.#options;
+    const patch = { metadata: { annotations: { [probeAnnotation]: null } }, status: { conditions: [withoutNetworkCondition] } };
+    this.#seen(await client.patch(nodes, options.nodeName, 'strategic', patch, { subresource: 'status', signal }));
+  }
+
   /** Updates the status at once, for example after an image was imported. */
   refresh(): void {
     this.#waker.wake();
@@ -222,12 +241,14 @@ export class NodeKeeper {
     const problem = await this.#problem(facts);
     const finding = findingOf(problem);
     const status = await this.#status(node, facts, problem);
+    const report = facts.probed()?.report;
     const differs = statusDiffers(status, node.status);
     const annotations = Object.entries({
       [findingAnnotation]: finding && JSON.stringify(finding),
       ...deviceAnnotations(facts.deviceStates()),
       [tokenKeyAnnotation]: facts.tokenKey() ?? node.metadata.annotations?.[tokenKeyAnnotation],
       [policiesAnnotation]: this.#options.network.leavesPolicies ? byPlugins : undefined,
+      [probeAnnotation]: report && JSON.stringify(report),
       // Known once the pod network has started.
       ...(this.#networkUp ? { [wireguardKeyAnnotation]: this.#options.network.publicKey } : {}),
     }).filter(([key, value]) => node.metadata.annotations?.[key] !== value);
@@ -275,10 +296,11 @@ export class NodeKeeper {
     return this.#networkError ?? 'the pod network is not up: the node has no podCIDR yet';
   }
 
-  async #status(node: Node, { pressure, kubeletPort, devices }: NodeFacts, problem: unknown) {
+  async #status(node: Node, { pressure, probed, kubeletPort, devices }: NodeFacts, problem: unknown) {
     const { options, machine, images, clock, containers, kubeletVersion } = this.#options;
     const present = await images.list();
     const notReady = problem === undefined ? undefined : { reason: 'KubeletNotReady', message: errorMessage(problem) };
+    const verdict = probed()?.verdict;
     return nodeStatus({
       options,
       nodeIps: nodeIpsOf(options, node),
@@ -288,6 +310,7 @@ export class NodeKeeper {
       images: present,
       handlers: containers.runtime.handlers,
       notReady,
+      network: verdict && { ...verdict, isUnavailable: verdict.markedBy !== undefined },
       pressure: pressure(),
       kubeletPort: kubeletPort(),
       devices: devices(),

@@ -1,6 +1,7 @@
 /** Builds this machine's Node from its facts. Pure. */
 
 import { isObject } from '../../lib/json.ts';
+import { networkConditionType, probeCondition } from '../../machinery/network-probe.ts';
 import { formatBytes, formatMilli, quantityValue } from '../../machinery/quantity.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, NodeCondition } from '../../machinery/types.ts';
@@ -39,6 +40,8 @@ export interface NodeFacts {
   handlers: readonly string[];
   /** Undefined: ready. */
   notReady: { reason: string; message: string } | undefined;
+  /** What the pod network probe has found. Left out: none runs, so the condition is not this agent's. */
+  network?: { isUnavailable: boolean; reason: string; message: string } | undefined;
   /** The resources that are short. */
   pressure: ReadonlySet<PressureCondition>;
   /** 0: closed. */
@@ -160,7 +163,7 @@ function nodeInfo({ machine, runtimeVersion, kubeletVersion }: NodeFacts) {
 }
 
 /** A new condition is one more here. If it keeps pods away, its taint is in src/controllers/node-lifecycle/plan.ts. */
-function conditions({ notReady, pressure, nowMs, conditions: known }: NodeFacts): NodeCondition[] {
+function conditions({ notReady, network, pressure, nowMs, conditions: known }: NodeFacts): NodeCondition[] {
   const now = timestamp(nowMs);
   const make = (type: string, holds: boolean, reason: string, message: string): NodeCondition => {
     const status = holds ? 'True' : 'False';
@@ -168,6 +171,8 @@ function conditions({ notReady, pressure, nowMs, conditions: known }: NodeFacts)
     const lastTransitionTime = before?.status === status && before.lastTransitionTime ? before.lastTransitionTime : now;
     return { type, status, reason, message, lastHeartbeatTime: now, lastTransitionTime };
   };
+  // An earlier release corrects this message after a rollback. That write shows that nobody maintains the network condition any more.
+  const probed = network ? '. Pod network probe enabled' : '';
   return [
     pressure.has('MemoryPressure')
       ? make('MemoryPressure', true, 'KubeletHasInsufficientMemory', 'kubelet has insufficient memory available')
@@ -178,11 +183,18 @@ function conditions({ notReady, pressure, nowMs, conditions: known }: NodeFacts)
     pressure.has('PIDPressure')
       ? make('PIDPressure', true, 'KubeletHasInsufficientPID', 'kubelet has insufficient PID available')
       : make('PIDPressure', false, 'KubeletHasSufficientPID', 'kubelet has sufficient PID available'),
+    ...(network ? [make(networkConditionType, network.isUnavailable, network.reason, network.message)] : []),
     notReady
       ? make('Ready', false, notReady.reason, notReady.message)
-      : make('Ready', true, 'KubeletReady', 'kubelet is posting ready status'),
+      : make('Ready', true, 'KubeletReady', `kubelet is posting ready status${probed}`),
   ];
 }
+
+/** Removes the condition in a strategic merge patch. */
+export const withoutNetworkCondition = { type: networkConditionType, $patch: 'delete' };
+
+const isProbeGone = (wanted: NodeStatus, stored: NodeStatus | undefined) =>
+  !probeCondition({ status: wanted }) && probeCondition({ status: stored }) !== undefined;
 
 /** The patch from the stored to the wanted status. A merge would keep resources that no longer exist, so they are set to null. */
 export function statusPatch(wanted: NodeStatus, stored: NodeStatus | undefined): object {
@@ -192,7 +204,8 @@ export function statusPatch(wanted: NodeStatus, stored: NodeStatus | undefined):
   });
   // A merge would also keep one address of each type only, and a machine with both families has two.
   const addresses = [...(wanted.addresses ?? []), { $patch: 'replace' }];
-  return { ...wanted, addresses, capacity: withGone('capacity'), allocatable: withGone('allocatable') };
+  const conditions = [...(wanted.conditions ?? []), ...(isProbeGone(wanted, stored) ? [withoutNetworkCondition] : [])];
+  return { ...wanted, addresses, conditions, capacity: withGone('capacity'), allocatable: withGone('allocatable') };
 }
 
 /** True when people or controllers would see a difference; heartbeat times alone do not count. */
@@ -216,5 +229,5 @@ export function statusDiffers(wanted: NodeStatus, stored: NodeStatus | undefined
       ],
       (_, value) => (isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value),
     );
-  return comparable(wanted) !== comparable(stored);
+  return comparable(wanted) !== comparable(stored) || isProbeGone(wanted, stored);
 }

@@ -8,9 +8,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { type Duplex, finished } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { bytesOf, hostPort, parseAddress } from '../../lib/addresses.ts';
+import { hostPort } from '../../lib/addresses.ts';
 import { failure } from '../../machinery/status.ts';
 import { withToldEnds } from '../../protocols/streams/told-ends.ts';
+import { socketAddress } from '../host/socket-address.ts';
 import { callNumbers } from '../host/system-calls.ts';
 import type { PodWorker } from '../pods/worker.ts';
 import { namespacesOf } from '../runtime/sandboxes.ts';
@@ -52,14 +53,4 @@ export async function servePortForward(worker: PodWorker, { port, hosts, socket,
 async function refusalOf(child: ChildProcess): Promise<string> {
   const failed = new Promise<never>((_resolve, reject) => child.once('error', reject));
   return Promise.race([text(child.stderr!), failed]);
-}
-
-/** A sockaddr_in or sockaddr_in6 in hexadecimal digits. */
-function socketAddress(host: string, port: number): string {
-  const address = Buffer.from(bytesOf(parseAddress(host)!));
-  const head = Buffer.alloc(address.length === 4 ? 4 : 8);
-  head.writeUInt16LE(address.length === 4 ? 2 : 10);
-  head.writeUInt16BE(port, 2);
-  const tail = Buffer.alloc(address.length === 4 ? 8 : 4);
-  return Buffer.concat([head, address, tail]).toString('hex');
 }

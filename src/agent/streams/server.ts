@@ -11,7 +11,9 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { tryParse } from '../../lib/json.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { ConnectionResult, ConnectionTest } from '../../machinery/network-probe.ts';
 import { badRequest, failure, internalError, StatusError } from '../../machinery/status.ts';
 import { streamUpgrade } from '../../protocols/streams/stream-frames.ts';
 import { toldEnds, toldEndsHeader, withToldEnds } from '../../protocols/streams/told-ends.ts';
@@ -25,6 +27,7 @@ import type { PodManager } from '../pods/pod-manager.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';
 import type { UsageStats } from '../stats/usage-stats.ts';
 import type { UsageHistory } from '../usage-history/usage-history.ts';
+import { bodyOf } from './body.ts';
 import { checkpoint } from './checkpoint.ts';
 import { type DriverCallsOptions, serveDriverCall } from './driver-calls.ts';
 import { FrameSocket } from './frame-socket.ts';
@@ -59,6 +62,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   summary: () => Promise<unknown>;
   /** Resolves when this machine leads clients of services by what slices said at this revision. */
   led: (revision: number, signal: AbortSignal) => Promise<void>;
+  testConnection: (test: ConnectionTest, signal: AbortSignal) => Promise<ConnectionResult>;
   /** Called when images were added or removed. */
   onImagesChanged: () => void;
   clock: Clock;
@@ -67,6 +71,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
 
 /** Concurrent sessions: exec, attach and port-forward together. Further ones get 503. */
 const sessionsMax = 1_000;
+const testBytesMax = 64 * 1024;
 const pack = promisify(gzip);
 /** Shorter answers are sent as they are. */
 const packedFrom = 64 * 1024;
@@ -143,6 +148,9 @@ export class StreamsServer {
       sendJson(response, 200, await movedTags(this.#options, { namespace, pod }, signal));
     } else if (route === 'POST tag-digest') {
       sendJson(response, 200, await tagDigest(this.#options, request, signal));
+    } else if (route === 'POST connection-test') {
+      const test = tryParse((await bodyOf(request, testBytesMax)).toString()) as ConnectionTest;
+      sendJson(response, 200, await this.#options.testConnection(test, signal));
     } else if (what === 'csi') {
       sendJson(response, 200, await serveDriverCall(this.#options, request, names, url.searchParams, signal));
     } else if (route === 'POST pod-network') {

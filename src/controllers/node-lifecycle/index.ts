@@ -1,7 +1,7 @@
 /**
  * Sets conditions and taints of nodes by the gossip table and the reports of other kubelets, and marks the pods of lost nodes as not ready,
  * which removes them from their services. Verdicts take effect at once. Agents write their own conditions; this controller only writes
- * Unknown. If an agent contradicts a verdict, it is overruled at most every few seconds.
+ * Unknown, and removes a stale network condition. If an agent contradicts a verdict, it is overruled at most every few seconds.
  */
 import { splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
@@ -11,7 +11,16 @@ import { addPodCondition } from '../pod-condition.ts';
 import { isReady } from '../pod-state.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { hear, type KubeletSigns, patienceLeftMs, silentConditions } from './kubelet-signs.ts';
-import { judgeHealth, lostConditions, type Observations, planTaints, readiness, reportMs, unsteadyLeftMs } from './plan.ts';
+import {
+  judgeHealth,
+  lostConditions,
+  type Observations,
+  planTaints,
+  readiness,
+  reportMs,
+  unsteadyLeftMs,
+  withoutStaleProbe,
+} from './plan.ts';
 
 const concurrency = 8;
 const agentSilenceMs = 10_000;
@@ -131,6 +140,13 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     } else if (conditions) {
       controller.queue.addAfter(key, overruleMs);
     }
+    const current = withoutStaleProbe(node);
+    if (current)
+      node = await client.update(
+        r.nodes,
+        { ...node, status: { ...node.status, conditions: current } },
+        { subresource: 'status', signal },
+      );
     const unsteadyMs = unsteadyLeftMs(node, observe(name), clock.monotonicMs());
     if (unsteadyMs > 0) controller.queue.addAfter(key, unsteadyMs);
     let refused: unknown;

@@ -4,6 +4,7 @@
  */
 
 import { isInFuture } from '../../lib/stored-time.ts';
+import { currentProbeCondition, probeCondition } from '../../machinery/network-probe.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
@@ -115,6 +116,12 @@ export function lostConditions(node: Node, lost: Lost, nowMs: number): NodeCondi
     };
   });
   return changed ? conditions : undefined;
+}
+
+/** The conditions without that of the pod network probe, if the node was rolled back to a release without one. Otherwise undefined. */
+export function withoutStaleProbe(node: Node): NodeCondition[] | undefined {
+  const stale = currentProbeCondition(node) ? undefined : probeCondition(node);
+  return stale && node.status?.conditions?.filter((condition) => condition !== stale);
 }
 
 /** An agent reports again within this time after its machine has come back. */

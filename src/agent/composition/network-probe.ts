@@ -1,0 +1,33 @@
+/** What measures the pod network: all the time, and on request. */
+import type { ConnectionTest } from '../../machinery/network-probe.ts';
+import { testConnection } from '../network-probe/connection-test.ts';
+import { NetworkProbe } from '../network-probe/network-probe.ts';
+import type { ProbeService } from '../network-probe/probe-service.ts';
+import { namespacesOf } from '../runtime/sandboxes.ts';
+import { findPod } from '../streams/targets.ts';
+import type { Basis } from './agent-parts.ts';
+import type { MachineParts } from './machine.ts';
+import type { PodParts } from './pods.ts';
+
+export type ProbeParts = ReturnType<typeof composeProbe>;
+
+/** The probe runs only if there is a `service`. Connections of pods are tested in any case. */
+export function composeProbe(
+  { options: { nodeName, nodeIp }, executor, aligned, logger }: Basis,
+  { keeper, warn }: MachineParts,
+  { manager }: PodParts,
+  service: ProbeService | undefined,
+) {
+  const common = { nodeName, nodes: keeper.nodes, executor };
+  const onChange = () => keeper.refresh();
+  const probe = service && new NetworkProbe({ ...common, nodeIp, service, onChange, warn, clock: aligned, logger });
+  const namespaceOf = ({ namespace, name }: { namespace: string; name: string }) => {
+    const worker = findPod(manager, { namespace, pod: name });
+    return namespacesOf(worker.pod(), worker.paths).net;
+  };
+  return {
+    probe,
+    testConnection: (test: ConnectionTest, signal: AbortSignal) =>
+      testConnection({ ...common, probe, namespaceOf }, test, signal),
+  };
+}

@@ -1,0 +1,52 @@
+/** Reads the kernel state that a diagnosis needs. This starts several processes, so it runs only while a path is broken. */
+import { familyOf } from '../../lib/addresses.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Executor } from '../host/types.ts';
+import { bridgeName } from '../network/bridge.ts';
+import { IpTool } from '../network/ip-tool.ts';
+import type { KernelState, RouteLookup } from './diagnosis.ts';
+import type { Path } from './paths.ts';
+import { trace } from './trace.ts';
+
+export interface Inspection {
+  executor: Executor;
+  logger: Logger;
+  /** The addresses of the probe's client and server. */
+  ownIps: readonly string[];
+  tunnelPorts: readonly number[];
+  signal: AbortSignal;
+}
+
+const forwardingOff =
+  'grep -slx 0 /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf/*/forwarding /proc/sys/net/ipv6/conf/all/forwarding';
+
+export async function inspect(broken: readonly Path[], options: Inspection): Promise<KernelState> {
+  const { executor, logger, ownIps, tunnelPorts, signal } = options;
+  const nodeIps = [...new Set(broken.flatMap(({ peer }) => peer?.nodeIps ?? []))];
+  const traced = await trace(executor, { ownIps, nodeIps, tunnelPorts }, signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    logger.warn({ error }, 'failed to trace the pod network probe; the diagnosis leaves out firewalls');
+    return { isUnrouted: false };
+  });
+  const lookUp = async (ip: string, ...selectors: string[]): Promise<[string, RouteLookup]> => {
+    const { exitCode, stdout, stderr } = await executor.run('ip', ['-j', 'route', 'get', ip, ...selectors], { signal });
+    return [ip, exitCode === 0 ? (JSON.parse(stdout) as RouteLookup[])[0]! : { error: stderr.trim() }];
+  };
+  const pods = broken.filter(({ service }) => !service).map(({ ip }) => ip);
+  const from = (ip: string) => ['from', ownIps.find((own) => familyOf(own) === familyOf(ip))!, 'iif', bridgeName];
+  // The trace comes first and takes seconds, so this is the state at its end.
+  const [links, routes, off, legacy] = await Promise.all([
+    new IpTool(executor).links(),
+    Promise.all([...pods.map((ip) => lookUp(ip, ...from(ip))), ...nodeIps.map((ip) => lookUp(ip))]),
+    executor.run('sh', ['-c', forwardingOff], { signal }),
+    executor.run('grep', ['-sq', '.', '/proc/net/ip_tables_names', '/proc/net/ip6_tables_names'], { signal }),
+  ]);
+  return {
+    links,
+    routes: new Map(routes),
+    forwardingOff: off.stdout.split('\n'),
+    hasLegacyTables: legacy.exitCode === 0,
+    tunnelPorts,
+    ...traced,
+  };
+}
