@@ -8,7 +8,7 @@ import { Turns } from '../../lib/turns.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { daemonSets, deployments, ingresses, persistentVolumes, secrets, statefulSets } from '../../machinery/resources.ts';
-import type { Pod } from '../../machinery/types.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
 import { copiesOf } from '../../machinery/volumes/copies.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { backupReport } from '../backup/report.ts';
@@ -18,6 +18,7 @@ import { fillingUp } from './filling-up.ts';
 import { ioFaults } from './io-fault-rules.ts';
 import type { Look } from './ledger.ts';
 import { failingManifests } from './manifest-rules.ts';
+import { brokenPodNetworks, nodePrefix } from './pod-network-rules.ts';
 import {
   endingAccess,
   failingWorkloads,
@@ -85,6 +86,7 @@ export class Facts {
       machines: lostMachines(known),
       quorum: quorumAtRisk(known),
       network: slowNetwork(machines, new Set(known.filter(votes).map(({ name }) => name))),
+      'pod-network': brokenPodNetworks(this.#nodesWithLosses()),
       'slow-disks': slowDisks(machines),
       disks: fullDisks(await fillingUp(client, clock), low),
       copies: [...loneCopies(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...replicasInDoubt(mirrored)],
@@ -93,6 +95,14 @@ export class Facts {
       manifests: failingManifests(manifests()),
       backups: [...lateBackups(backups), ...openBackups(backups)],
     };
+  }
+
+  /** Nodes are large, so only those are parsed that have the condition, but not the reason of a working network. */
+  #nodesWithLosses(): Node[] {
+    return this.#options.store.list(nodePrefix).records.flatMap((record) => {
+      const bytes = asBuffer(record.value);
+      return bytes.includes('"NetworkUnavailable"') && !bytes.includes('"PodNetworkReady"') ? (objectOf(record) as Node) : [];
+    });
   }
 
   async #workloads(): Promise<Workload[]> {

@@ -3,10 +3,11 @@ import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import type { ClusterStore } from '../../store/types.ts';
+import type { ClusterStore, Watch } from '../../store/types.ts';
 import type { Alert, Waiting } from './alert.ts';
 import { alertBook, writeAlertBook } from './book.ts';
 import { Ledger, type Look, news, withTold } from './ledger.ts';
+import { isNewlyCutOff, nodePrefix } from './pod-network-rules.ts';
 import type { NamedReceiver } from './receivers.ts';
 
 export interface AlertKeeperOptions {
@@ -36,6 +37,7 @@ export class AlertKeeper {
   readonly #options: AlertKeeperOptions;
   readonly #task: RepeatingTask;
   #ledger: Ledger | undefined;
+  #nodeWatch: Watch | undefined;
   readonly #problems = new Map<string, string>();
 
   constructor(options: AlertKeeperOptions) {
@@ -53,12 +55,25 @@ export class AlertKeeper {
     this.#task.start();
   }
 
-  stop(): Promise<void> {
-    return this.#task.stop();
+  async stop(): Promise<void> {
+    await this.#task.stop();
+    this.#nodeWatch?.cancel();
+  }
+
+  /** A node whose pods are cut off does not wait for the next round. Followers watch too, since one may become the leader between rounds. */
+  #watchNodes(): void {
+    const { local } = this.#options.store;
+    this.#nodeWatch ??= local.watch(nodePrefix, local.revision, {
+      onEvents: (events) => events.some(isNewlyCutOff) && this.#task.now(),
+      onEnd: () => {
+        this.#nodeWatch = undefined;
+      },
+    });
   }
 
   async #round(signal: AbortSignal): Promise<void> {
     const { store, leads, look, explain, clock } = this.#options;
+    this.#watchNodes();
     if (!(await leads())) {
       this.#ledger = undefined;
       return;
