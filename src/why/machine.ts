@@ -2,6 +2,7 @@
 import { devicesAnnotation, devicesOf } from '../machinery/device-users.ts';
 import { findingOn } from '../machinery/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
+import { currentProbeCondition, networkFix } from '../machinery/network-probe.ts';
 import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import type { Node, Pod } from '../machinery/types.ts';
@@ -35,6 +36,9 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
   for (const { type, message } of conditions.filter(({ type, status }) => type !== 'Ready' && status === 'True')) {
     why.push(`${type}: ${plain(message ?? '')}`);
   }
+  const network = currentProbeCondition(node);
+  if (network?.reason === 'PeerUnreachable') why.push(plain(network.message ?? ''));
+  if (network && network.reason !== 'PodNetworkReady') cures.push(networkFix(network.reason));
   if (node.spec?.unschedulable) {
     state = `${state}, cordoned`;
     why.push('it is cordoned, so no new pods are scheduled on it');

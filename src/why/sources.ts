@@ -2,8 +2,9 @@
 import type { Knock } from '../lib/knock.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { type DecisionRecord, decisionKey, type Refusal, type Unplaced } from '../machinery/decisions.ts';
+import { type ConnectionResult, type ConnectionTest, connectionTestPath } from '../machinery/network-probe.ts';
 import * as r from '../machinery/resources.ts';
-import { unless } from '../machinery/status.ts';
+import { isReason, StatusError, unless } from '../machinery/status.ts';
 import type { Event, KubeObject, Node, Pod } from '../machinery/types.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { MachineFailure, MachineTrouble } from './explanation.ts';
@@ -29,6 +30,8 @@ export interface SourcesOptions {
 
 /** Longer ago nothing is kept. */
 const usageSecondsMax = 30 * 86_400;
+/** The agent waits 2 s for packets. */
+const connectionTestMs = 10_000;
 
 export class Sources {
   readonly nowMs: number;
@@ -74,6 +77,29 @@ export class Sources {
     const resourceAttributes = { verb: 'create', resource: 'pods', subresource: 'portforward', namespace, name };
     if (!status?.podIP) return undefined;
     return (await may(client, resourceAttributes, signal)) ? knock(status.podIP, port) : undefined;
+  }
+
+  /** Whether the caller could open a connection from this pod, or from a node, without our help. */
+  maySendFrom(pod: Pod | undefined, nodeName: string): Promise<boolean> {
+    const { client, signal } = this.#options;
+    const { namespace, name } = pod?.metadata ?? {};
+    const what = pod
+      ? { resource: 'pods', subresource: 'exec', namespace, name }
+      : { resource: 'nodes', subresource: 'proxy', name: nodeName };
+    return may(client, { verb: 'create', ...what }, signal);
+  }
+
+  /** Has a node send real packets. A text says why it could not. Undefined: this explainer asks no agents. */
+  async testConnection(nodeName: string, test: ConnectionTest): Promise<ConnectionResult | string | undefined> {
+    const body = Buffer.from(JSON.stringify(test));
+    try {
+      const asked = { nodeName, path: connectionTestPath, body, timeoutMs: connectionTestMs };
+      return (await this.#options.askAgent?.(asked)) as ConnectionResult | undefined;
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      const lacksPath = isReason(error, 'NotFound') && !error.status.details?.name;
+      return lacksPath ? `${nodeName} runs an earlier release` : error.message;
+    }
   }
 
   /** What would happen if a machine failed now. Undefined: the caller may not read all of it. */

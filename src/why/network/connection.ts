@@ -20,6 +20,7 @@ import type { Sources } from '../sources.ts';
 import { missingBackends, programAt, programCure, slicesOf } from './backends.ts';
 import { type Asked, type Cluster, type End, endAt, nodeOf, serviceOf, sourceOf, targetOf } from './connection-ends.ts';
 import { furtherNetworkAt } from './further-networks.ts';
+import { confirmed } from './real-packets.ts';
 
 export async function explainConnection(asked: Asked, sources: Sources): Promise<Explanation> {
   const cluster = await lookAround(sources);
@@ -42,7 +43,13 @@ export async function explainConnection(asked: Asked, sources: Sources): Promise
   if (verdict.state !== 'passes') return verdict;
   const program = await programAt(to.pod, to.name, port, asked.protocol, sources);
   const why = [...verdict.why, ...program.why];
-  return program.closed ? { state: 'refused', why, cures: ['make the container listen on that port'] } : { ...verdict, why };
+  if (program.closed) return { state: 'refused', why, cures: ['make the container listen on that port'] };
+  return confirmed(
+    { ...verdict, why },
+    { from, ip: to.ip ?? '', port, protocol: asked.protocol, backends: [to] },
+    cluster,
+    sources,
+  );
 }
 
 async function lookAround(sources: Sources): Promise<Cluster> {
@@ -145,7 +152,9 @@ async function throughService(
     const to: End = { name: `${namespace}/${name}`, ip: answering.ip };
     const view = { ...cluster, pods: [...cluster.pods, ...own] };
     const verdict = judge(from, to, { protocol: asked.protocol, port: port.port }, view);
-    return { ...verdict, why: [...verdict.why, `each node serves requests to ${name} locally`] };
+    const why = [...verdict.why, `each node serves requests to ${name} locally`];
+    const attempt = { from, ip: answering.ip, port: port.port, protocol: asked.protocol, backends: [] };
+    return confirmed({ ...verdict, why }, attempt, cluster, sources);
   }
   const slices = await slicesOf(namespace, name, sources);
   const isHeadless = !spec?.clusterIP || spec.clusterIP === 'None';
@@ -194,7 +203,15 @@ async function throughService(
     const end = first && endAt(first.ip, cluster);
     const program = await programAt(end?.pod, end?.name ?? '', first?.port ?? 0, asked.protocol, sources);
     const why = [leads, ...(verdicts[0]?.why ?? []), ...program.why];
-    return { state: program.closed ? 'refused' : 'passes', why, cures: program.closed ? [programCure] : [] };
+    if (program.closed) return { state: 'refused', why, cures: [programCure] };
+    const address = isHeadless ? first! : { ip: frontend?.ip ?? '', port: port.port };
+    const ends = backends.map(({ ip }) => endAt(ip, cluster));
+    return confirmed(
+      { state: 'passes', why, cures: [] },
+      { from, ...address, protocol: asked.protocol, backends: ends },
+      cluster,
+      sources,
+    );
   }
   const state = refused.length === verdicts.length ? 'refused' : `refused by ${refused.length} of ${verdicts.length} pods`;
   return { state, why: [...(refused[0]?.why ?? []), leads], cures: refused[0]?.cures ?? [] };
