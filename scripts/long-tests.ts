@@ -46,6 +46,7 @@ export const longTests: Record<string, LongTest> = {
     command: nodeScript('test/system/service-faults/main.ts'),
     directory: 'test/system/service-faults',
   },
+  'network-faults': { setup: [install('iptables', 'curl'), build], command: nodeScript('test/system/network-probe/main.ts') },
   'random-objects': { setup: [build], command: nodeScript(randomMain) },
   'random-workloads': { setup: [build], command: nodeScript(randomMain, 'workloads') },
   'api-compare': { setup: [build], command: nodeScript('scripts/api-compare.ts') },
