@@ -36,6 +36,7 @@ export const longTests: Record<string, LongTest> = {
   },
   s3: { command: shell('s3'), directory: 'test/system/s3' },
   kernel: { command: shell('kernel'), directory: 'test/system/kernel', runsTestFiles: true },
+  'oldest-kernel': { command: shell('oldest-kernel'), directory: 'test/system/oldest-kernel' },
   anywhere: { command: shell('anywhere'), directory: 'test/system/anywhere' },
   arm64: { command: shell('arm64'), directory: 'test/system/arm64' },
   package: { command: shell('package'), directory: 'test/system/package' },
