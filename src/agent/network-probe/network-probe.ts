@@ -28,7 +28,7 @@ export interface NetworkProbeOptions {
 }
 
 /** The names under which the two namespaces hold pod IP addresses. */
-const podUids = { client: 'network-probe-client', server: 'network-probe-server' };
+export const probeUids = { client: 'network-probe-client', server: 'network-probe-server' };
 /** A process that reports no round for so long is replaced. It reports at least every 30 s. */
 const silenceMsMax = 90_000;
 const retryMs = { min: 1_000, max: 60_000 };
@@ -130,12 +130,12 @@ export class NetworkProbe {
     });
     let silence = watchSilence();
     try {
-      const attach = async (end: keyof typeof podUids) => {
-        const { ips } = await network.attach(podUids[end], process.namespaces[end]);
+      const attach = async (end: keyof typeof probeUids) => {
+        const { ips } = await network.attach(probeUids[end], process.namespaces[end]);
         if (ips.length === families.length) return ips;
         // The cluster has become dual-stack, and an attached pod keeps its families.
-        await network.detach(podUids[end]);
-        return (await network.attach(podUids[end], process.namespaces[end])).ips;
+        await network.detach(probeUids[end]);
+        return (await network.attach(probeUids[end], process.namespaces[end])).ips;
       };
       const [clientIps, serverIps] = [await attach('client'), await attach('server')];
       await service.setBackends(serverIps);
