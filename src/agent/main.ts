@@ -104,6 +104,7 @@ async function main(): Promise<void> {
     logger,
     underlayMtu: options.underlayMtu,
     podRoutes: options.podRoutes,
+    externalIp: options.nodeExternalIp,
     cni: options.cni,
   });
   const events = new EventRecorder({

@@ -26,7 +26,8 @@ import type { PressureCondition } from '../eviction/types.ts';
 import { findingOf } from '../findings.ts';
 import type { Machine } from '../host/machine.ts';
 import type { ImageStore } from '../images/types.ts';
-import type { MachinePeer, PodNetwork } from '../network/types.ts';
+import { peersOf, rangesOf } from '../network/peers.ts';
+import type { PodNetwork } from '../network/types.ts';
 import type { ProbeState } from '../network-probe/path-monitor.ts';
 import { Waker } from '../pod-facts/waker.ts';
 import {
@@ -74,11 +75,7 @@ export interface NodeFacts {
 
 /** How often images are checked. Nothing is written if nothing changed. */
 const lookIntervalMs = 10_000;
-/**
- * How often the nftables table and the routes to neighbours are checked. A reload of the machine's firewall deletes the table or restores
- * an old one. Until the next check, host ports and connections from pods to the outside fail, network policies are not enforced, and the
- * tunnel accepts packets from anybody.
- */
+/** How often the pod network checks what sends no notification, such as whether direct routes still answer. */
 const repairIntervalMs = 30_000;
 const retryMsMin = 200;
 const retryMsMax = 5_000;
@@ -250,7 +247,9 @@ export class NodeKeeper {
       [policiesAnnotation]: this.#options.network.leavesPolicies ? byPlugins : undefined,
       [probeAnnotation]: report && JSON.stringify(report),
       // Known once the pod network has started.
-      ...(this.#networkUp ? { [wireguardKeyAnnotation]: this.#options.network.publicKey } : {}),
+      ...(this.#networkUp
+        ? { [wireguardKeyAnnotation]: this.#options.network.publicKey, ...this.#options.network.annotations }
+        : {}),
     }).filter(([key, value]) => node.metadata.annotations?.[key] !== value);
     if (missing.length === 0 && annotations.length === 0 && !differs) return;
     // A strategic merge keeps conditions and addresses of others. Labels are sent with the status, as kubelets do: then a webhook or policy
@@ -352,23 +351,6 @@ export class NodeKeeper {
       logger.info({ podCidr }, 'the pod network is now dual-stack');
     }
   }
-}
-
-function peersOf(nodes: readonly Node[], ownName: string): MachinePeer[] {
-  const peers = nodes.flatMap((node): MachinePeer[] => {
-    const { metadata, status } = node;
-    const podCidr = rangesOf(node);
-    const nodeIps = (status?.addresses ?? []).flatMap(({ type, address }) => (type === 'InternalIP' ? [address] : []));
-    const [nodeIp] = nodeIps;
-    if (metadata.name === ownName || !podCidr || !nodeIp) return [];
-    return [{ nodeName: metadata.name, nodeIp, nodeIps, podCidr, publicKey: metadata.annotations?.[wireguardKeyAnnotation] }];
-  });
-  return peers.sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
-}
-
-/** Undefined for nodes outside of the pod network. */
-function rangesOf({ spec }: Node): string | undefined {
-  return spec?.podCIDRs?.join() || spec?.podCIDR;
 }
 
 function versionOf(node: Node): bigint {
