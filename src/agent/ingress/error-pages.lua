@@ -47,7 +47,8 @@ end
 
 -- The request is gone when its response comes. Arguments: the name of the list, and the socket that leads to the Services.
 core.register_action('error-pages', { 'http-req' }, function(txn, name, socket)
-  local url = txn.f:pathq():gsub('[^%w._~-]', function(sign) return ('%%%02X'):format(sign:byte()) end)
+  local origin = (txn.f:req_fhdr('x-forwarded-proto') or 'http') .. '://' .. (txn.f:req_fhdr('host') or '')
+  local url = (origin .. txn.f:pathq()):gsub('[^%w._~-]', function(sign) return ('%%%02X'):format(sign:byte()) end)
   txn:set_priv({ pages = errorPageLists[name], socket = socket, url = url, headers = forwarded(txn.http:req_get_headers()) })
 end, 2)
 

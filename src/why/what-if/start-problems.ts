@@ -3,7 +3,7 @@ import { forbiddenSysctl } from '../../agent/runtime/sysctls.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
-import { formatBytes, quantityValue } from '../../machinery/quantity.ts';
+import { quantityValue } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { storageClassOf } from '../../machinery/storage-classes.ts';
@@ -124,7 +124,7 @@ class Checks {
       if (!claim || claim.spec?.volumeName || quantityValue(size) <= largest) continue;
       const className = storageClassOf(claim);
       if (className && (await this.#get(r.storageClasses, className))?.provisioner === localProvisioner)
-        return `PVC ${namespace}/${name} requests ${size}, but the largest disk of a node has ${formatBytes(largest)} for volumes`;
+        return `PVC ${namespace}/${name} requests ${size}, but the largest disk of a node has ${Math.floor(largest / 2 ** 30)}Gi for volumes`;
     }
     return undefined;
   }

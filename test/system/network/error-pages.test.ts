@@ -35,12 +35,15 @@ const routes = [
 
 const cookie = { cookie: 'user=ann' };
 const cases: [Request, string][] = [
-  [{ host: 'login.test', path: '/?a=1&b=2' }, '401 pages GET /oauth2/sign_in?rd=%2F%3Fa%3D1%26b%3D2'],
+  [{ host: 'login.test', path: '/?a=1&b=2' }, '401 pages GET /oauth2/sign_in?rd=http%3A%2F%2Flogin.test%2F%3Fa%3D1%26b%3D2'],
   [{ host: 'login.test', headers: cookie }, '200 web GET /'],
   [{ host: 'login.test', path: '/fail/404', headers: cookie }, '404 pages GET /404/404.html'],
   // A middleware sees only the responses of what comes after it.
   [{ host: 'late.test' }, '401 Who are you?'],
-  [{ host: 'late.test', path: '/fail/403', headers: cookie }, '403 pages GET /oauth2/sign_in?rd=%2Ffail%2F403'],
+  [
+    { host: 'late.test', path: '/fail/403', headers: cookie },
+    '403 pages GET /oauth2/sign_in?rd=http%3A%2F%2Flate.test%2Ffail%2F403',
+  ],
   [{ host: 'pages.test', path: '/fail/502', method: 'POST', body: 'x' }, '500 pages GET /500/502.html'],
   [{ host: 'pages.test', path: '/fail/504', h2: true }, '504 pages GET /504/504.html'],
   [{ host: 'pages.test', path: '/fail/418' }, '418 web GET /fail/418'],
