@@ -21,6 +21,7 @@ export const explained: Entry[] = [
   [/^HorizontalPodAutoscaler .*apiVersion must specify API group/, 'scaleTargetRef works without an API group'],
   [/^CSIDriver .*extra warning .*seLinuxMount: has no effect/, 'Kontiki warns about what it ignores'],
   [/^CSIDriver .*object .metadata.generation/, 'version skew: CSIDrivers have a generation'],
+  [/^Lease .*(strategy|preferredHolder)/, 'Kontiki stores the fields of coordinated leader election, which is off by default'],
   [/^ResourceSlice .*(devices: missing instead of null|f:devices: missing)/, 'version skew: devices has omitempty'],
 ];
 

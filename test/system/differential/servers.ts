@@ -46,7 +46,7 @@ const startTimeoutMs = 5 * 60_000;
 const laterFeatures =
   `ClusterTrustBundle ClusterTrustBundleProjection ContainerRestartRules DeploymentReplicaSetTerminatingReplicas
   DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices EnvFiles HostnameOverride
-  HPAConfigurableTolerance HPAScaleToZero ImageVolume MaxUnavailableStatefulSet CoordinatedLeaderElection MutableCSINodeAllocatableCount PodCertificateRequest
+  HPAConfigurableTolerance HPAScaleToZero ImageVolume MaxUnavailableStatefulSet MutableCSINodeAllocatableCount PodCertificateRequest
   RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation`.split(/\s+/);
 
 function asker(port: number, agent: https.Agent, credentials: object): Server['ask'] {
