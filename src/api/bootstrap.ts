@@ -4,6 +4,7 @@ import { attempts } from '../lib/attempts.ts';
 import { isObject } from '../lib/json.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { CustomResourceDefinition } from '../machinery/custom/definition.ts';
+import { helmGroup } from '../machinery/helm-charts.ts';
 import { networkAttachmentGroup } from '../machinery/network/network-attachments.ts';
 import {
   customResourceDefinitions,
@@ -26,6 +27,7 @@ import { reconcileDefaultRoles } from './access/rbac/reconcile.ts';
 import { vouchFor } from './custom-resources/schema-validation.ts';
 import { gatewayDefinitions } from './gateway-api/definitions.ts';
 import { group as gatewayGroup } from './gateway-api/parts.ts';
+import { helmDefinitions } from './helm-definitions.ts';
 import { systemClasses } from './kinds/cluster/priority-class.ts';
 import { customResourceDefinitionKind } from './kinds/extension/custom-resource-definition.ts';
 import { networkAttachmentDefinition } from './network-attachment-definition.ts';
@@ -77,6 +79,7 @@ export async function bootstrapCluster(
     [gatewayGroup, gatewayDefinitions],
     [snapshotGroup, snapshotDefinitions],
     [networkAttachmentGroup, [networkAttachmentDefinition]],
+    [helmGroup, helmDefinitions],
     ...traefikDefinitions,
   ];
   await Promise.all([

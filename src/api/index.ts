@@ -32,6 +32,7 @@ import { usageAnswers } from './computed/usage-answers.ts';
 import { webhookConversion } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
 import { FlowControl } from './flow-control/flow-control.ts';
+import { helmChartAccess } from './helm-chart-access.ts';
 import { Discovery } from './http/discovery.ts';
 import { FixedPaths } from './http/fixed-paths.ts';
 import { RequestHandler } from './http/handler.ts';
@@ -92,6 +93,7 @@ export function createApi(options: ApiOptions): Api {
   const policies = new BoundPolicies(store.local);
   const admission = new AdmissionChain(
     standardPlugins([
+      helmChartAccess,
       ...(options.addressTrouble ? [sharedAddress(options.addressTrouble)] : []),
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,

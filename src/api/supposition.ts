@@ -13,6 +13,7 @@ import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.
 import { LocalClient } from './clients/local-client.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
+import { helmChartAccess } from './helm-chart-access.ts';
 import { KindTable } from './objects/kind-table.ts';
 import { Registry } from './registry.ts';
 import { systemUser } from './requests/user.ts';
@@ -52,6 +53,7 @@ export function supposing(present: PresentParts): Api['suppose'] {
     const authorizer = rbacAuthorizer(roles, references);
     const plugins = standardPlugins([
       onlyTried,
+      helmChartAccess,
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,
       validatingAdmissionPolicy(policies),

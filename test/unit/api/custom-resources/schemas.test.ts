@@ -9,6 +9,7 @@ import { compileRules } from '../../../../src/api/custom-resources/rules.ts';
 import { schemaErrors, vouchFor } from '../../../../src/api/custom-resources/schema-validation.ts';
 import { validateCustom } from '../../../../src/api/custom-resources/value-validation.ts';
 import { gatewayDefinitions } from '../../../../src/api/gateway-api/definitions.ts';
+import { helmDefinitions } from '../../../../src/api/helm-definitions.ts';
 import { networkAttachmentDefinition } from '../../../../src/api/network-attachment-definition.ts';
 import { objectErrors } from '../../../../src/api/objects/refused-object.ts';
 import { snapshotDefinitions } from '../../../../src/api/snapshot-definitions.ts';
@@ -33,6 +34,7 @@ const number: JsonSchema = { type: 'integer' };
 test('the definitions that this program brings along are valid', () => {
   const brought = [
     ...gatewayDefinitions,
+    ...helmDefinitions,
     ...snapshotDefinitions,
     networkAttachmentDefinition,
     ...traefikDefinitions.values(),
