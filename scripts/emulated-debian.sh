@@ -1,6 +1,6 @@
 # Sourced by scripts that test in emulated machines: makes disks with Debian and its kernel. Needs debootstrap and kmod.
 cache=/var/cache/kontiki-emulator
-# Which Debian: 12 or 13.
+# Which Debian: 12 or 13. Of 11 only the kernel is used.
 debian=12
 own=$(dpkg --print-architecture)
 # What the package depends on, as the machines have no network; what a machine has anyway; and zsh, for its completion.
@@ -8,7 +8,7 @@ packages=systemd-sysv,udev,kmod,busybox-static,libatomic1,crun,conmon,iproute2,n
 packages+=,e2fsprogs,haproxy,golang-github-containers-common,containernetworking-plugins,zsh
 mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' | head -1)
 
-codename() { case $debian in 12) echo bookworm ;; 13) echo trixie ;; esac; }
+codename() { case $debian in 11) echo bullseye ;; 12) echo bookworm ;; 13) echo trixie ;; esac; }
 unpack() { dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"; }
 
 # add_kernel BASE ARCH: unpacks the newest kernel into the root. Installed, it would make an initial file system with everything in it. The lists

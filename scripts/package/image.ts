@@ -107,7 +107,7 @@ export function makeImage(file: string, tree: string, { architecture, version, t
 
 /** What a container needs besides: a shell with the usual commands, and the certificate authorities that registries' certificates are from. */
 function fillRoot(root: string, work: string, architecture: Architecture): void {
-  const { root: debian } = debianFiles(work, ['busybox-static', 'ca-certificates'], architecture);
+  const { root: debian } = debianFiles(work, ['busybox-static', 'ca-certificates', 'netbase'], architecture);
   const [busybox = ''] = globSync('{usr/,}bin/busybox', { cwd: debian });
   copyFileSync(join(debian, busybox), join(root, 'bin/busybox'));
   // Those of this machine's busybox, since that one may be another processor's.
@@ -118,6 +118,8 @@ function fillRoot(root: string, work: string, architecture: Architecture): void 
     join(root, 'etc/ssl/certs/ca-certificates.crt'),
     authorities.map((path) => readFileSync(join(debian, path), 'utf8')).join(''),
   );
+  // Without it nft lists protocols by number, and an agent that starts would take every Service for changed.
+  copyFileSync(join(debian, 'etc/protocols'), join(root, 'etc/protocols'));
   writeFileSync(join(root, 'etc/passwd'), 'root:x:0:0:root:/root:/bin/sh\n');
   writeFileSync(join(root, 'etc/group'), 'root:x:0:\n');
 }

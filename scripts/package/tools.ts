@@ -30,12 +30,13 @@ const programs: Record<string, string> = {
   conmon: 'conmon',
   conntrack: 'conntrack',
   coreutils:
-    'cat chmod chown cp cut date dd df du env head id ln ls mkdir mkfifo mknod mktemp mv readlink rm rmdir sha256sum sleep sort stat sync tail tee timeout touch tr truncate uname wc',
+    'base64 cat chmod chown cp cut date dd df du env head id ln ls mkdir mkfifo mknod mktemp mv readlink rm rmdir sha256sum sleep sort stat sync tail tee timeout touch tr truncate uname wc',
   crun: 'crun',
   dash: 'dash',
   e2fsprogs: 'debugfs e2fsck mke2fs resize2fs tune2fs',
   findutils: 'find',
   grep: 'grep',
+  gzip: 'gzip',
   haproxy: 'haproxy',
   hostname: 'hostname',
   iproute2: 'bridge ip ss',
@@ -53,14 +54,29 @@ const programs: Record<string, string> = {
 };
 const otherNames = { 'mkfs.ext4': 'mke2fs', 'fsck.ext4': 'e2fsck', sh: 'dash' };
 
+/**
+ * tools/fallback comes last in PATH, for hosts that lack these programs. The host's own fit its configuration and its firewall rules better.
+ * Each has a wrapper script there, if it needs one, and is itself in tools/libexec.
+ */
+const fallbacks = {
+  'tools/fallback/ssh': 'usr/bin/ssh',
+  'tools/libexec/git': 'usr/bin/git',
+  'tools/libexec/git-remote-http': 'usr/lib/git-core/git-remote-http',
+  'tools/libexec/xtables-legacy-multi': 'usr/sbin/xtables-legacy-multi',
+  'tools/libexec/xtables-nft-multi': 'usr/sbin/xtables-nft-multi',
+};
+const wrappers = { git: 'git.sh', 'xtables-legacy-multi': 'xtables.sh', 'xtables-nft-multi': 'xtables.sh' };
+const gitNames = { 'git-remote-https': 'git-remote-http', 'git-upload-pack': 'git' };
+
 /** What programs read, and we. By its name in tools/share. */
 const data = {
   'seccomp.json': 'usr/share/containers/seccomp.json',
   'mke2fs.conf': 'etc/mke2fs.conf',
   perl: 'usr/lib/*-linux-gnu/perl-base',
+  xtables: 'usr/lib/*-linux-gnu/xtables',
 };
-/** The package of that filter, and what Node.js needs. */
-const others = ['golang-github-containers-common', 'libstdc++6', 'libatomic1'];
+/** The packages of that filter and of the fallbacks, and what Node.js needs. */
+const others = ['golang-github-containers-common', 'git', 'iptables', 'openssh-client', 'libstdc++6', 'libatomic1'];
 
 const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
 /** These stand in place of paths, and are long enough for any. */
@@ -83,16 +99,20 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
       if (!source) throw new Error(`${from} belongs to none of Debian's packages`);
       sources.set(source.package, source);
       mkdirSync(dirname(join(tree, to)), { recursive: true });
-      cpSync(file, join(tree, to), { recursive: true });
+      cpSync(file, join(tree, to), { recursive: true, verbatimSymlinks: true });
       return to;
     };
     const taken = Object.values(programs).flatMap((names) => names.split(' '));
     const executables = taken.map((name) => take(`{usr/,}{s,}bin/${name}`, `tools/bin/${name}`));
     for (const [name, program] of Object.entries(otherNames)) symlinkSync(program, join(tree, 'tools/bin', name));
+    executables.push(...Object.entries(fallbacks).map(([to, pattern]) => take(pattern, to)));
+    for (const [name, script] of Object.entries(wrappers))
+      copyFileSync(`scripts/package/${script}`, join(tree, 'tools/fallback', name));
+    for (const [name, program] of Object.entries(gitNames)) symlinkSync(program, join(tree, 'tools/libexec', name));
     for (const [name, pattern] of Object.entries(data)) take(pattern, `tools/share/${name}`);
 
     const [node = ''] = globSync('node_modules/node-linux-*/bin/node', { cwd: tree });
-    const addOns = globSync(['node_modules/**/*.node', 'tools/share/perl/**/*.so'], { cwd: tree });
+    const addOns = globSync(['node_modules/**/*.node', 'tools/share/{perl,xtables}/**/*.so'], { cwd: tree });
     const loader = `tools/lib/${loaders[architecture]}`;
     const linked = [node, ...executables, ...addOns];
     // Grows meanwhile: libraries need libraries.

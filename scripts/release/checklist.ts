@@ -49,6 +49,7 @@ export const checklist: readonly Step[] = [
   { name: 'install', command: long('package'), timeoutHours: 12 },
   { name: 'cgroup2', command: long('cgroup2') },
   { name: 'kernel', command: long('kernel') },
+  { name: 'oldest-kernel', command: long('oldest-kernel') },
   {
     name: 'bench',
     command: 'npm run bench -- consensus',

@@ -1,0 +1,56 @@
+# The first process of the VM: a one-node cluster on a host that has only busybox. main.ts counts the lines `ok` and `FAIL`.
+export PATH=/opt/kontiki:/bin:/sbin HOME=/root NO_COLOR=1
+/bin/busybox --install -s /bin
+mkdir -p /proc /sys /dev /run /tmp /sbin /etc/kontiki /root /var/lib
+ln -s /bin/busybox /sbin/modprobe
+ln -s /run /var/run
+mount -t proc proc /proc
+mount -t sysfs sys /sys
+mount -t devtmpfs dev /dev
+mkdir /dev/pts
+mount -t devpts devpts /dev/pts
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t tmpfs -o size=20g data /var/lib
+mount --make-rshared /
+# The kernel looks for its helper in the initramfs, which is hidden now.
+echo /bin/modprobe >/proc/sys/kernel/modprobe
+echo 'root:x:0:0:root:/root:/bin/sh' >/etc/passwd
+echo 'nameserver 10.99.0.254' >/etc/resolv.conf
+hostname oldest
+for module in veth overlay; do modprobe $module; done
+ip link set lo up
+ip link add eth0 type veth peer name cable
+ip address add 10.99.0.1/24 dev eth0
+for device in eth0 cable; do ip link set $device up; done
+ip route add default via 10.99.0.254
+
+failed=0
+# check NAME COMMAND: repeats the command until it succeeds. After a failure the other checks are skipped.
+check() {
+  [ $failed = 0 ] || return 0
+  for _ in $(seq 60); do
+    if output=$(sh -c "$2" 2>&1); then echo "ok   $1 (at $(cut -d. -f1 /proc/uptime) s)" && return; fi
+    sleep 5
+  done
+  failed=1
+  printf 'FAIL %s\n%s\n' "$1" "$output"
+  tail -n 30 /tmp/daemon.log
+}
+
+check "the kernel is $(uname -r)" 'uname -r | grep -q "^5\.10\."'
+kontiki up >/tmp/daemon.log 2>&1 &
+export KUBECONFIG=/var/lib/kontiki/admin.kubeconfig
+check 'the node is Ready' "[ -e $KUBECONFIG ] && kubectl wait --for=condition=Ready node/oldest --timeout=60s"
+check 'an image is imported' 'kontiki image import /image.tar'
+cat >/tmp/web.yaml <<END
+{apiVersion: v1, kind: Pod, metadata: {name: web, labels: {app: web}},
+  spec: {containers: [{name: web, image: "test:1", command: [/bin/busybox, httpd, -f, -p, "80", -h, /etc]}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, nodePort: 30080}]}}
+END
+check 'a pod runs' 'kubectl apply --validate=false -f /tmp/web.yaml && kubectl wait --for=condition=Ready pod/web --timeout=60s'
+check 'its node port answers' 'timeout 10 wget -qO- http://10.99.0.1:30080/hosts | grep web'
+check 'a pod reaches the Service by name' 'kubectl exec web -- /bin/busybox timeout 20 /bin/busybox wget -qO- http://web/hosts | grep web'
+check 'doctor accepts the kernel' 'kontiki doctor | grep "all required features are available"'
+echo "guest ended with $failed"
+poweroff -f
