@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { AccessView } from '../../machinery/access/people.ts';
 import type { TrashedVolume } from '../../machinery/history/deleted-volumes.ts';
+import { connectionTestPath } from '../../machinery/network-probe.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
 import { loadConfig, loadSettings, type NodeConfig, pathsOf } from '../../node/config/config.ts';
 import { examineBackups } from '../../node/doctor/backups.ts';
@@ -10,6 +11,7 @@ import { examineMachine } from '../../node/doctor/index.ts';
 import { examineLeftVolumes, type StoredVolume } from '../../node/doctor/left-volumes.ts';
 import { type DnsState, examineNames, examineSearches } from '../../node/doctor/names.ts';
 import { examinePeer } from '../../node/doctor/peers.ts';
+import { examinePodTraffic } from '../../node/doctor/pod-network.ts';
 import { examineAccess, examineKubeconfigs, readAccess } from '../../node/doctor/protection.ts';
 import { examineReplication } from '../../node/doctor/replication.ts';
 import { examineNamedFiles, examineRepositories, examineSettings } from '../../node/doctor/settings.ts';
@@ -129,6 +131,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
     ...examineSettings(report?.unheeded ?? []),
     ...(await examineNamedFiles(report?.now ?? {})),
     ...examineRepositories(report?.now.manifests?.repositories ?? []),
+    ...(await examinePodTraffic(config.agent, () => callDaemon(agentSocket, 'POST', connectionTestPath, { nodes: 'peers' }))),
     names,
     ...searches,
     ...left,
