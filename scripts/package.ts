@@ -13,6 +13,7 @@ import { archive, timeOfSources } from './package/archive.ts';
 import { contentsOf, packageOf, packagesIn } from './package/contents.ts';
 import { makeDebianPackage } from './package/debian.ts';
 import { makeExecutable } from './package/executable.ts';
+import { addGitOpsPrograms } from './package/gitops-programs.ts';
 import { makeImage } from './package/image.ts';
 import { makeTools } from './package/tools.ts';
 import { type Architecture, makeTree, processors } from './package/tree.ts';
@@ -42,6 +43,7 @@ try {
   mkdirSync(join(out, architecture), { recursive: true });
   const bundled = await buildProgram(build);
   makeTree(tree, architecture, build, version);
+  const programs = addGitOpsPrograms(tree, architecture);
   // Who has npm has the packages of a checkout, too.
   make(`${architecture}/kontiki-${version}.tgz`, (file) => writeFileSync(file, archive(tree, { time, prefix: 'package' })));
   const tools = makeTools(tree, architecture);
@@ -50,7 +52,7 @@ try {
   make(`${architecture}/kontiki-image.tar`, (file) => makeImage(file, tree, { architecture, version, time }));
   make(`${architecture}/kontiki-${version}.cdx.json`, (file) => {
     const folders = [...bundled.flatMap((path) => packageOf(path) ?? []), ...packagesIn(join(tree, 'node_modules'))];
-    writeFileSync(file, `${JSON.stringify(contentsOf(folders, version, time, tools), undefined, 2)}\n`);
+    writeFileSync(file, `${JSON.stringify(contentsOf(folders, version, time, tools, programs), undefined, 2)}\n`);
   });
   writeFileSync(join(out, 'SHA256SUMS'), checksums(out, version));
 } finally {

@@ -34,6 +34,7 @@ export function contentsOf(
   version: string,
   time: number,
   tools: readonly DebianSource[] = [],
+  programs: readonly object[] = [],
 ): object {
   const parts = [...[...new Set(folders)].map(componentOf), ...tools.map(debianComponent)];
   const all = new Map(parts.map((component) => [component.purl, component]));
@@ -49,7 +50,7 @@ export function contentsOf(
         licenses: [{ expression: manifest.license }],
       },
     },
-    components,
+    components: [...components, ...programs],
   };
 }
 

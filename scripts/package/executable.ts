@@ -3,12 +3,13 @@ import { createHash } from 'node:crypto';
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { archive } from './archive.ts';
+import { withHelmCompressed } from './gitops-programs.ts';
 import type { Architecture } from './tree.ts';
 
 /** `level` is gzip's, from 1 to 9. */
 export function makeExecutable(file: string, tree: string, architecture: Architecture, version: string, level?: number): void {
   // All files have the time 0, which unpack.sh checks.
-  const content = archive(tree, { level });
+  const content = withHelmCompressed(tree, () => archive(tree, { level }));
   const digest = createHash('sha256').update(content).digest('hex');
   const entries = readdirSync(tree, { recursive: true, withFileTypes: true });
   const filesWithContent = entries.filter((entry) => entry.isFile() && statSync(join(entry.parentPath, entry.name)).size > 0);

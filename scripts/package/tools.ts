@@ -22,6 +22,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { type DebianSource, debianFiles } from './debian-files.ts';
+import { makeRoomForLoader } from './gitops-programs.ts';
 import type { Architecture } from './tree.ts';
 
 /** The programs, by Debian's package. docs/contributing/dependencies.md says what for. */
@@ -130,6 +131,7 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
       const content = readFileSync(join(tree, file));
       return `${content.indexOf(loaderRoom)} ${file} ${loader}\n${content.indexOf(librariesRoom)} ${file} tools/lib\n`;
     });
+    places.push(...makeRoomForLoader(tree, loaderRoom, loader));
     writeFileSync(join(tree, 'tools/places'), places.join(''));
     copyFileSync('scripts/package/settle.sh', join(tree, 'tools/settle'));
     for (const name of sources.keys()) {

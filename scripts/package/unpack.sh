@@ -45,6 +45,8 @@ remove_unused() {
 extract() {
   mkdir -m 755 "$new" && archive | gzip -d | tar -xf - -C "$new" || return
   [ ! -d "$new/tools" ] || sh "$new/tools/settle" "$new" "$1/@NAME@" || return
+  [ ! -e "$new/programs/helm.xz" ] ||
+    "$new"/tools/lib/ld-linux-* --library-path "$new/tools/lib" "$new/tools/bin/xz" -d "$new/programs/helm.xz" || return
   # The content must be on disk before the name that declares it complete.
   flush "$new"
 }
@@ -57,8 +59,8 @@ unpack() {
   rm -rf "$new"
   remove_unused "$1"
   errors=$(export LC_ALL=C && extract "$1" 2>&1) || case $errors in
-    *'No space left'* | *'quota exceeded'* | *'Wrote only'*) fail "unpacking needs 300 MB of free space in $1; free some, or set KONTIKI_CACHE" ;;
-    *) fail "cannot unpack 300 MB into $1: $(echo "$errors" | head -n 1)" ;;
+    *'No space left'* | *'quota exceeded'* | *'Wrote only'*) fail "unpacking needs 400 MB of free space in $1; free some, or set KONTIKI_CACHE" ;;
+    *) fail "cannot unpack 400 MB into $1: $(echo "$errors" | head -n 1)" ;;
   esac
   if ! whole "$1"; then
     # Whoever runs from a damaged directory keeps what is left of it.
