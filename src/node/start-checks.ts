@@ -105,7 +105,7 @@ const baseOf = (range: string) => range.split('/')[0] ?? '';
 
 const overlap = (one: string, other: string) => isWithin(one, baseOf(other)) || isWithin(other, baseOf(one));
 
-function isWithin(range: string, address: string): boolean {
+export function isWithin(range: string, address: string): boolean {
   const [base = '', bits] = range.split('/');
   const list = new BlockList();
   list.addSubnet(base, Number(bits), typeOf(base));

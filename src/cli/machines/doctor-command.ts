@@ -112,9 +112,11 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   const { overlaps = [], backups, consensus, witness } = await callDaemon<MachineStatus>(controlSocket, 'GET', '/status');
   const members = await callDaemon<MemberView[]>(controlSocket, 'GET', '/members');
   const others = members.filter(({ name }) => name !== config.nodeName);
-  if (witness) return (await Promise.all(others.map((member) => examinePeer(member)))).flat();
+  const paths = members.find(({ name }) => name === config.nodeName)?.paths ?? [];
+  const pathTo = ({ name }: MemberView) => paths.find(({ to }) => to === name);
+  if (witness) return (await Promise.all(others.map((member) => examinePeer(member, undefined, pathTo(member))))).flat();
   const { ca } = await callDaemon<{ ca: string }>(controlSocket, 'GET', '/authority');
-  const found = await Promise.all(others.map((member) => examinePeer(member, { ca, apiPort: config.api.port })));
+  const found = await Promise.all(others.map((member) => examinePeer(member, { ca, apiPort: config.api.port }, pathTo(member))));
   const dns = () => callDaemon<DnsState>(agentSocket, 'GET', '/dns');
   const names = await examineNames(dns);
   const searches = names.state === 'good' ? await examineSearches((await dns()).servers, config.agent.resolvConf) : [];
@@ -138,7 +140,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
     ...trash,
     ...late,
     ...found.flat(),
-    ...(await examineReplication(config.nodeName, apiSocket)),
+    ...(await examineReplication(config.nodeName, apiSocket, paths)),
     ...weak,
   ];
 }

@@ -8,7 +8,10 @@ import type { TLSSocket } from 'node:tls';
 import { mirrorPort } from '../../agent/mirror/mirror-process.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
+import { type Network, ownNetworks } from '../config/addresses.ts';
 import type { MemberView } from '../members/voting/administration.ts';
+import type { MemberPath } from '../members/voting/member-paths.ts';
+import { isWithin } from '../start-checks.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 const answerMs = 3_000;
@@ -22,8 +25,13 @@ export interface Authority {
   apiPort: number;
 }
 
-/** Nobody's clock is looked at without the authority, as on a witness. */
-export async function examinePeer(member: MemberView, authority?: Authority): Promise<Finding[]> {
+/** Whether a node works without being reachable at its own IP address: it is at another site, behind NAT or a relay. */
+export function isAtOtherSite(host: string, path: MemberPath | undefined, networks: readonly Network[] = ownNetworks()): boolean {
+  return path?.path === 'relayed' || (path?.path === 'direct' && !networks.some(({ range }) => isWithin(range, host)));
+}
+
+/** Nobody's clock is looked at without the authority, as on a witness. `path` is this node's to the member. */
+export async function examinePeer(member: MemberView, authority?: Authority, path?: MemberPath): Promise<Finding[]> {
   const { name, verdict, addresses, witness } = member;
   const places = addresses.map(placeOf).filter((place) => place !== undefined);
   const place = places[0];
@@ -47,7 +55,11 @@ export async function examinePeer(member: MemberView, authority?: Authority): Pr
     const { ca, apiPort } = authority;
     return [told, ...heard, await examineClock(name, host, { ca, apiPort: member.apiPort ?? apiPort })];
   } catch (error) {
-    const cure = `check that ${name} is running (on that node: kontiki status), and that firewalls between the nodes allow TCP ${port}, UDP 8472 and, for replicated volumes, TCP ${mirrorPort}`;
+    if (isAtOtherSite(host, path)) {
+      const how = path?.via ? `through ${path.via.join(' and ')}` : 'by a connection that it opened, or at its external IP';
+      return [good(about, `${host}:${port} is unreachable from here, but the node is connected ${how}`)];
+    }
+    const cure = `check that ${name} is running (on that node: kontiki status), and that firewalls between the nodes allow TCP ${port}, UDP 8472 and 8473 and, for replicated volumes, TCP ${mirrorPort}`;
     return [problem(about, `${host}:${port} is unreachable: ${errorMessage(error)}`, cure)];
   }
 }

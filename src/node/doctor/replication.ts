@@ -7,7 +7,9 @@ import type { Client, ListOptions } from '../../machinery/client/client.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import type { MemberPath } from '../members/voting/member-paths.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
+import { isAtOtherSite } from './peers.ts';
 
 const timeoutMs = 3_000;
 
@@ -19,11 +21,17 @@ export interface ReplicaPeer {
 }
 
 /** It reads through the agent's API socket, since a worker node has no kubeconfig. */
-export async function examineReplication(nodeName: string, apiSocket: string): Promise<Finding[]> {
+export async function examineReplication(nodeName: string, apiSocket: string, paths: readonly MemberPath[] = []): Promise<Finding[]> {
   const client = createHttpClient({ socketPath: apiSocket });
   try {
     const peers = await readReplicaPeers(client, nodeName, AbortSignal.timeout(timeoutMs));
-    return await Promise.all(peers.map((peer) => examineReplicationPort(peer)));
+    const examine = async (peer: ReplicaPeer) => {
+      const finding = await examineReplicationPort(peer);
+      const path = paths.find(({ to }) => to === peer.name);
+      const usesPeerLink = finding.state !== 'good' && isAtOtherSite(peer.host, path);
+      return usesPeerLink ? good(finding.about, `TCP ${mirrorPort} is unreachable, so it uses the connection between the daemons`) : finding;
+    };
+    return await Promise.all(peers.map(examine));
   } catch (error) {
     return [warning('replication', `failed to list replicated volumes: ${errorMessage(error)}`, 'kontiki status')];
   } finally {
