@@ -5,7 +5,7 @@
 # Name of this node; it must be unique in the cluster. Default: the hostname.
 #nodeName: node-2
 
-# IP address at which other nodes reach this node. Default: the first non-loopback address.
+# IP address at which other nodes reach this node. Default: its address towards --join, else that of the default route.
 #nodeIp: 10.0.0.2
 
 # Additional DNS names and IP addresses (SANs) for the API server certificate, for example [kontiki.example.org].

@@ -3,7 +3,7 @@
 # Name of this node. Default: the hostname.
 #nodeName: node-1
 
-# IP address at which other nodes reach this node. Default: the first non-loopback address.
+# IP address at which other nodes reach this node. Default: its address towards --join, else that of the default route.
 #nodeIp: 10.0.0.1
 
 # Data directory. Choose the largest disk: it holds images and volumes.

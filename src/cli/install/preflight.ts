@@ -43,6 +43,13 @@ export async function preflight(
   if (!join) checkFamilies(config);
   // Without `member add`, it is unknown whether the cluster connects to this host instead.
   if (!endpoint || reachedAt === undefined || (await answerOf(endpoint.host, endpoint.port)) === 'open') return keys;
+  if (ownAddresses().includes(endpoint.host)) {
+    const cause = `the cluster's address ${endpoint.host} is also an address of this host, as with VirtualBox's NAT`;
+    throw new CliError(
+      'CommandFailed',
+      `${cause}: on that node, name the interface that leads here: kontiki install --interface NAME`,
+    );
+  }
   if (reachedAt === 'none') {
     const cause = `this host cannot connect to ${join?.address}, and the cluster cannot connect to its port ${config.peer.port}`;
     throw new CliError(
