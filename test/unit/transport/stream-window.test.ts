@@ -46,6 +46,20 @@ test('what nobody has read yet makes no room for more', () => {
   assert.equal(updates, [256 * kib]);
 });
 
+/** The window after ten seconds of a sender that never pauses, on a path that delivers `bytesPerMs`. */
+function settledWindow(pingMs: number, bytesPerMs: number): number {
+  const { stream, receive } = windowedStream(256 * kib, pingMs);
+  const state: { recvWindow: number; recvWindowCapacity: number } = stream;
+  let nowMs = 0;
+  const wantMore = updateWindowWhenRead(stream, { monotonicMs: () => nowMs });
+  const roundTripMs = Math.max(1, pingMs);
+  for (nowMs = roundTripMs; nowMs <= 10_000; nowMs += roundTripMs) {
+    receive(Math.min(state.recvWindowCapacity, bytesPerMs * roundTripMs));
+    wantMore();
+  }
+  return state.recvWindow;
+}
+
 test('the window grows with the distance, to a bound', () => {
   for (const [pingMs, bytes] of [
     [-1, 256 * kib],
@@ -53,11 +67,17 @@ test('the window grows with the distance, to a bound', () => {
     [10, 1_250_000],
     [200, 2048 * kib],
   ] as const) {
-    const { stream, updates, receive } = windowedStream(256 * kib, pingMs);
-    const wantMore = updateWindowWhenRead(stream);
-    receive(256 * kib);
-    wantMore();
-    assert.equal(updates, [bytes], `${pingMs} ms`);
+    assert.is(settledWindow(pingMs, 125_000), bytes, `${pingMs} ms`);
+  }
+});
+
+test('on a slow path the window drains within half a second, so that heartbeats behind it are in time', () => {
+  for (const pingMs of [20, 160, 400]) {
+    for (const bytesPerMs of [625, 2_500]) {
+      const bytes = settledWindow(pingMs, bytesPerMs);
+      assert.ok(bytes <= 500 * bytesPerMs, `${bytes} bytes at ${pingMs} ms`);
+      assert.ok(bytes >= Math.min(pingMs, 200) * bytesPerMs, `${bytes} bytes do not fill the path at ${pingMs} ms`);
+    }
   }
 });
 
