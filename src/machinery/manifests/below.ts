@@ -148,14 +148,24 @@ function utf8(content: Uint8Array, file: string): Uint8Array {
   return Buffer.from(text);
 }
 
-/** The API groups of other GitOps tools, each with the text that shows a source to be laid out for that tool. */
+/** Other GitOps tools, each with a kind that it installs and the text that shows a source to be laid out for that tool. */
 const otherTools = [
-  { name: 'Flux', group: 'source.toolkit.fluxcd.io', sign: /^apiVersion: *["']?\w+\.toolkit\.fluxcd\.io\//m },
-  { name: 'Argo CD', group: 'argoproj.io', sign: /^kind: *["']?(?:Application|ApplicationSet|AppProject)["']? *$/m },
+  {
+    name: 'Flux',
+    group: 'source.toolkit.fluxcd.io',
+    kind: 'GitRepository',
+    sign: /^apiVersion: *["']?\w+\.toolkit\.fluxcd\.io\//m,
+  },
+  {
+    name: 'Argo CD',
+    group: 'argoproj.io',
+    kind: 'Application',
+    sign: /^kind: *["']?(?:Application|ApplicationSet|AppProject)["']? *$/m,
+  },
 ];
 
 /** Returns the tool that the manifests at `path` are written for, and a file that shows it. */
-export function otherToolAt(files: Files, path: string): { name: string; group: string; file: string } | undefined {
+export function otherToolAt(files: Files, path: string): { name: string; group: string; kind: string; file: string } | undefined {
   for (const file of new Set([...filesBelow(files, path), ...inputsOf(files, path).files.keys()].filter(isManifestFile))) {
     const { text } = decodeText(files.read(file) ?? new Uint8Array());
     const tool = otherTools.find(({ sign }) => sign.test(text) && /fluxcd\.io\/|argoproj\.io\//.test(text));

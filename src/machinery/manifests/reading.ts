@@ -52,7 +52,7 @@ export function isOtherFile(content: Uint8Array): boolean {
   const count = (value: object, pattern: RegExp) => Object.keys(value).filter((key) => pattern.test(key)).length;
   const isOther = (value: unknown) =>
     isObject(value) &&
-    count(value, /^(?:apiVersion|kind|metadata|spec)$/i) < 2 &&
+    count(value, /^(?:apiVersion|kind|metadata|spec|items)$/i) < 2 &&
     count(value, /^(?:\d{3}|message|errors?)$/) === 0;
   const values = parsedDocuments(text) ?? [];
   return values.length > 0 && values.every(isOther);

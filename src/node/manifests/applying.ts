@@ -158,11 +158,19 @@ export class SourceWork {
     problems.push(...refused.values());
     if (isInvalid) return { ...state, isDone: false, problems: this.#forOtherTool(wanted) ?? shown(problems) };
     const accepted = manifests.filter((one) => !refused.has(one));
-    const written = await this.#write(wanted, accepted, state);
+    const isUpgraded = !isNew && before.isDone && isBuilt && !former?.built;
+    const known = isUpgraded ? this.#keepingDrift(objects, manifests) : objects;
+    const written = await this.#write(wanted, accepted, { ...state, objects: known });
     if (!written) return undefined;
     problems.push(...(written.source.problems ?? []));
     if (problems.length > 0) return { ...written.source, isDone: false, problems: shown(problems) };
     return dropping({ ...written.source, provenance }, written.keys, revision, doubtBetween(former, provenance));
+  }
+
+  /** The kustomize of earlier releases gave other hashes. That alone must not revert a manual change, or run a deleted Job again. */
+  #keepingDrift(objects: readonly MadeObject[], manifests: readonly Manifest[]): MadeObject[] {
+    const hashes = new Map(manifests.map((one) => [keyOf(madeOf(one, this.#cluster.kinds())), hashOfObject(one.object)]));
+    return objects.map((one) => (one.changed ? { ...one, manifest: hashes.get(keyOf(one)) ?? '' } : one));
   }
 
   /** Whether a HelmChart of the same source may bring the object's CRD or namespace. The chart must then go first, as in k3s. */
@@ -185,7 +193,7 @@ export class SourceWork {
     } catch (error) {
       if (!(error instanceof ManifestMistake)) throw error;
     }
-    if (!tool || this.#cluster.kinds().some(({ group }) => group === tool.group)) return undefined;
+    if (!tool || this.#cluster.kinds().some(({ group, kind }) => group === tool.group && kind === tool.kind)) return undefined;
     return [
       `${tool.file}: these manifests are for ${tool.name}; install ${tool.name}, which runs on Kontiki, and let it sync them`,
     ];

@@ -40,5 +40,5 @@ export const chartFiles = (directory: string): Tree => ({
   [`${directory}/Chart.yaml`]: 'apiVersion: v2\nname: demo\nversion: 1.0.0\n',
   [`${directory}/values.yaml`]: 'a: default\n',
   [`${directory}/templates/map.yaml`]:
-    'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .Release.Name }}\ndata:\n  value: {{ toJson .Values | quote }}\n',
+    'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .Release.Name }}\n  namespace: {{ .Release.Namespace }}\ndata:\n  value: {{ toJson .Values | quote }}\n',
 });

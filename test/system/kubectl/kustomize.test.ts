@@ -1,4 +1,4 @@
-/** What we make of kustomizations is what kubectl makes of them. */
+/** `kontiki what-if apply -k` builds kustomizations as kubectl does. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -9,6 +9,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
+import { checkSettings } from '../../../../../src/machinery/settings/cluster-settings.ts';
+import { repositoryName } from '../../../../../src/machinery/settings/repositories.ts';
 import { fetchCommit, latestHead } from '../../../../../src/node/manifests/git/commit.ts';
 import { type Access, Git } from '../../../../../src/node/manifests/git/program.ts';
 import { createAuthority, issueCertificate } from '../../../../../src/node/records/pki.ts';
@@ -111,6 +113,15 @@ test('a password for https', async () => {
   });
 });
 
+test('the settings accept git@host:path', () => {
+  const problemsOf = (git: string) => checkSettings({ manifests: { repositories: [{ git }] } }).problems.length;
+  assert.equal(['git@example.com:ann/home.git', '-oProxyCommand@example.com:a', 'git@-example:a'].map(problemsOf), [0, 1, 1]);
+  assert.equal(
+    ['git@example.com:ann/home.git', 'git@example.com:home'].map((git) => repositoryName({ git })),
+    ['home', 'home'],
+  );
+});
+
 test('a key and the keys of the server for ssh', async () => {
   await withHome(async (root) => {
     const programs = join(root, 'programs');
@@ -131,6 +142,7 @@ exec sh -c "$last"
     process.env.PATH = `${programs}:${process.env.PATH}`;
     const access = { key: 'the private key', knownHosts: 'server ssh-ed25519 AAAA' };
     assert.is(await readBy(access, `ssh://git@server.example.com${root}/home`, root), 'main a');
+    assert.is(await readBy(access, 'git@server.example.com:../../home', root), 'main a');
     const seen = readFileSync(join(root, 'seen'), 'utf8').split('\n');
     for (const line of [
       'the private key',

@@ -1,0 +1,210 @@
+/** Kustomizations, SOPS files and HelmCharts in the manifests directory of a real node. */
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { onPeer, statusOf } from '../../../src/cli/lab/peers.ts';
+import { newRecoveryKey } from '../../../src/lib/places/encryption.ts';
+import { helmCharts } from '../../../src/machinery/helm-charts.ts';
+import * as r from '../../../src/machinery/resources.ts';
+import { ifFound } from '../../../src/machinery/status.ts';
+import type { ManifestStatus } from '../../../src/node/manifests/report.ts';
+import { execute, Lab } from '../../support/lab.ts';
+import { chartFiles, configMap, encrypted, installPrograms, type Tree, writeTree } from './programs.ts';
+
+const lab = new Lab();
+const servers: ChildProcess[] = [];
+const [repo, registry] = ['http://127.0.0.1:8879', '127.0.0.1:5879'];
+const node = () => lab.state.peers[0]!;
+const directory = () => join(dirname(node().configFile), 'manifests');
+const save = (files: Tree) => writeTree(directory(), files);
+const helm = (...args: string[]) =>
+  execFileSync('helm', args, { cwd: lab.dir, env: { ...process.env, ...lab.asAdministrator, HOME: lab.dir }, encoding: 'utf8' });
+
+/** The hook never ends, since its image does not exist. It is left out once the ConfigMap `go` exists. */
+const slowHook = `{{ if and .Values.slow (not (lookup "v1" "ConfigMap" "default" "go")) }}
+apiVersion: batch/v1
+kind: Job
+metadata: {name: hook, annotations: {helm.sh/hook: pre-install}}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: none, imagePullPolicy: Never}]}}}
+{{ end }}
+`;
+const definition = `{{ if .Values.crd }}
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: things.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Thing, plural: things}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+{{ end }}
+`;
+
+test.before(async () => {
+  await installPrograms();
+  await lab.up(1);
+  const storage = { filesystem: { rootdirectory: join(lab.dir, 'registry') } };
+  writeTree(lab.dir, {
+    ...chartFiles('demo'),
+    'demo/templates/hook.yaml': slowHook,
+    'demo/templates/definition.yaml': definition,
+    'httpd.conf': '/private:ann:word\n',
+    'registry.yml': JSON.stringify({ version: 0.1, storage, http: { addr: registry } }),
+  });
+  for (const path of ['www', 'www/private']) {
+    helm('package', 'demo', '--destination', path);
+    helm('repo', 'index', path);
+  }
+  for (const command of [
+    ['busybox', 'httpd', '-f', '-p', new URL(repo).host, '-h', join(lab.dir, 'www'), '-c', join(lab.dir, 'httpd.conf')],
+    ['docker-registry', 'serve', join(lab.dir, 'registry.yml')],
+  ]) {
+    servers.push(spawn('nsenter', onPeer(lab.state, node(), command), { stdio: 'ignore' }));
+  }
+  const push = [
+    'env',
+    `HOME=${lab.dir}`,
+    'helm',
+    'push',
+    '--plain-http',
+    join(lab.dir, 'www/demo-1.0.0.tgz'),
+    `oci://${registry}/charts`,
+  ];
+  await lab.eventually('the registry', () => lab.on('1', ...push));
+});
+test.after(async () => {
+  for (const server of servers) server.kill('SIGKILL');
+  await lab.down();
+});
+
+const find = <T extends r.Resource>(resource: T, name: string, namespace = 'default') =>
+  lab.ask((client) => ifFound(client.get(resource, name, { namespace })));
+const value = async (name: string, namespace?: string) =>
+  ((await find(r.configMaps, name, namespace)) as { data?: { value?: string } } | undefined)?.data?.value;
+const becomes = (expected: unknown, name: string, namespace?: string) =>
+  lab.eventually(`${name} to be ${JSON.stringify(expected)}`, async () => {
+    assert.equal(JSON.parse((await value(name, namespace)) ?? 'null'), expected);
+    return true;
+  });
+const source = async (name: string) => {
+  const { manifests } = (await statusOf(node(), 10_000)) as unknown as { manifests: ManifestStatus[] };
+  return manifests.find((one) => one.name === name);
+};
+const problemOf = (name: string) => lab.eventually(`a problem of ${name}`, async () => (await source(name))?.problems[0]);
+const reaches = (reason: string, name: string) =>
+  lab.eventually(`${name} to be ${reason}`, async () => {
+    const { status } = await lab.ask((client) => client.get(helmCharts, name, { namespace: 'kube-system' }));
+    if (status?.conditions?.[0]?.reason !== reason) throw new Error(JSON.stringify(status));
+    return status.conditions[0].message;
+  });
+const chart = (name: string, spec: string, kind = 'HelmChart') =>
+  `apiVersion: helm.cattle.io/v1\nkind: ${kind}\nmetadata: {name: ${name}, namespace: kube-system}\nspec: {${spec}}\n---\n`;
+const releases = () =>
+  (JSON.parse(helm('list', '-A', '-o', 'json')) as Record<string, string>[]).map(
+    (one) => `${one.namespace}/${one.name} ${one.status}`,
+  );
+
+test('a kustomization in the directory is built, and the files beside it and its base are not applied raw', async () => {
+  await lab.ok(['create', 'namespace', 'wanted']);
+  const charts = `helmCharts:\n- {name: demo, repo: "${repo}", version: 1.0.0, releaseName: rendered}\n`;
+  save({
+    'kz/kustomization.yaml': `namespace: wanted\nresources: [listed.yaml, ../base]\n${charts}`,
+    'kz/listed.yaml': configMap('listed'),
+    'kz/unlisted.yaml': configMap('unlisted'),
+    'base/kustomization.yaml': 'resources: [map.yaml]\n',
+    'base/map.yaml': configMap('base'),
+  });
+  await becomes({ a: 'default' }, 'rendered', 'wanted');
+  save({ 'base/map.yaml': configMap('base', '2') });
+  await becomes(2, 'base', 'wanted');
+  const { items } = await lab.ask((client) => client.list(r.configMaps));
+  const names = items.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+  assert.equal(
+    names.filter((name) => /listed|base/.test(name)),
+    ['wanted/base', 'wanted/listed'],
+  );
+});
+
+test('an encrypted Secret is applied once its key is there, and no file of the node has the plain text', async () => {
+  const { secret, recipient } = await newRecoveryKey();
+  const password = 'correct-horse-battery';
+  const manifest = `apiVersion: v1\nkind: Secret\nmetadata: {name: db}\nstringData: {password: ${password}}\n`;
+  save({
+    'db/kustomization.yaml': 'resources: [db.yaml]\n',
+    'db/db.yaml': encrypted(join(lab.dir, 'plain'), recipient, 'db.yaml', manifest, '--encrypted-regex', '^stringData$'),
+  });
+  assert.match(await problemOf('db/kustomization.yaml'), 'sops-age');
+  assert.is(await find(r.secrets, 'db'), undefined);
+  await lab.ok(['create', 'secret', 'generic', 'sops-age', '-n', 'kube-system', `--from-literal=age.agekey=${secret}`]);
+  await lab.prints(btoa(password), ['get', 'secret', 'db', '--ignore-not-found', '-o', 'jsonpath={.data.password}']);
+  const found = await execute('grep', [
+    '-rlF',
+    '-D',
+    'skip',
+    '-e',
+    password,
+    '-e',
+    btoa(password),
+    node().dataDir,
+    node().logFile,
+  ]);
+  assert.is(found.stdout, '');
+});
+
+test('a k3s directory installs its charts from a repository, a registry and chartContent', async () => {
+  const content = readFileSync(join(lab.dir, 'www/demo-1.0.0.tgz')).toString('base64');
+  const secret = (name: string, data: string) =>
+    `apiVersion: v1\nkind: Secret\nmetadata: {name: ${name}, namespace: kube-system}\nstringData: {${data}}\n---\n`;
+  const values =
+    'valuesContent: "{a: chart, b: chart, c: chart, d: chart}", valuesSecrets: [{name: more, keys: [v]}], set: {d: "x,y", e: 1}';
+  save({
+    'web.yaml':
+      chart(
+        'web',
+        `repo: "${repo}/private", chart: demo, version: 1.0.0, authSecret: {name: login}, targetNamespace: web, createNamespace: true, ${values}`,
+      ) +
+      chart('web', 'valuesContent: "{c: config, d: config}"', 'HelmChartConfig') +
+      secret('login', 'username: ann, password: word') +
+      secret('more', 'v: "{b: secret, c: secret}"'),
+    'oci.yaml': `${chart('oci', `chart: "oci://${registry}/charts/demo", plainHTTP: true, set: {crd: "true"}`)}apiVersion: example.com/v1\nkind: Thing\nmetadata: {name: a}\n`,
+    'inline.yaml': chart('inline', `chartContent: ${content}, valuesContent: "a: set"`),
+  });
+  for (const name of ['web', 'oci', 'inline']) await reaches('Deployed', name);
+  await becomes({ a: 'chart', b: 'secret', c: 'config', d: 'x,y', e: 1 }, 'web', 'web');
+  assert.equal(releases(), ['kube-system/inline deployed', 'kube-system/oci deployed', 'web/web deployed']);
+  save({ 'inline.yaml': chart('inline', `chartContent: ${content}`) });
+  await becomes({ a: 'default' }, 'inline', 'kube-system');
+  // The Thing has waited for the CRD of the chart in its own file.
+  await lab.eventually('the Thing', async () => (await source('oci.yaml'))?.isDone || undefined);
+});
+
+test('an install that a crash of the leader interrupts is finished', async () => {
+  save({ 'slow.yaml': chart('slow', `repo: "${repo}", chart: demo, set: {slow: "true"}`) });
+  await lab.eventually('the hook', () => find(r.jobs, 'hook', 'kube-system'));
+  await lab.createConfigMap('go', 1);
+  await lab.dev('kill', '1');
+  await lab.startPeer('1');
+  await reaches('Deployed', 'slow');
+  const history = JSON.parse(helm('history', 'slow', '-n', 'kube-system', '-o', 'json')) as { description: string }[];
+  assert.equal(
+    history.map(({ description }) => description),
+    ['Interrupted', 'Upgrade complete'],
+  );
+});
+
+test('a failed upgrade and a removed file uninstall nothing, but deleting the HelmChart does', async () => {
+  save({ 'inline.yaml': chart('inline', `repo: "${repo}", chart: demo, version: 9.9.9, failurePolicy: reinstall`) });
+  assert.match(await reaches('Failed', 'inline'), '9.9.9');
+  rmSync(join(directory(), 'inline.yaml'));
+  await lab.eventually('the pending prune', async () =>
+    (await source('inline.yaml'))?.pending?.find(({ reason }) => reason === 'data'),
+  );
+  await becomes({ a: 'default' }, 'inline', 'kube-system');
+  await lab.ok(['delete', 'helmchart', 'inline', '-n', 'kube-system']);
+  assert.is(await value('inline', 'kube-system'), undefined);
+  assert.not.ok(releases().some((one) => one.includes('/inline')));
+});
+
+test.run();
