@@ -1,5 +1,6 @@
 /** Manifests as people save them: several documents, lists, JSON. Each object knows where it is written. Pure. */
 import { isObject } from '../../lib/json.ts';
+import { isDeep } from '../bodies/depth.ts';
 import { decodeText } from '../bodies/text-encoding.ts';
 import { readYaml, YamlComplaint, type YamlPlace } from '../bodies/yaml-text.ts';
 import { ManifestMistake } from '../errors.ts';
@@ -34,7 +35,9 @@ export const valuesIn = (text: string, file: string): { value: unknown; place: Y
 /** The values of all documents, a list as its items. Duplicate keys are tolerated. Undefined for text that is not YAML. */
 export function parsedDocuments(text: string): unknown[] | undefined {
   try {
-    return documentsIn(text).flatMap((document) => [readYaml(document.text, { places: true }).value ?? []].flat());
+    const values = documentsIn(text).flatMap((document) => [readYaml(document.text, { places: true }).value ?? []].flat());
+    // An alias may refer to what contains it.
+    return isDeep(values) ? undefined : values;
   } catch (error) {
     if (!(error instanceof YamlComplaint)) throw error;
     return undefined;

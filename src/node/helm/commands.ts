@@ -32,6 +32,7 @@ function jobOf(
     files: files.set('/helm/kubeconfig', kubeconfig),
     environment: { KUBECONFIG: '/helm/kubeconfig', HELM_CONFIG_HOME: '/helm', HELM_DRIVER: driver },
     hasNetwork: true,
+    directHost: /server: https:\/\/(\S+)/.exec(kubeconfig)?.[1],
     timeoutMs:
       timeoutFactor *
       Math.max(

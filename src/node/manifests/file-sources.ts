@@ -17,7 +17,8 @@ export interface FileSource {
  * long as none of these has a file of that name.
  */
 export function fileSources(files: readonly SavedFile[], present: ReadonlySet<string>): FileSource[] {
-  const byName = [...Map.groupBy(files, ({ name }) => name)].sort(([a], [b]) => (a < b ? -1 : 1));
+  const sources = files.filter(({ isAbsorbed }) => !isAbsorbed);
+  const byName = [...Map.groupBy(sources, ({ name }) => name)].sort(([a], [b]) => (a < b ? -1 : 1));
   return byName.map(([name, all]) => {
     const there = all.filter((file) => present.has(file.nodeName) && file.pause !== 'missing');
     const candidates = (there.length > 0 ? there : all).toSorted(

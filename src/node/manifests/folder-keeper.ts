@@ -130,12 +130,16 @@ export class FolderKeeper {
     for (const [name, file] of known) {
       if (look?.files.has(name)) continue;
       this.#told.delete(name);
-      const isGone = isRemoved(file, look) || look?.ignored.has(name) === true;
+      const isGone = isRemoved(file, look);
+      if (file.isAbsorbed && !isGone) continue;
       if (!hasSettled(name, isGone ? 'removed' : 'missing')) continue;
       if (isGone) {
         logger.info({ name }, 'manifest file removed');
         operations.push(forgetting(file));
         if (isRenamed(file, look!) || hasLeftFiles(name, look!)) renamed.push(name);
+      } else if (look?.ignored.has(name)) {
+        operations.push(saving({ ...file, pause: 'skip', isAbsorbed: true }));
+        renamed.push(name);
       } else if (file.pause !== 'missing') {
         logger.warn(
           { name, folder },

@@ -110,6 +110,7 @@ export class ManifestsKeeper {
     for (const { id, trouble } of unread) await this.#noteTrouble(id, trouble, known.get(id), signal);
     for (const source of wanted) await this.#summaries.load(source, tools(signal), !this.#isWaiting(source));
     for (const file of files) if (file.pause === 'skip') await this.#summaries.load(wantedFile(file), tools(signal), false);
+    signal.throwIfAborted();
     const applied = [...known.values()].map(({ source }) => source);
     const round: Round = {
       owners: this.#owners(wanted, applied, resting),

@@ -27,6 +27,8 @@ export interface SavedFile {
   /** The folders that lead to it, by which a removed file is told from a disk that is not mounted. */
   folders: readonly string[];
   pause?: Pause;
+  /** The file now belongs to a kustomization or chart, and is no source. The record stays, paused, since an older leader would prune at once. */
+  isAbsorbed?: true;
   /** Compressed, in base64. */
   content: string;
 }

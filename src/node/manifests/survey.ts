@@ -1,4 +1,5 @@
 /** Gathers what is known of all files and repositories, for applying and for pruning. */
+import { errorMessage } from '../../lib/errors.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { type Contents, contentsAt, type Tools } from '../../machinery/manifests/below.ts';
@@ -88,8 +89,10 @@ export class Summaries {
       const summary = { ...rest, objects: made(manifests), skipped: made(skipped) };
       // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
       this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
-    } catch (mistake) {
-      if (!(mistake instanceof ManifestMistake)) throw mistake;
+    } catch (error) {
+      // Whatever goes wrong with one source must not hold up the others.
+      const mistake =
+        error instanceof ManifestMistake ? error : new ManifestMistake({ file: sourceName(id) }, errorMessage(error));
       this.#known.set(id, { version, mistake });
     }
   }

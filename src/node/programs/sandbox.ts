@@ -26,6 +26,8 @@ export interface SandboxJob {
   files: ReadonlyMap<string, Uint8Array | string>;
   environment?: Record<string, string>;
   hasNetwork: boolean;
+  /** A host that is reached without the node's HTTP proxy. */
+  directHost?: string | undefined;
   timeoutMs: number;
 }
 
@@ -78,7 +80,7 @@ for my $command (@commands) { system { $command->[0] } @$command; exit status($c
 `;
 
 const systemCalls = process.arch === 'arm64' ? [97, 40, 39, 41, 167, 261, 159] : [272, 165, 166, 155, 157, 302, 116];
-const proxyVariables = ['HTTPS_PROXY', 'HTTP_PROXY', 'NO_PROXY'].flatMap((name) => [name, name.toLowerCase()]);
+const proxyVariables = ['HTTPS_PROXY', 'HTTP_PROXY'].flatMap((name) => [name, name.toLowerCase()]);
 const trustFile = '/trust/ca.pem';
 
 const field = (value: Uint8Array | string): Uint8Array[] => [Buffer.from(`${Buffer.byteLength(value)}\n`), Buffer.from(value)];
@@ -115,9 +117,10 @@ export const sandboxWith =
       const name = job.commands[0]?.[0];
       const inherited = ['PERL5LIB', ...proxyVariables].flatMap((key) => (process.env[key] ? [[key, process.env[key]]] : []));
       const own = { PATH: '/bin', HOME: '/tmp', SSL_CERT_FILE: trustFile, GOMAXPROCS: '2', GOMEMLIMIT: `${memoryBytesMax / 2}` };
+      const direct = [process.env.NO_PROXY || process.env.no_proxy, job.directHost].filter(Boolean).join();
       const numbers = [...systemCalls, Number(!job.hasNetwork), memoryBytesMax, filesBytesMax].map(String);
       const child = spawn(findProgram('perl') ?? 'perl', ['-e', script, ...numbers], {
-        env: { ...Object.fromEntries(inherited), ...own, ...job.environment },
+        env: { ...Object.fromEntries(inherited), ...own, NO_PROXY: direct, ...job.environment },
       });
       const output: Buffer[] = [];
       let [bytes, errors] = [0, ''];

@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';
 import { appliedSources, noteApplied } from '../../../../src/node/manifests/applied-sources.ts';
 import { manifestStatus } from '../../../../src/node/manifests/report.ts';
+import { savedFiles } from '../../../../src/node/manifests/saved-files.ts';
 import { commitOf, map, maps, type Remote, type World, withGitOps } from './gitops-world.ts';
 
 const problems = ({ store }: World) => manifestStatus(store).flatMap((source) => source.problems);
@@ -124,10 +125,22 @@ test('in the directory, objects wait for a confirmation when a kustomization tak
       [await world.maps(), world.pending()],
       ['listed made unlisted', { 'ConfigMap shop/unlisted': 'delete renamed' }],
     );
+    const forOlderLeaders = savedFiles(world.store).find(({ name }) => name === 'app/unlisted.yaml');
+    assert.is(forOlderLeaders?.pause, 'skip');
     renameSync(join(a.folder, 'app/kustomization.yaml'), join(a.folder, 'app/kustomisation.yaml'));
     a.remove('app/listed.yaml');
     await world.settle();
     assert.is(world.pending()['ConfigMap shop/made'], 'delete renamed');
+  });
+});
+
+test('an alias that contains itself is an error of its source alone', async () => {
+  await withGitOps(async (world) => {
+    world.machines.a.write('app/kustomization.yaml', 'resources: &a [*a]\n');
+    world.machines.a.write('loop.yaml', 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: &a {a: *a}\n');
+    world.machines.a.write('other.yaml', map('other'));
+    await world.settle();
+    assert.equal([await world.maps(), problems(world).length], ['other', 2]);
   });
 });
 
