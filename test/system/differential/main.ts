@@ -16,13 +16,14 @@ const { values } = parseArgs({
 const servers = await Promise.all([startKontiki(), startKubernetes()]);
 try {
   const options = { seed: Number(values.seed), stories: Number(values.stories), only: new RegExp(values.kinds) };
-  const { codes, findings } = await compareServers(servers, options);
+  const { codes, findings, skipped } = await compareServers(servers, options);
   const { explained, known, unexpected } = classify(findings);
   // With the requests that led to each.
   if (values.findings) writeFileSync(values.findings, JSON.stringify({ unexpected, known }));
   for (const line of new Set(unexpected.map(({ line }) => line))) console.log(line);
   const requests = Object.values(codes).reduce((sum, count) => sum + count, 0);
   console.log(`seed ${values.seed}: ${requests} requests, by status ${JSON.stringify(codes)}`);
+  console.log(`not served by kube-apiserver: ${skipped.join(', ')}`);
   console.log(`differences: ${explained.length} explained, ${known.length} known, ${unexpected.length} unexpected`);
   process.exitCode = unexpected.length > 0 ? 1 : 0;
 } finally {

@@ -10,7 +10,7 @@ import { planStatus } from '../../../src/machinery/custom/definition-status.ts';
 import { checkObject } from '../../../src/machinery/schemas.ts';
 import { differences } from './compare.ts';
 import { type Finding, isAccepted } from './exceptions.ts';
-import { type Change, ChangeGenerator, changed, jsonPatchOf, mergePatchOf } from './generator.ts';
+import { type Change, ChangeGenerator, changed, jsonPatchOf, mergePatchOf, valueAt } from './generator.ts';
 import type { Answer, Json, Request, Server } from './servers.ts';
 import { builtInSubjects, customSubjects, definitions, type Subject } from './subjects.ts';
 
@@ -149,6 +149,8 @@ class Stories {
       return this.#compare(label, () => ({ method: 'PATCH', path: `${path}&force=${force}`, type: applyType, body }));
     }
     const change = this.#change(stored[1].body, status);
+    // The two objects may differ in an accepted way.
+    if (valueAt(stored[0].body, change.path.slice(0, -1)) == null) return Promise.resolve(stored);
     const onlyItem = verb === 'strategic' && generator.chance(0.5);
     return this.#compare(label, (side) => {
       const { body } = stored[side]!;

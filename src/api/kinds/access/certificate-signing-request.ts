@@ -102,6 +102,10 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
         invalidValue('status.certificate', '<certificate data>', 'updates may not modify existing certificate content'),
       );
     }
+    const issued = !before && status?.certificate && Buffer.from(status.certificate, 'base64').toString('latin1');
+    if (issued && !issued.includes('-----BEGIN CERTIFICATE-----')) {
+      errors.push(invalidValue('status.certificate', '<certificate data>', 'must contain at least one CERTIFICATE PEM block'));
+    }
     for (const { type } of previous.status?.conditions ?? []) {
       const kept = status?.conditions?.some((condition) => condition.type === type);
       if (!kept && (decisions.includes(type) || type === 'Failed')) {

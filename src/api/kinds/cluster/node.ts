@@ -58,6 +58,7 @@ export const nodeKind: KindDefinition<Node> = {
         errors.push(notPermitted('spec.podCIDRs', 'node updates may not change podCIDR except from "" to valid'));
       }
     }
+    if (now?.externalID !== before?.externalID) errors.push(notPermitted('spec.externalID', 'may not be updated'));
     if (before?.providerID && now?.providerID !== before.providerID) {
       errors.push(notPermitted('spec.providerID', 'node updates may not change providerID except from "" to valid'));
     }

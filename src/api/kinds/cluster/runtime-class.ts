@@ -5,9 +5,10 @@ import { validateLabels } from '../../../machinery/metadata.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkImmutable, checkName, checkQuantity } from '../../objects/field-errors.ts';
+import { checkImmutable, checkName } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateTolerations } from '../pods/placement-validation.ts';
+import { validateOverhead } from '../pods/resource-validation.ts';
 
 export const runtimeClassKind: KindDefinition<RuntimeClass> = {
   group: 'node.k8s.io',
@@ -24,12 +25,9 @@ export const runtimeClassKind: KindDefinition<RuntimeClass> = {
   },
 
   validate({ handler, overhead, scheduling }) {
-    const errors = checkName('handler', handler, isDns1123Label);
-    for (const [name, amount] of Object.entries(overhead?.podFixed ?? {})) {
-      errors.push(...checkQuantity(`overhead.podFixed[${name}]`, amount));
-    }
     return [
-      ...errors,
+      ...checkName('handler', handler, isDns1123Label),
+      ...validateOverhead(overhead?.podFixed, 'overhead.podFixed'),
       ...validateLabels(scheduling?.nodeSelector, 'scheduling.nodeSelector'),
       ...validateTolerations(scheduling?.tolerations, 'scheduling.tolerations'),
     ];

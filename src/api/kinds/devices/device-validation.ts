@@ -70,7 +70,7 @@ function validateAttribute(attribute: DeviceAttribute, path: string): FieldError
   return errors;
 }
 
-function validateCapacity({ value, requestPolicy }: DeviceCapacity, shared: boolean, path: string): FieldError[] {
+function validateCapacity({ value = '0', requestPolicy }: DeviceCapacity, shared: boolean, path: string): FieldError[] {
   if (!isQuantity(value)) return [invalidValue(`${path}.value`, value, quantityComplaint(String(value)) ?? '')];
   if (!requestPolicy) return [];
   if (!shared) return [notPermitted(`${path}.requestPolicy`, 'allowMultipleAllocations must be true')];

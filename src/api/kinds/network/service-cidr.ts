@@ -40,7 +40,11 @@ export const serviceCidrKind: KindDefinition<ServiceCidr> = {
     return [...errors, ...ranges.flatMap((range, index) => checkCidr(range, `spec.cidrs[${index}]`))];
   },
 
-  validateUpdate: (next, previous) => checkImmutable('spec.cidrs', next.spec?.cidrs, previous.spec?.cidrs),
+  validateUpdate(next, previous) {
+    const [now = [], before = []] = [next.spec?.cidrs, previous.spec?.cidrs];
+    // A second IP family may be added.
+    return before.length === 1 && now[0] === before[0] ? [] : checkImmutable('spec.cidrs', now, before);
+  },
 
   columns: [nameColumn, column('CIDRs', ({ spec }) => spec?.cidrs?.join(',') ?? '', 'The CIDRs for cluster IPs.'), ageColumn],
 };

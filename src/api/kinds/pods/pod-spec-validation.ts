@@ -7,7 +7,6 @@ import type { LabelSelector, PodSpec, PodTemplateSpec } from '../../../machinery
 import { checkIp } from '../../objects/addresses.ts';
 import {
   checkOneOf,
-  checkQuantity,
   duplicate,
   invalidValue,
   invalidWhen,
@@ -20,7 +19,7 @@ import { validateContainers } from './container-validation.ts';
 import { validateEnvFiles } from './env-validation.ts';
 import { validateAffinity, validateTolerations, validateTopologySpread } from './placement-validation.ts';
 import { validateResizePolicies } from './resize-validation.ts';
-import { validatePodResources } from './resource-validation.ts';
+import { validateOverhead, validatePodResources } from './resource-validation.ts';
 import { validatePodSecurity } from './security-validation.ts';
 import { validateVolumes } from './volume-validation.ts';
 
@@ -122,7 +121,6 @@ function validateNames(spec: PodSpec, path: string): FieldError[] {
   }
   check('priorityClassName', isDns1123Subdomain);
   check('runtimeClassName', isDns1123Subdomain);
-  check('schedulerName', isDns1123Subdomain);
   return errors;
 }
 
@@ -170,9 +168,7 @@ function validateLimits(spec: PodSpec, path: string): FieldError[] {
     errors.push(...checkOneOf(`${path}.preemptionPolicy`, spec.preemptionPolicy, policies));
   }
   if (spec.os) errors.push(...checkOneOf(`${path}.os.name`, spec.os.name, ['linux', 'windows']));
-  for (const [name, quantity] of Object.entries(spec.overhead ?? {})) {
-    errors.push(...checkQuantity(`${path}.overhead[${name}]`, quantity));
-  }
+  errors.push(...validateOverhead(spec.overhead, `${path}.overhead`));
   return errors;
 }
 

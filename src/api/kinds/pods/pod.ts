@@ -34,13 +34,15 @@ export const podKind: KindDefinition<Pod> = {
   setDefaults(pod) {
     pod.spec ??= { containers: [] };
     setPodSpecDefaults(pod.spec);
-    setPodOnlyDefaults(pod.spec, { account: !isMirrorPod(pod) });
+    // The default account comes later, so that the pod's creator does not own that field.
+    setPodOnlyDefaults(pod.spec, { account: false });
     if (Number(pod.spec.terminationGracePeriodSeconds) < 0) pod.spec.terminationGracePeriodSeconds = 1;
     setStatusDefaults(pod);
   },
 
   prepare(next, previous, { creating, nowMs }) {
     const spec = next.spec as PodSpec;
+    setPodOnlyDefaults(spec, { account: !isMirrorPod(next) });
     if (!creating) {
       spec.priority ??= previous?.spec?.priority;
       spec.preemptionPolicy ??= previous?.spec?.preemptionPolicy;

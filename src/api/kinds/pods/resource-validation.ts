@@ -101,6 +101,10 @@ export function validatePodResources(spec: PodSpec, path: string): FieldError[] 
 
 const hasCpuOrMemory = (amounts: Record<string, string>) => 'cpu' in amounts || 'memory' in amounts;
 
+export function validateOverhead(overhead: Record<string, string> = {}, path: string): FieldError[] {
+  return Object.entries(overhead).flatMap(([name, quantity]) => validateAmount(name, quantity, `${path}[${name}]`));
+}
+
 function validateAmount(name: string, quantity: string, path: string): FieldError[] {
   const errors = [...validateContainerResourceName(name, path), ...checkAmount(name, quantity, path)];
   if (isHugePages(name) && isQuantity(quantity) && !isInPages(quantity, name.slice(hugePagesPrefix.length))) {

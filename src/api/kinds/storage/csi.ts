@@ -2,7 +2,7 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { CsiDriver, CsiNode, CsiStorageCapacity } from '../../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
-import { isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import { canonicalQuantity, isQuantity } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
@@ -16,6 +16,7 @@ import {
   duplicate,
   invalidValue,
   invalidWhen,
+  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
@@ -50,6 +51,10 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
       ...validateDriverName(metadata.name, 'metadata.name'),
       ...checkOneOf('spec.fsGroupPolicy', spec.fsGroupPolicy, groupPolicies),
     ];
+    const { nodeAllocatableUpdatePeriodSeconds: period = 10 } = spec;
+    if (period < 10) {
+      errors.push(invalidValue('spec.nodeAllocatableUpdatePeriodSeconds', period, 'must be greater than or equal to 10 seconds'));
+    }
     const audiences = new Set<string>();
     for (const [index, { audience }] of (spec.tokenRequests ?? []).entries()) {
       if (audiences.has(audience)) errors.push(duplicate(`spec.tokenRequests[${index}].audience`, audience));
@@ -132,6 +137,10 @@ export const csiNodeKind: KindDefinition<CsiNode> = {
       if (names.has(driver.name)) errors.push(duplicate(`${path}.name`, driver.name));
       names.add(driver.name);
       errors.push(...checkNotNegative(`${path}.allocatable.count`, driver.allocatable?.count));
+      const isRepeated = repetition<string>();
+      for (const key of driver.topologyKeys ?? []) {
+        errors.push(...(isRepeated(key) ? [duplicate(path, key)] : invalidWhen(path, key, isQualifiedName)));
+      }
     }
     return errors;
   },

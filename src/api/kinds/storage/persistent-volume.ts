@@ -82,8 +82,11 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
   },
 
   prepareStatus(next, previous, { nowMs }) {
-    if (!next.status || next.status.phase === previous.status?.phase) return;
-    next.status.lastPhaseTransitionTime = timestamp(nowMs);
+    const { status = {} } = next;
+    const before = previous.status?.lastPhaseTransitionTime;
+    // A time that the caller has set stays.
+    if (status.lastPhaseTransitionTime && status.lastPhaseTransitionTime !== before) return;
+    status.lastPhaseTransitionTime = status.phase === previous.status?.phase ? before : timestamp(nowMs);
   },
 
   validate(volume, previous) {

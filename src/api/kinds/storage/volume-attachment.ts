@@ -4,7 +4,7 @@ import type { VolumeAttachment } from '../../../machinery/kind-types.ts';
 import { isDns1123Subdomain } from '../../../machinery/names.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
-import { checkImmutable, invalidWhen, required } from '../../objects/field-errors.ts';
+import { checkImmutable, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 
 export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
@@ -34,6 +34,9 @@ export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
     const { persistentVolumeName: volume, inlineVolumeSpec } = spec?.source ?? {};
     if (volume == null && !inlineVolumeSpec) {
       errors.push(required('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'));
+    }
+    if (volume != null && inlineVolumeSpec) {
+      errors.push(notPermitted('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'));
     }
     if (volume === '') errors.push(required('spec.source.persistentVolumeName', 'must specify non empty persistentVolumeName'));
     if (volume != null) errors.push(...invalidWhen('spec.source.persistentVolumeName', volume, isDns1123Subdomain));

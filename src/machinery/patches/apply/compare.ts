@@ -32,7 +32,7 @@ class Comparison {
     if (before === after || (isAbsent(before) && isAbsent(after))) return;
     const walk = walkOf(shape, before, after);
     // A value that becomes null is one change, whatever it contained.
-    if (walk === 'leaf' || after === null || (isVoid(before) && isVoid(after))) {
+    if (walk === 'leaf' || after === null || (isVoid(before) && isVoid(after) && !hasMembersAnyway(shape))) {
       this.#leaf(before, after);
       return;
     }
@@ -86,6 +86,8 @@ class Comparison {
     this.#path.pop();
   }
 }
+
+const hasMembersAnyway = (shape: Shape) => shape.form === 'struct' && Boolean(shape.alwaysPresent?.length);
 
 const isVoid = (value: unknown) =>
   isAbsent(value) || (Array.isArray(value) ? value.length === 0 : isObject(value) && isEmptyMap(value));

@@ -86,11 +86,11 @@ function shapeOfField(field: FieldSchema): Shape {
   return mapType === 'atomic' ? atomicMap(map) : map;
 }
 
-function valueShape({ type, ref }: FieldSchema): Shape {
+function valueShape({ type, ref, mapType }: FieldSchema): Shape {
   if (type !== 'object') return leaf;
   const of = schema(ref!);
   if (!of) return deduced;
-  return of.mapType === 'atomic' ? atomicMap(shapeOf(ref!)) : shapeOf(ref!);
+  return of.mapType === 'atomic' && mapType !== 'granular' ? atomicMap(shapeOf(ref!)) : shapeOf(ref!);
 }
 
 function listShape(field: FieldSchema): Shape {
