@@ -9,7 +9,7 @@ import { kinds } from '../../../src/api/kinds/index.ts';
 import { groupOf, type KindDefinition } from '../../../src/machinery/kind.ts';
 import { statusSubresourcesOf } from '../../../src/machinery/subresources.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
-import { examples } from '../../unit/api/kinds/examples.ts';
+import { examples, issuedCertificate } from '../../unit/api/kinds/examples.ts';
 import { isStored } from '../../unit/api/kinds/support.ts';
 import { type ListeningApi, listeningApi } from '../../unit/api/listening.ts';
 
@@ -19,7 +19,7 @@ const moment = '2026-01-02T03:04:05Z';
 const conditions = [{ type: 'Tested', status: 'True', reason: 'Test', message: 'by hand', lastTransitionTime: moment }];
 /** What a client reports of kinds whose status has no conditions, or only certain ones. */
 const reports: Record<string, Record<string, unknown>> = {
-  CertificateSigningRequest: { certificate: 'eA==' },
+  CertificateSigningRequest: { certificate: issuedCertificate },
   CronJob: { lastScheduleTime: moment },
   Ingress: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } },
   PersistentVolume: { phase: 'Pending', message: 'by hand', reason: 'Test' },

@@ -8,6 +8,7 @@ import type { User } from '../../../../src/api/requests/user.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { Pod, PodSpec } from '../../../../src/machinery/types.ts';
 import { admissionWorld, container, type Fields, namespace, podOf, resourceOf } from '../admission-objects.ts';
+import { issuedCertificate } from '../kinds/examples.ts';
 
 const test = suite('admission plugins');
 
@@ -407,7 +408,8 @@ for (const [names, verbs, approves, signs] of [
     const condition = { type: 'Approved', status: 'True', reason: 'Known' };
     const approve = () =>
       clientOf(bob).patch(of, 'csr', 'merge', { status: { conditions: [condition] } }, { subresource: 'approval' });
-    const sign = () => clientOf(bob).patch(of, 'csr', 'merge', { status: { certificate: 'eA==' } }, { subresource: 'status' });
+    const sign = () =>
+      clientOf(bob).patch(of, 'csr', 'merge', { status: { certificate: issuedCertificate } }, { subresource: 'status' });
     const why = (verb: string) =>
       `certificatesigningrequests.certificates.k8s.io "csr" is forbidden: user not permitted to ${verb} requests with signerName "example.com/own"`;
     if (approves) await approve();

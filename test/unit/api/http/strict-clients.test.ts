@@ -170,6 +170,36 @@ test('writing back what was served changes nothing, and agents get what is store
   assert.equal([stored('apps/deployments/default/example').spec, (await get(path)).metadata.generation], [own.spec, 1]);
 });
 
+test('an apply keeps an owner reference whose fields an earlier release tracked one by one, and can remove it', async () => {
+  const owner = { apiVersion: 'v1', kind: 'Pod', name: 'a', uid: '1' };
+  const fields = { '.': {}, 'f:apiVersion': {}, 'f:kind': {}, 'f:name': {}, 'f:uid': {} };
+  const fieldsV1 = { 'f:metadata': { 'f:ownerReferences': { 'k:{"uid":"1"}': fields } } };
+  const entry = {
+    manager: 'a',
+    operation: 'Apply',
+    apiVersion: 'v1',
+    time: '2026-01-01T00:00:00Z',
+    fieldsType: 'FieldsV1',
+    fieldsV1,
+  };
+  const config = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: 'owned', namespace: 'default', ownerReferences: [owner] },
+  };
+  const storeOld = () =>
+    store('core/configmaps/default/owned', { ...config, metadata: { ...config.metadata, uid: '2', managedFields: [entry] } });
+  const applied = async (body: Json) =>
+    (await ask('PATCH', `${core}/configmaps/owned?fieldManager=a`, body, apply)).body.metadata;
+  await storeOld();
+  const first = await applied(config);
+  assert.equal(first.ownerReferences, [owner]);
+  assert.equal(first.managedFields[0].fieldsV1, { 'f:metadata': { 'f:ownerReferences': { 'k:{"uid":"1"}': {} } } });
+  assert.equal(await applied(config), first);
+  await storeOld();
+  assert.is((await applied({ ...config, metadata: { name: 'owned' } })).ownerReferences, undefined);
+});
+
 test('a JSON patch may rely on the keys that are served', async () => {
   const path = '/apis/batch/v1/namespaces/default/cronjobs';
   await ask('POST', path, example('batch/v1', 'CronJob'));

@@ -8,7 +8,7 @@ import type { Resource } from '../../../../src/machinery/resources.ts';
 import { isReason } from '../../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { failureOf, testRegistry } from '../widgets.ts';
-import { examples } from './examples.ts';
+import { examples, issuedCertificate } from './examples.ts';
 import { expected } from './expected.ts';
 import { manifests, oldManifests } from './manifests.ts';
 import { isStored, plain } from './support.ts';
@@ -121,15 +121,15 @@ test('a request is approved through its subresource alone', async () => {
   const kind = kinds.find((candidate) => candidate.kind === 'CertificateSigningRequest') as KindDefinition;
   const request = await client.create(resourceOf(kind), exampleOf(kind));
   const approved = { type: 'Approved', status: 'True', reason: 'Known' };
-  const status = { conditions: [approved], certificate: 'eA==' };
+  const status = { conditions: [approved], certificate: issuedCertificate };
   const viaStatus = await client.update(resourceOf(kind), { ...plain(request), status }, { subresource: 'status' });
-  assert.equal(viaStatus.status, { certificate: 'eA==' });
+  assert.equal(viaStatus.status, { certificate: issuedCertificate });
   const viaApproval = await client.update(
     resourceOf(kind),
     { ...plain(viaStatus), status: { conditions: [approved] } },
     { subresource: 'approval' },
   );
-  assert.is((viaApproval.status as { certificate?: string }).certificate, 'eA==');
+  assert.is((viaApproval.status as { certificate?: string }).certificate, issuedCertificate);
   contains((viaApproval.status as { conditions: unknown[] }).conditions[0], approved);
 });
 
@@ -170,11 +170,10 @@ test('an event has one form for each of its groups, and is one object', async ()
   const kind = kinds.find((candidate) => candidate.kind === 'Event') as KindDefinition;
   const newer = resourceOf(kind, kind.versions[1]);
   assert.is(newer.group, 'events.k8s.io');
-  await client.create(
-    newer,
-    { metadata: { name: 'a' }, regarding: { kind: 'Pod', namespace: 'default' }, note: 'n' },
-    within(kind),
-  );
+  const event = { metadata: { name: 'a' }, regarding: { kind: 'Pod', namespace: 'default' }, note: 'n' };
+  assert.match((await failureOf(client.create(newer, event, within(kind)))).message, 'eventTime: Required value');
+  const reported = { eventTime: '2026-01-02T03:04:05.000000Z', reportingController: 'a', reportingInstance: 'a' };
+  await client.create(newer, { ...event, ...reported, action: 'Look', reason: 'Seen', type: 'Normal' }, within(kind));
   const core = await client.get(resourceOf(kind), 'a', within(kind));
   assert.is(core.message, 'n');
   assert.equal(core.involvedObject, { kind: 'Pod', namespace: 'default' });

@@ -240,3 +240,6 @@ export const examples: Record<string, Example> = {
   },
   VolumeAttributesClass: { fields: { driverName: 'driver.example.com', parameters: { iops: '100' } } },
 };
+
+/** What a signer writes into a request's status. */
+export const issuedCertificate = Buffer.from(authority).toString('base64');
