@@ -51,6 +51,7 @@ export const longTests: Record<string, LongTest> = {
   'random-objects': { setup: [build], command: nodeScript(randomMain) },
   'random-workloads': { setup: [build], command: nodeScript(randomMain, 'workloads') },
   'api-compare': { setup: [build], command: nodeScript('scripts/api-compare.ts') },
+  differential: { setup: [build], command: nodeScript('test/system/differential/main.ts') },
 };
 
 /** The name of the long test whose directory is or contains `path`. */
