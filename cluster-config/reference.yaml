@@ -342,9 +342,10 @@ manifests:
     # confirm: pruning a Namespace, CRD, PVC or PV, or more than half of a source's objects, waits for kontiki manifests prune.
     # auto: it does not wait.
     #prune: confirm
-  # Git repositories to sync manifests from. `git` is the URL (https, ssh or file), `branch` defaults to the repository's
-  # default branch, and `path` is a directory in it. `secret` is a Secret, as NAMESPACE/NAME, with ssh-privatekey and
-  # optionally known_hosts, or with username and password. `prune` is confirm (the default) or auto, as for the directory.
+  # Git repositories to sync manifests from. `git` is the URL (https, ssh, git@host:path or file), `branch` is a branch, tag or
+  # commit hash and defaults to the repository's default branch, and `path` is a directory in it. `secret` is a Secret, as
+  # NAMESPACE/NAME, with ssh-privatekey and optionally known_hosts, or with username and password. `prune` is confirm (the
+  # default) or auto, as for the directory.
   #repositories: [{git: ssh://git@git.example.com/ann/home.git, path: cluster, secret: kube-system/deploy-key}]  # example
 
 # History of the cluster state, kept on each control-plane node (kontiki history). It uses at most 5% of the disk and 10% of
