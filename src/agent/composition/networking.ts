@@ -148,6 +148,13 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
   });
   const refreshFirewall = keepFirewallOpen(basis, keeper.nodes);
   kernel.subscribe({ name: 'the rules in the host firewall', on: ['firewall'], restore: refreshFirewall });
+  let toldProblem: string | undefined;
+  network.onPaths?.((problem) => {
+    keeper.refresh();
+    refreshFirewall();
+    if (problem && problem !== toldProblem) warn('WireGuardUnavailable', problem);
+    toldProblem = problem;
+  });
 
   for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
 

@@ -3,12 +3,13 @@
  * Some clouds drop packets with addresses that they do not know, so a route is used only while the other machine answers through it, asked
  * from and at addresses of the pod network. Routes of an earlier agent are adopted.
  */
-import { firstOf, formatAddress, parseAddress } from '../../lib/addresses.ts';
+import { formatAddress } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Executor } from '../host/types.ts';
 import { gatewayOf, parseRange } from './address.ts';
-import { type IpTool, isUp, type Link } from './ip-tool.ts';
+import type { IpTool } from './ip-tool.ts';
 import type { Peer } from './tunnel.ts';
+import { uplinkOf } from './uplink.ts';
 
 /** Marks our routes and the packets that ask, and names the routing table for these. */
 const number = 242;
@@ -17,7 +18,10 @@ const metric = 2_000;
 /** A neighbour that does not answer in this time gets its packets through the tunnel until the next check. */
 const answerSeconds = 1;
 
-/** Prints those of the addresses that answer, even if they only refuse. Nobody listens at the port, `discard`. */
+/**
+ * Prints those of the addresses that answer, even if they only refuse. Nobody listens at the port, `discard`. The hop limit is 1: a neighbour
+ * that has the same IP address as a node of another site would forward the packet.
+ */
 const asking = `use strict; use IO::Select; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6);
 $| = 1;
 my ($mark, $seconds, $from, @to) = @ARGV;
@@ -26,6 +30,7 @@ my ($waiting, %asked) = (IO::Select->new);
 for my $to (@to) {
   socket(my $socket, $to =~ /:/ ? AF_INET6 : AF_INET, SOCK_STREAM, 0) or die "socket: $!";
   setsockopt($socket, SOL_SOCKET, 36, pack('I', $mark)) or die "mark: $!";
+  setsockopt($socket, $to =~ /:/ ? 41 : 0, $to =~ /:/ ? 16 : 2, pack('I', 1)) or die "hop limit: $!";
   bind($socket, place(0, $from)) or die "bind: $!";
   $socket->blocking(0);
   connect($socket, place(9, $to));
@@ -74,8 +79,8 @@ export class DirectRoutes {
 
   /** The peers that answer without the tunnel. Takes up to a second. */
   async find(peers: readonly Peer[], own: Peer): Promise<Peer[]> {
-    const device = deviceOf(await this.#ip.links(), own.nodeIp);
-    const near = device ? peers.filter(({ nodeIp }) => share(device, own.nodeIp, nodeIp)) : [];
+    const device = uplinkOf(await this.#ip.links(), own.nodeIp);
+    const near = device?.hasNeighbours ? peers.filter(({ nodeIp }) => device.hasInSubnet(nodeIp)) : [];
     if (!device || near.length === 0) return [];
     const from = tunnelAddress(own);
     const routes = near.map(
@@ -103,7 +108,7 @@ export class DirectRoutes {
   async add(peers: readonly Peer[], own: Peer): Promise<readonly string[]> {
     const added = peers.filter((peer) => !this.has(peer));
     if (added.length === 0) return [];
-    const near = deviceOf(await this.#ip.links(), own.nodeIp)?.name;
+    const near = uplinkOf(await this.#ip.links(), own.nodeIp)?.name;
     const how = kindOf(sourceOf(own));
     await this.#ip.batch(
       added.map(({ podCidr, nodeIp, device }) =>
@@ -143,22 +148,3 @@ export class DirectRoutes {
 const sourceOf = ({ podCidr }: Pick<Peer, 'podCidr'>) => formatAddress(gatewayOf(parseRange(podCidr)));
 const kindOf = (source: string) => `src ${source} metric ${metric} proto ${number}`;
 const tunnelAddress = ({ podCidr }: Peer) => formatAddress(parseRange(podCidr).first);
-
-interface Device {
-  name: string;
-  prefixBits: number;
-}
-
-/** The device with the machine's address, unless it is down. */
-function deviceOf(links: readonly Link[], nodeIp: string): Device | undefined {
-  for (const { ifname, addr_info = [] } of links.filter(isUp)) {
-    const own = ifname === 'lo' ? undefined : addr_info.find(({ local }) => local === nodeIp);
-    if (own) return { name: ifname, prefixBits: own.prefixlen };
-  }
-  return undefined;
-}
-
-function share({ prefixBits }: Device, one: string, other: string): boolean {
-  const [first, second] = [one, other].map((text) => parseAddress(text) ?? 0);
-  return typeof first === typeof second && firstOf(first!, prefixBits) === firstOf(second!, prefixBits);
-}

@@ -65,6 +65,7 @@ export class FamilyNetwork {
   readonly #routerSettings = new Set<string>();
   /** The other machines with a pod range of this family. */
   #peers: readonly Peer[] = [];
+  #knowsPeers = false;
   #otherMachines: readonly string[] = [];
   /** The destinations of UDP traffic when flows were last checked. */
   #udpLeads: string | undefined;
@@ -115,6 +116,7 @@ export class FamilyNetwork {
     this.#range = range;
     if (!this.#pluginRanges) await this.#directRoutes.start({ podCidr: range.cidr });
     this.#peers = [];
+    this.#knowsPeers = false;
     this.#services.forget();
     this.#policies.forget();
     this.#serviceRanges = [];
@@ -125,6 +127,7 @@ export class FamilyNetwork {
   async setPeers(peers: readonly Peer[], addresses: readonly string[]): Promise<void> {
     const own = this.range;
     this.#peers = peers.filter(({ podCidr }) => podCidr !== own.cidr);
+    this.#knowsPeers = true;
     this.#otherMachines = [...new Set(addresses)];
     // This comes before the tunnel brings packets from them.
     await this.#table.replace(this.#masquerade(this.#podRanges()), otherMachines(this.#otherMachines, this.#gateways()));
@@ -140,8 +143,13 @@ export class FamilyNetwork {
   }
 
   async useDirect(found: readonly Peer[]): Promise<void> {
-    const direct = this.#peers.filter((peer) => peer.device || found.includes(peer));
-    if (this.#peers.some((peer) => direct.includes(peer) !== this.#directRoutes.has(peer))) await this.#route(direct);
+    const answering = new Map(found.map(({ podCidr, nodeIp }) => [podCidr, nodeIp]));
+    const isPlain = ({ podCidr, nodeIp }: Peer) => answering.get(podCidr) === nodeIp;
+    if (this.#peers.some((peer) => isPlain(peer) !== this.hasPlainRoute(peer))) await this.#route(isPlain);
+  }
+
+  hasPlainRoute({ nodeName, nodeIp, podCidr }: Peer): boolean {
+    return this.#findsDirect && podCidr.split(',').some((range) => this.#directRoutes.has({ nodeName, nodeIp, podCidr: range }));
   }
 
   async setHostPorts(forwards: readonly HostPortForward[]): Promise<void> {
@@ -172,7 +180,7 @@ export class FamilyNetwork {
   }
 
   /** Restores the devices, addresses and routes. The bridge must be right; `links` are the node's devices. */
-  async restoreRoutes(links: readonly Link[], { toPeers }: { toPeers: boolean }): Promise<void> {
+  async restoreRoutes(links: readonly Link[]): Promise<void> {
     const { range } = this;
     const { dnsAddress } = this.book;
     const loopback = links.find(({ ifname }) => ifname === 'lo');
@@ -188,7 +196,8 @@ export class FamilyNetwork {
     if (this.#pluginRanges) return;
     await this.#tunnel.start(range, this.#nodeIp, { ...this.#tunnelSettings, links });
     await this.#directRoutes.start({ podCidr: range.cidr });
-    if (toPeers) await this.#routeAsBefore();
+    // Until the peers are known, the routes of the previous agent must stay.
+    if (this.#knowsPeers) await this.#routeAsBefore();
   }
 
   async restoreSettings(): Promise<void> {
@@ -297,7 +306,7 @@ export class FamilyNetwork {
 
   /** Gives each peer a route, and keeps the plain routes that exist. */
   async #routeAsBefore(): Promise<void> {
-    await this.#route(this.#peers.filter((peer) => peer.device || (this.#findsDirect && this.#directRoutes.has(peer))));
+    await this.#route((peer) => this.hasPlainRoute(peer));
   }
 
   /** `uplink` has the node's IP address. Network managers set forwarding for each device that they configure. */
@@ -317,13 +326,16 @@ export class FamilyNetwork {
     this.sysctls.keep([`/proc/sys/net/ipv4/conf/${bridgeName}/send_redirects`], '0');
   }
 
-  /** Plain routes to these, the tunnel to the others. Each peer has one of both at any time. */
-  async #route(direct: readonly Peer[]): Promise<void> {
+  /** A plain route, else the peer's device, else the tunnel. Each peer has one of them at any time. */
+  async #route(isPlain: (peer: Peer) => boolean): Promise<void> {
+    const plain = this.#peers.filter(isPlain).map(({ nodeName, nodeIp, podCidr }) => ({ nodeName, nodeIp, podCidr }));
+    const others = this.#peers.filter((peer) => !isPlain(peer));
+    const direct = [...plain, ...others.filter(({ device }) => device)];
     const devices = await this.#directRoutes.add(direct, this.#self());
     if (this.family === 'IPv4') {
       await this.sysctls.set(Object.fromEntries(devices.map((device) => [loopbackSetting(device), '1'])));
     }
-    await this.#tunnel.setPeers(this.#peers.filter((peer) => !direct.includes(peer)));
+    await this.#tunnel.setPeers(others.filter(({ device, probesTunnel }) => !device || probesTunnel));
     await this.#directRoutes.keep(direct);
   }
 

@@ -5,16 +5,21 @@
  */
 
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { tunnelPorts } from '../../machinery/network/tunnel-ports.ts';
+import { formatPodPaths, podPathsAnnotation } from '../../machinery/network/pod-paths.ts';
+import { formatMeshIdentity, meshAnnotation, vxlanPort, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import { AgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
-import { macOf, parseRange } from './address.ts';
+import { macOf, type PodRange, parseRange } from './address.ts';
 import { Bridge, bridgeName, bridgeSettings } from './bridge.ts';
 import { FamilyNetwork } from './family-network.ts';
-import { IpTool, type Link, linkWith } from './ip-tool.ts';
+import { HiddenNodes } from './hidden-nodes.ts';
+import { IpTool, type Link } from './ip-tool.ts';
 import type { KernelChange } from './kernel-watch.ts';
+import { Mesh } from './mesh.ts';
 import { distrusting } from './neighbour-settings.ts';
 import { deviceOf, isPlugged, type Namespace, namespaceAt, PodLinks, podDevices } from './pod-links.ts';
 import { tunnelBytes, tunnelNames } from './tunnel.ts';
@@ -28,7 +33,8 @@ import type {
   PodRoutes,
   ServiceFrontend,
 } from './types.ts';
-import { WireGuard, type WireGuardPeer, wireguardBytes } from './wireguard.ts';
+import { uplinkOf } from './uplink.ts';
+import { wireguardBytes } from './wireguard.ts';
 
 export interface PodNetworkOptions {
   dataDir: string;
@@ -48,6 +54,8 @@ export interface PodNetworkOptions {
 }
 
 const ethernetMtu = 1_500;
+/** A device with less loses its IPv6 addresses. The tunnels fragment what is then too large, as over Tailscale. */
+const ipv6MtuMin = 1_280;
 
 export function createPodNetwork(options: PodNetworkOptions): PodNetwork {
   return new NodePodNetwork(options);
@@ -71,7 +79,9 @@ class NodePodNetwork implements PodNetwork {
   readonly #links: PodLinks;
   /** The network namespace of each connected pod, by uid. */
   readonly #pods = new Map<string, Namespace>();
-  readonly #wireguard: WireGuard;
+  readonly #mesh: Mesh;
+  readonly #hidden = new HiddenNodes();
+  readonly #pathListeners: ((problem: string | undefined) => void)[] = [];
   readonly #encrypts: boolean;
   readonly #connects: boolean;
   readonly #all: ReadonlyMap<Family, FamilyNetwork>;
@@ -79,6 +89,11 @@ class NodePodNetwork implements PodNetwork {
   #families: readonly FamilyNetwork[] = [];
   /** The MTU of pods' devices, and of those that lead to them. */
   #mtu = ethernetMtu - tunnelBytes.IPv4;
+  #meshMtu = 0;
+  /** The peers and their routes, as the families have them. */
+  #routed = '';
+  /** Empty until the peers are known, so that a restart of the agent changes no path. */
+  annotations: Readonly<Record<string, string | undefined>> = {};
   #settings: Settings = {};
   #nodeIp = '';
   /** The check of direct routes that waits for its turn. */
@@ -87,15 +102,22 @@ class NodePodNetwork implements PodNetwork {
   readonly #turns = new InTurn();
 
   constructor(options: PodNetworkOptions) {
-    const { dataDir, executor, logger, underlayMtu = 0, podRoutes = 'tunnel', pluginRanges } = options;
+    const { dataDir, executor, logger, underlayMtu = 0, podRoutes = 'tunnel', externalIp, pluginRanges } = options;
     this.#logger = logger;
     this.#underlayMtu = underlayMtu;
     this.#ip = new IpTool(executor);
     this.#bridge = new Bridge(this.#ip);
     this.#links = new PodLinks(executor, this.#bridge);
-    this.#wireguard = new WireGuard({ ip: this.#ip, executor, dataDir, logger });
     this.#connects = pluginRanges === undefined;
     this.#encrypts = podRoutes === 'wireguard' && this.#connects;
+    const commit = (change: () => Promise<void>) =>
+      this.#turns.run('node', async () => {
+        if (this.#families.length === 0) return;
+        await change();
+        await this.#route();
+      });
+    const mode = this.#connects ? podRoutes : 'tunnel';
+    this.#mesh = new Mesh({ executor, dataDir, logger, clock: systemClock, mode, externalIp, commit });
     const common = { dataDir, executor, logger, direct: podRoutes === 'auto', pluginRanges };
     this.#all = new Map(families.map((family) => [family, new FamilyNetwork({ ...common, family })]));
   }
@@ -114,10 +136,12 @@ class NodePodNetwork implements PodNetwork {
       for (const [index, family] of started.entries()) await family.book.open(ranges[index]!, nodeIp);
       this.#nodeIp = nodeIp;
       const links = await this.#ip.links();
-      this.#mtu =
-        (this.#underlayMtu || deviceMtu(links, nodeIp)) - (this.#encrypts ? wireguardBytes : tunnelBytes[familyOf(nodeIp)]);
-      if (this.#encrypts) await this.#wireguard.start(this.#mtu, ranges);
-      else await this.#wireguard.stop(links);
+      const underlayMtu = this.#underlayMtu || uplinkOf(links, nodeIp)?.mtu || ethernetMtu;
+      const mtuMin = started.some(({ family }) => family === 'IPv6') ? ipv6MtuMin : 0;
+      // Where WireGuard starts by itself, pods keep their MTU and learn that of the path.
+      this.#meshMtu = Math.max(mtuMin, underlayMtu - wireguardBytes);
+      this.#mtu = this.#encrypts ? this.#meshMtu : Math.max(mtuMin, underlayMtu - tunnelBytes[familyOf(nodeIp)]);
+      await this.#startMesh(ranges, links);
       await this.#bridge.start(ranges, this.#mtu, links, { isGateway: this.#connects });
       for (const [index, family] of started.entries()) {
         // The second family has come; the first one goes on.
@@ -126,9 +150,14 @@ class NodePodNetwork implements PodNetwork {
         if (!this.#families.includes(family)) await this.#bringUpToDate(family);
       }
       // Most machines have only one of these devices.
-      const tunnels = [...Object.values(tunnelNames), this.#wireguard.device];
+      const tunnels = [...Object.values(tunnelNames), this.#mesh.device];
       started[0]!.sysctls.keep([...bridgeSettings, ...(this.#connects ? tunnels.flatMap(distrusting) : [])], '0');
+      const meshSetting = (name: string) => [`/proc/sys/net/ipv4/conf/${this.#mesh.device}/${name}`];
+      // Loose: a peer may send by WireGuard while this node still answers by VXLAN. A relay sends packets back through the same device.
+      started[0]!.sysctls.keep(meshSetting('rp_filter'), '2');
+      started[0]!.sysctls.keep(meshSetting('send_redirects'), '0');
       for (const { sysctls } of started) await sysctls.reapply();
+      this.#routed = '';
       this.#families = started;
     });
   }
@@ -142,16 +171,26 @@ class NodePodNetwork implements PodNetwork {
   }
 
   get publicKey(): string | undefined {
-    return this.#wireguard.publicKey;
+    return this.#encrypts ? this.#mesh.identity?.publicKey : undefined;
   }
 
   get tunnelPorts(): readonly number[] {
-    return this.#connects ? tunnelPorts(this.#encrypts) : [];
+    const port = this.#encrypts ? wireguardPort : this.#mesh.identity?.port;
+    return this.#connects ? [vxlanPort, ...(port ? [port] : [])] : [];
   }
 
-  async setPeers(peers: readonly MachinePeer[]): Promise<void> {
-    if (this.#encrypts) await this.#turns.run('node', () => this.#wireguard.setPeers(this.#encrypted(peers)));
-    await this.#change({ peers }, (family) => this.#tellPeers(family, peers));
+  onPaths(listener: (problem: string | undefined) => void): void {
+    this.#pathListeners.push(listener);
+  }
+
+  async setPeers(all: readonly MachinePeer[]): Promise<void> {
+    await this.#turns.run('node', async () => {
+      // Not by its IP address: nodes of two sites may have the same.
+      const own = this.#started()[0]!.range.cidr;
+      const peers = all.filter(({ podCidr }) => !podCidr.split(',').includes(own));
+      this.#settings.peers = peers;
+      await this.#mesh.setPeers(peers, () => this.#route());
+    });
     await this.#findDirect();
   }
 
@@ -178,7 +217,7 @@ class NodePodNetwork implements PodNetwork {
 
   async setServices(all: readonly ServiceFrontend[], ranges: readonly string[]): Promise<void> {
     const frontends = all.filter(({ ip, protocol, port }) => ip || !this.#isTunnel(protocol, port));
-    await this.#change({ services: { frontends, ranges } }, (family) => setServices(family, frontends, ranges));
+    await this.#change({ services: { frontends, ranges } }, (family) => setServices(family, this.#hidden.translate(frontends), ranges));
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
@@ -196,6 +235,7 @@ class NodePodNetwork implements PodNetwork {
   async repair(): Promise<void> {
     await this.#turns.run('node', async () => {
       for (const family of this.#families) await family.restoreTable();
+      await this.#mesh.repair(() => this.#route());
     });
     await this.#findDirect();
   }
@@ -251,7 +291,7 @@ class NodePodNetwork implements PodNetwork {
       const links = await this.#ip.links();
       await this.#ip.deleteLinks([...podDevices(links).map(({ ifname }) => ifname), bridgeName]);
       for (const family of this.#all.values()) await family.stop();
-      await this.#wireguard.stop(links);
+      await this.#mesh.stop(links);
     });
   }
 
@@ -275,33 +315,55 @@ class NodePodNetwork implements PodNetwork {
   async #bringUpToDate(family: FamilyNetwork): Promise<void> {
     const { peers, forwards, services, isolations, dnsAddresses, dnsPlaces } = this.#settings;
     if (isolations) await setPolicies(family, isolations);
-    if (services) await setServices(family, services.frontends, services.ranges);
+    if (services) await setServices(family, this.#hidden.translate(services.frontends), services.ranges);
     if (dnsAddresses) await setDnsAddress(family, dnsAddresses);
     if (dnsPlaces) await setDnsPlace(family, dnsPlaces);
     if (peers) await this.#tellPeers(family, peers);
     if (forwards) await setHostPorts(family, forwards);
   }
 
-  #encrypted(peers: readonly MachinePeer[]): WireGuardPeer[] {
-    return peers.flatMap(({ publicKey, nodeIp, podCidr }) =>
-      publicKey && nodeIp !== this.#nodeIp ? [{ publicKey, nodeIp, ranges: podCidr.split(',') }] : [],
-    );
+  /** Sets the routes that the mesh has chosen. Runs in the node's turn. */
+  async #route(): Promise<void> {
+    const { peers } = this.#settings;
+    if (!peers) return;
+    const routes = JSON.stringify(peers.map((peer) => [peer, this.#mesh.routeTo(peer)]));
+    if (routes !== this.#routed) for (const family of this.#started()) await this.#tellPeers(family, peers);
+    this.#routed = routes;
+    await this.#pathsChanged();
+  }
+
+  /** Updates what depends on the paths: the backends of Services, and the Node. */
+  async #pathsChanged(): Promise<void> {
+    const { peers = [], services } = this.#settings;
+    const isDirect = (peer: MachinePeer) => this.#families.some((family) => family.hasPlainRoute(peer));
+    const { hidden = [], visible = [] } = Object.groupBy(peers, (peer) => (!isDirect(peer) && this.#mesh.isHidden(peer) ? 'hidden' : 'visible'));
+    const reachable = [this.#nodeIp, ...visible.flatMap(({ nodeIp, nodeIps = [nodeIp] }) => nodeIps)];
+    if (this.#hidden.set(hidden, reachable) && services) {
+      for (const family of this.#families) await setServices(family, this.#hidden.translate(services.frontends), services.ranges);
+    }
+    const { identity, problem } = this.#mesh;
+    const paths = new Map(peers.map((peer) => [peer.nodeName, isDirect(peer) ? 'direct' : this.#mesh.describe(peer)] as const));
+    const annotations = {
+      [meshAnnotation]: identity && formatMeshIdentity(identity),
+      [podPathsAnnotation]: this.#connects ? formatPodPaths(paths, problem) : undefined,
+    };
+    if (!this.#settings.peers || sameJson(annotations, this.annotations)) return;
+    this.annotations = annotations;
+    for (const listener of this.#pathListeners) listener(problem);
+  }
+
+  #startMesh(ranges: readonly PodRange[], links: readonly Link[]): Promise<void> {
+    return this.#mesh.start({ nodeIp: this.#nodeIp, ranges, mtu: this.#meshMtu }, links);
   }
 
   async #tellPeers(family: FamilyNetwork, peers: readonly MachinePeer[]): Promise<void> {
-    const others = peers.filter(({ nodeIp }) => nodeIp !== this.#nodeIp);
-    const ways = others.flatMap(({ nodeName, nodeIp, podCidr, publicKey }) =>
-      podCidr
+    const ways = peers.flatMap((peer) =>
+      peer.podCidr
         .split(',')
         .filter((range) => range && familyOf(range) === family.family)
-        .map((range) => ({
-          nodeName,
-          nodeIp,
-          podCidr: range,
-          ...(this.#encrypts && publicKey && { device: this.#wireguard.device }),
-        })),
+        .map((range) => ({ nodeName: peer.nodeName, nodeIp: peer.nodeIp, podCidr: range, ...this.#mesh.routeTo(peer) })),
     );
-    const addresses = others.flatMap(({ nodeIp, nodeIps = [nodeIp] }) => nodeIps);
+    const addresses = peers.flatMap(({ nodeIp, nodeIps = [nodeIp] }) => (nodeIp === this.#nodeIp ? [] : nodeIps));
     await family.setPeers(
       ways,
       addresses.filter((address) => familyOf(address) === family.family),
@@ -315,7 +377,9 @@ class NodePodNetwork implements PodNetwork {
       for (const family of this.#families) {
         const found = await family.findDirect();
         await this.#turns.run('node', async () => {
-          if (this.#families.includes(family)) await family.useDirect(found);
+          if (!this.#families.includes(family)) return;
+          await family.useDirect(found);
+          await this.#pathsChanged();
         });
       }
     });
@@ -350,12 +414,8 @@ class NodePodNetwork implements PodNetwork {
     const links = await this.#ip.links();
     const ranges = this.#families.map(({ range }) => range);
     await this.#bridge.start(ranges, this.#mtu, links, { isGateway: this.#connects });
-    if (this.#encrypts) {
-      await this.#wireguard.start(this.#mtu, ranges);
-      await this.#wireguard.setPeers(this.#encrypted(this.#settings.peers ?? []));
-    }
-    // Until the peers are known, the routes of the previous agent must stay.
-    for (const family of this.#families) await family.restoreRoutes(links, { toPeers: this.#settings.peers !== undefined });
+    await this.#startMesh(ranges, links);
+    for (const family of this.#families) await family.restoreRoutes(links);
   }
 
   async #restorePods(): Promise<void> {
@@ -390,13 +450,6 @@ class NodePodNetwork implements PodNetwork {
     if (this.#families.length === 0) throw new AgentError('Network', 'the pod network is not started');
     return this.#families;
   }
-}
-
-/** The MTU of the device with the node's address. */
-function deviceMtu(links: readonly Link[], nodeIp: string): number {
-  const device = linkWith(links, nodeIp);
-  // The loopback leads to no other machine.
-  return device?.mtu && device.ifname !== 'lo' ? device.mtu : ethernetMtu;
 }
 
 const isOf = (family: FamilyNetwork, text: string) => familyOf(text) === family.family;

@@ -28,6 +28,8 @@ export interface Peer {
   podCidr: string;
   /** Another device than the tunnel's that leads to it, for example WireGuard's. */
   device?: string;
+  /** With `device`: the tunnel still leads to the peer's tunnel address, so that probes can tell whether it works. */
+  probesTunnel?: boolean;
 }
 
 export class Tunnel {
@@ -35,7 +37,7 @@ export class Tunnel {
   readonly #logger: Logger;
   readonly name: string;
   readonly #number: number;
-  /** Pod range → node address, as the kernel has it; undefined if unknown. */
+  /** Pod range, or tunnel address alone, → node address, as the kernel has it; undefined if unknown. */
   #applied: Map<string, string> | undefined;
   /** Where the machine's own packets come from. */
   #source = '';
@@ -87,10 +89,10 @@ export class Tunnel {
   /** Updates the kernel to these peers, with as few commands as possible. */
   async setPeers(peers: readonly Peer[]): Promise<void> {
     const wanted = new Map<string, string>();
-    for (const { nodeName, nodeIp, podCidr } of peers) {
+    for (const { nodeName, nodeIp, podCidr, device } of peers) {
       if (parseAddress(nodeIp) === undefined)
         this.#logger.warn({ nodeName, nodeIp }, 'skipping a node without a usable IP address');
-      else wanted.set(parseRange(podCidr).cidr, nodeIp);
+      else wanted.set(device ? tunnelOf(podCidr).tunnelIp : parseRange(podCidr).cidr, nodeIp);
     }
     const applied = this.#applied ?? (await this.#readApplied());
     // If the commands fail half-way, the kernel's state is unknown.
@@ -113,14 +115,19 @@ export class Tunnel {
     await this.#ip.batch(
       changed.flatMap(([cidr]) => {
         const { mac, tunnelIp } = tunnelOf(cidr);
-        return [`neighbour replace ${tunnelIp} lladdr ${mac} dev ${this.name} nud permanent`, this.#routeTo(cidr)];
+        return [`neighbour replace ${tunnelIp} lladdr ${mac} dev ${this.name} nud permanent`, ...this.#routeTo(cidr)];
       }),
     );
     this.#applied = wanted;
   }
 
-  #routeTo(cidr: string): string {
-    return `route replace ${cidr} via ${tunnelOf(cidr).tunnelIp} dev ${this.name} src ${this.#source} onlink`;
+  #routeTo(cidr: string): string[] {
+    const { tunnelIp } = tunnelOf(cidr);
+    const way = `dev ${this.name} src ${this.#source}`;
+    if (cidr === tunnelIp) return [`route replace ${tunnelIp} ${way}`];
+    const route = `route replace ${cidr} via ${tunnelIp} ${way} onlink`;
+    // Most kernels refuse an IPv6 gateway while its route leads to another device, as the route that this one replaces does.
+    return cidr.includes(':') ? [`route replace ${tunnelIp} ${way}`, route, `route delete ${tunnelIp} dev ${this.name}`] : [route];
   }
 
   async stop(): Promise<void> {
@@ -141,12 +148,12 @@ export class Tunnel {
     const applied = new Map<string, string>();
     const good = { routes: new Set<string>(), neighbours: new Set<string>(), entries: new Set<string>() };
     for (const { dst: cidr, gateway } of routes) {
-      if (!cidr.includes('/')) continue;
+      if (cidr === 'default') continue;
       const { mac, tunnelIp } = tunnelOf(cidr);
       const destinations = entries.filter((entry) => entry.mac === mac);
       const nodeIp = destinations.length === 1 ? destinations[0]?.dst : undefined;
       const hasNeighbour = neighbours.some(({ dst, lladdr }) => dst === tunnelIp && lladdr === mac);
-      if (gateway !== tunnelIp || !hasNeighbour || !nodeIp) continue;
+      if ((gateway ?? cidr) !== tunnelIp || !hasNeighbour || !nodeIp) continue;
       applied.set(cidr, nodeIp);
       good.routes.add(cidr);
       good.neighbours.add(tunnelIp);
@@ -155,7 +162,7 @@ export class Tunnel {
     // The routes of earlier releases have another source.
     const old = routes.filter(({ dst, prefsrc }) => good.routes.has(dst) && prefsrc !== this.#source);
     await this.#ip.batch([
-      ...old.map(({ dst }) => this.#routeTo(dst)),
+      ...old.flatMap(({ dst }) => this.#routeTo(dst)),
       ...routes.filter(({ dst }) => !good.routes.has(dst)).map(({ dst }) => `route delete ${dst} dev ${this.name}`),
       ...neighbours.filter(({ dst }) => !good.neighbours.has(dst)).map(({ dst }) => `neighbour delete ${dst} dev ${this.name}`),
     ]);
@@ -166,6 +173,6 @@ export class Tunnel {
 }
 
 function tunnelOf(cidr: string): { mac: string; tunnelIp: string } {
-  const { first } = parseRange(cidr);
+  const first = parseAddress(cidr.split('/')[0]!) ?? 0;
   return { mac: macOf(first), tunnelIp: formatAddress(first) };
 }

@@ -33,8 +33,8 @@ export interface ConnectedPod {
 }
 
 /**
- * Plain routes to neighbours that answer and a tunnel to others; always the tunnel; or encrypted to all machines that have a key, and the
- * tunnel to those that have none yet.
+ * Plain routes to neighbours that answer, and to others WireGuard if the nodes are in several networks, else the tunnel; always the tunnel; or
+ * encrypted to all machines that have a key, and the tunnel to those that have none yet.
  */
 export type PodRoutes = 'auto' | 'tunnel' | 'wireguard';
 
@@ -134,6 +134,8 @@ export interface PodNetwork {
   readonly publicKey?: string | undefined;
   /** Annotations of this node's Node. An undefined value removes one; a missing key leaves it as it is. */
   readonly annotations?: Readonly<Record<string, string | undefined>>;
+  /** The listener is called when `annotations` or `tunnelPorts` have changed. `problem`: why WireGuard is wanted and does not run. */
+  onPaths?(listener: (problem: string | undefined) => void): void;
   /** The error that keeps pods from being connected at present; undefined: they can be. Left out: always, once it has started. */
   problem?(): Promise<unknown>;
   /** The UDP ports that carry packets between machines. Host ports and services never get them. */

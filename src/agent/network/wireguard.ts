@@ -6,15 +6,16 @@
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { bitsOf, formatAddress, hostPort } from '../../lib/addresses.ts';
+import { bitsOf, formatAddress } from '../../lib/addresses.ts';
+import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { wireguardPort } from '../../machinery/network/tunnel-ports.ts';
 import { AgentError } from '../errors.ts';
 import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import { LastingProcess } from '../host/lasting-process.ts';
 import type { Executor } from '../host/types.ts';
 import type { PodRange } from './address.ts';
-import type { IpTool, Link } from './ip-tool.ts';
+import { type IpTool, isUp, type Link } from './ip-tool.ts';
+import { probeAddressOf, probeCidr } from './mesh-probes.ts';
 
 /** What a packet grows by, at most: IPv6, UDP and WireGuard headers. */
 export const wireguardBytes = 80;
@@ -30,8 +31,16 @@ echo ready >&3; exec 3>&-; wait $child`;
 
 export interface WireGuardPeer {
   publicKey: string;
-  /** Where to look for it first. */
-  nodeIp: string;
+  /** Where to look for it while the device knows no endpoint. */
+  endpoint: string | undefined;
+  /** Also replaces an endpoint that the device has. */
+  resetsEndpoint: boolean;
+  ranges: readonly string[];
+}
+
+/** A peer as the device has it. */
+export interface PresentPeer {
+  endpoint: string | undefined;
   ranges: readonly string[];
 }
 
@@ -55,39 +64,62 @@ export class WireGuard {
     this.#process = new LastingProcess({ executor, file: join(dataDir, 'network', 'wireguard.json') });
   }
 
-  /** Creates or adopts the device. `ranges` are this machine's. AgentError 'Network' where the machine lacks what it needs. */
-  async start(mtu: number, ranges: readonly PodRange[]): Promise<void> {
-    const { exitCode } = await this.#executor.run('wg', ['--version']);
-    if (exitCode !== 0) {
-      throw new AgentError('Network', 'agent.podRoutes is wireguard, which requires the Debian package wireguard-tools');
-    }
-    if (!(await this.#ip.link(this.device))) await this.#create();
-    const publicKey = await this.#ownKey();
-    await this.#wg(['private-key', this.#keyFile, 'listen-port', String(wireguardPort)]);
+  /**
+   * Creates or adopts the device, and returns its public key. `ranges` are this machine's, `links` its devices. AgentError 'Network' where the
+   * machine lacks what it needs.
+   */
+  async start({ mtu, ranges, port }: { mtu: number; ranges: readonly PodRange[]; port: number }, links: readonly Link[]): Promise<string> {
+    const link = links.find(({ ifname }) => ifname === this.device) ?? (await this.#create());
+    const publicKey = this.publicKey ?? (await this.#ownKey());
     // The addresses are as on the tunnel's device. Clients from outside are masqueraded by it; the kernel would take any other, to which nobody
-    // answers.
-    const own = ranges.map(({ first }) => `${formatAddress(first)}/${bitsOf(first)}`);
-    const present = (await this.#ip.link(this.device))?.addr_info?.map(({ local, prefixlen }) => `${local}/${prefixlen}`) ?? [];
+    // answers. The scope keeps it from taking the probes' address.
+    const probeAddress = `${probeAddressOf(publicKey)}/32`;
+    const own = [...ranges.map(({ first }) => `${formatAddress(first)}/${bitsOf(first)}`), probeAddress];
+    const present = link?.addr_info?.map(({ local, prefixlen }) => `${local}/${prefixlen}`) ?? [];
+    try {
+      await this.#listen(publicKey, port);
+      // The kernel binds the port when the device goes up.
+      await this.#ip.batch(link && isUp(link) && link.mtu === mtu ? [] : [`link set ${this.device} mtu ${mtu} up`]);
+      // wireguard-go does so a moment later, and forgets a port that is taken.
+      await this.#listen(publicKey, port);
+    } catch (error) {
+      throw new AgentError('Network', `WireGuard cannot listen on UDP port ${port} (${errorMessage(error)})`, { port }, error);
+    }
     await this.#ip.batch([
-      `link set ${this.device} mtu ${mtu} up`,
+      ...own
+        .filter((address) => !present.includes(address))
+        .map((address) => `address add ${address} dev ${this.device}${address === probeAddress ? ' scope link' : ''}`),
       ...present.filter((address) => !own.includes(address)).map((address) => `address delete ${address} dev ${this.device}`),
-      ...own.filter((address) => !present.includes(address)).map((address) => `address add ${address} dev ${this.device}`),
+      `route replace ${probeCidr} dev ${this.device}`,
     ]);
     this.publicKey = publicKey;
+    return publicKey;
   }
 
-  async setPeers(peers: readonly WireGuardPeer[]): Promise<void> {
-    const present = await this.#present();
+  /** Returns the peers as the device had them before. */
+  async setPeers(peers: readonly WireGuardPeer[]): Promise<ReadonlyMap<string, PresentPeer>> {
+    const present = await this.peers();
     const gone = [...present.keys()].filter((key) => !peers.some(({ publicKey }) => publicKey === key));
-    const changed = peers.filter(({ publicKey, ranges }) => present.get(publicKey) !== [...ranges].sort().join());
-    const words = [
-      ...gone.flatMap((key) => ['peer', key, 'remove']),
-      ...changed.flatMap(({ publicKey, nodeIp, ranges }) => [
-        ...['peer', publicKey, 'endpoint', hostPort(nodeIp, wireguardPort)],
-        ...['persistent-keepalive', String(keepAliveSeconds), 'allowed-ips', ranges.join()],
-      ]),
-    ];
-    if (words.length > 0) await this.#wg(words);
+    const words = peers.flatMap(({ publicKey, endpoint, resetsEndpoint, ranges }) => {
+      const before = present.get(publicKey);
+      const changes = [
+        ...(endpoint && (resetsEndpoint || !before?.endpoint) ? ['endpoint', endpoint] : []),
+        ...(before ? [] : ['persistent-keepalive', String(keepAliveSeconds)]),
+        ...(before?.ranges.toSorted().join() === ranges.toSorted().join() ? [] : ['allowed-ips', ranges.join()]),
+      ];
+      return changes.length > 0 ? ['peer', publicKey, ...changes] : [];
+    });
+    if (gone.length + words.length > 0) await this.#wg([...gone.flatMap((key) => ['peer', key, 'remove']), ...words]);
+    return present;
+  }
+
+  /** By public key. */
+  async peers(): Promise<Map<string, PresentPeer>> {
+    const [, ...rows] = await this.#dump();
+    const unlessNone = (text: string | undefined) => (text === '(none)' ? undefined : text);
+    return new Map(
+      rows.map(([key = '', , endpoint, ranges]) => [key, { endpoint: unlessNone(endpoint), ranges: unlessNone(ranges)?.split(',') ?? [] }]),
+    );
   }
 
   /** `links` are the machine's devices. */
@@ -97,18 +129,20 @@ export class WireGuard {
     await this.#process.end();
   }
 
-  async #create(): Promise<void> {
+  async #create(): Promise<Link | undefined> {
+    const { exitCode: missing } = await this.#executor.run('sh', ['-c', 'command -v wg']);
+    if (missing) throw new AgentError('Network', 'WireGuard requires the program wg: install the Debian package wireguard-tools');
     // One from when the data folder had another name holds the port.
     const others = (await this.#ip.links()).map(({ ifname }) => ifname).filter((name) => name.startsWith(devicePrefix));
     await this.#ip.deleteLinks(others);
     const { exitCode } = await this.#executor.run('ip', ['link', 'add', this.device, 'type', 'wireguard']);
-    if (exitCode === 0) return;
+    if (exitCode === 0) return this.#ip.link(this.device);
     try {
       await this.#process.keep('sh', ['-c', program, 'sh', this.device], String(Date.now()));
       this.#logger.info({}, 'the kernel has no WireGuard support; using wireguard-go');
+      return await this.#ip.link(this.device);
     } catch (error) {
-      const message =
-        'agent.podRoutes is wireguard, but this kernel has no WireGuard support: install the Debian package wireguard-go';
+      const message = 'this kernel has no WireGuard support: install the Debian package wireguard-go';
       throw new AgentError('Network', message, {}, error);
     }
   }
@@ -124,16 +158,16 @@ export class WireGuard {
     return (await this.#executor.check('sh', ['-c', 'wg pubkey < "$1"', 'sh', this.#keyFile])).trim();
   }
 
-  /** Public keys with their ranges, as the device has them. */
-  async #present(): Promise<Map<string, string>> {
-    const text = await this.#executor.check('wg', ['show', this.device, 'allowed-ips']);
-    const lines = text.split('\n').filter(Boolean);
-    return new Map(
-      lines.map((line) => {
-        const [key = '', ...ranges] = line.split(/\s+/);
-        return [key, ranges.sort().join()];
-      }),
-    );
+  async #listen(publicKey: string, port: number): Promise<void> {
+    const [[, presentKey, presentPort] = []] = await this.#dump();
+    if (presentKey !== publicKey || presentPort !== String(port)) await this.#wg(['private-key', this.#keyFile, 'listen-port', String(port)]);
+  }
+
+  /** The device's row, then one for each peer. The output has the private key, so it must not get into an error. */
+  async #dump(): Promise<string[][]> {
+    const { exitCode, stdout, stderr } = await this.#executor.run('wg', ['show', this.device, 'dump']);
+    if (exitCode !== 0) throw new AgentError('Network', `wg show: ${stderr.trim() || `exit code ${exitCode}`}`);
+    return stdout.split('\n').filter(Boolean).map((line) => line.split('\t'));
   }
 
   async #wg(words: readonly string[]): Promise<void> {

@@ -8,23 +8,22 @@ export const podPathsAnnotation = 'kontiki.io/pod-paths';
 export type PodPath = 'direct' | 'vxlan' | 'wireguard' | `relay:${string}` | 'none';
 
 export interface PodPaths {
-  /** The path to all nodes that `except` does not list. Missing if the list is incomplete. */
+  /** The path to all nodes that `except` does not list. Missing in large clusters. */
   usual?: PodPath;
   except: Record<string, PodPath>;
   /** Why this node cannot use WireGuard although it should, with the fix. */
   problem?: string;
 }
 
-/** Keeps Nodes small in large clusters. Beyond it, the paths to the nodes that are not listed are unknown. */
-const exceptionsMax = 100;
+/** With more peers the paths are not published: each node that joins would make every node write its Node. */
+const pathsMax = 100;
 
 /** The annotation's value. `paths` is keyed by node name. */
 export function formatPodPaths(paths: ReadonlyMap<string, PodPath>, problem?: string): string | undefined {
-  if (paths.size === 0 && problem === undefined) return undefined;
-  const groups = [...Map.groupBy(paths, ([, path]) => path)].sort(([, a], [, b]) => b.length - a.length);
-  const others = groups.slice(1).flatMap(([, entries]) => entries);
-  const usual = others.length > exceptionsMax ? undefined : groups[0]?.[0];
-  return JSON.stringify({ usual, except: Object.fromEntries(others.slice(-exceptionsMax)), problem });
+  const groups = paths.size > pathsMax ? [] : [...Map.groupBy(paths, ([, path]) => path)];
+  if (groups.length === 0 && problem === undefined) return undefined;
+  const [largest, ...others] = groups.sort(([, a], [, b]) => b.length - a.length);
+  return JSON.stringify({ usual: largest?.[0], except: Object.fromEntries(others.flatMap(([, entries]) => entries)), problem });
 }
 
 /** Undefined for nodes of earlier releases, with CNI plugins, or without other nodes. */

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { deviceOf } from '../../../../src/agent/network/pod-links.ts';
+import { probeUids } from '../../../../src/agent/network-probe/network-probe.ts';
 import { containerId, pauseName } from '../../../../src/agent/pod-facts/record.ts';
 import type { ContainerStatus, Pod } from '../../../../src/machinery/types.ts';
 
@@ -97,9 +98,11 @@ export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set
     if (point?.startsWith(`${dataDir}/`)) lines.push(`mount ${point}`);
   }
   const links = JSON.parse(inside('ip', '-j', 'link')) as { ifname: string }[];
-  for (const { ifname } of links) if (ifname.startsWith('ktk')) lines.push(`device ${ifname}`);
+  const probes = Object.values(probeUids);
+  for (const { ifname } of links)
+    if (ifname.startsWith('ktk') && !probes.map(deviceOf).includes(ifname)) lines.push(`device ${ifname}`);
   const book = JSON.parse(readFileSync(join(dataDir, 'network', 'addresses.json'), 'utf8')) as { pods: Record<string, string> };
-  for (const [uid, ip] of Object.entries(book.pods)) lines.push(`address ${uid} ${ip}`);
+  for (const [uid, ip] of Object.entries(book.pods)) if (!probes.includes(uid)) lines.push(`address ${uid} ${ip}`);
   const maps = inside('nft', 'list', 'map', 'ip', 'kontiki', 'host_ports');
   for (const [, port, ip, to] of maps.matchAll(/tcp \. (\d+) : ([\d.]+) \. (\d+)/g)) lines.push(`port ${port} ${ip}:${to}`);
   lines.push(...cgroups(cgroupRoot), ...monitors(dataDir));

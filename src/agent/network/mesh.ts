@@ -1,0 +1,319 @@
+/**
+ * WireGuard between nodes: when it runs, where each peer is looked for, and which path its pod traffic takes (docs/adr/0047). The caller
+ * makes one change at a time, and runs the changes that probes cause through `commit`.
+ */
+import type { Server } from 'node:net';
+import { familyOf, formatAddress, hostPort, parseAddress } from '../../lib/addresses.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+import type { PodPath } from '../../machinery/network/pod-paths.ts';
+import { autoWireguardPort, type MeshIdentity, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
+import type { Executor } from '../host/types.ts';
+import { type PodRange, parseRange } from './address.ts';
+import { IpTool, type Link } from './ip-tool.ts';
+import { MeshLinks, type MeshPath, probesToDecide } from './mesh-links.ts';
+import { probe, probeAddressOf, probeTimeoutMs, serveReports } from './mesh-probes.ts';
+import type { Peer } from './tunnel.ts';
+import type { MachinePeer, PodRoutes } from './types.ts';
+import { type Uplink, uplinkOf } from './uplink.ts';
+import { type PresentPeer, WireGuard, type WireGuardPeer } from './wireguard.ts';
+
+/** The time from one round of probes to the next while all links answer. Otherwise rounds follow each other at the probes' timeout. */
+const calmRoundMs = 5_000;
+
+export interface MeshOptions {
+  executor: Executor;
+  dataDir: string;
+  logger: Logger;
+  clock: Clock;
+  mode: PodRoutes;
+  externalIp: string | undefined;
+  /** Runs `change` in the caller's turn, and then sets the routes that `routeTo` names. */
+  commit(change: () => Promise<void>): Promise<void>;
+}
+
+export interface MeshNode {
+  nodeIp: string;
+  ranges: readonly PodRange[];
+  /** The MTU of the WireGuard device. */
+  mtu: number;
+}
+
+export class Mesh {
+  readonly #options: MeshOptions;
+  readonly #ip: IpTool;
+  readonly #wireguard: WireGuard;
+  readonly #port: number;
+  readonly #rounds: RepeatingTask;
+  #node: MeshNode = { nodeIp: '', ranges: [], mtu: 0 };
+  #uplink: Uplink | undefined;
+  /** The other nodes; undefined until they are known. */
+  #peers: readonly MachinePeer[] | undefined;
+  /** Those with which this node speaks WireGuard, by key. */
+  #members = new Map<string, MachinePeer>();
+  #keysByProbeAddress = new Map<string, string>();
+  /** Undefined while WireGuard is not in use. */
+  #links: MeshLinks | undefined;
+  #server: Server | undefined;
+  #present: ReadonlyMap<string, PresentPeer> = new Map();
+  /** The endpoint that was last set for each peer whose link is down. */
+  #tried: ReadonlyMap<string, string | undefined> = new Map();
+  #applied = '';
+  #roundStartMs = 0;
+  /** Why WireGuard does not run although the nodes are in several networks. */
+  problem: string | undefined;
+
+  constructor(options: MeshOptions) {
+    const { executor, dataDir, logger, clock, mode } = options;
+    this.#options = options;
+    this.#ip = new IpTool(executor);
+    this.#wireguard = new WireGuard({ ip: this.#ip, executor, dataDir, logger });
+    this.#port = mode === 'wireguard' ? wireguardPort : autoWireguardPort;
+    this.#rounds = new RepeatingTask({
+      clock,
+      intervalMs: () => Math.max(0, this.#roundStartMs + (this.#links?.isCalm ? calmRoundMs : probeTimeoutMs) - clock.monotonicMs()),
+      run: (signal) => this.#measure(signal),
+      onError: (error) => logger.warn({ error }, 'failed to update the paths to other nodes; retrying'),
+    });
+  }
+
+  get device(): string {
+    return this.#wireguard.device;
+  }
+
+  /** Undefined while WireGuard is not in use. */
+  get identity(): MeshIdentity | undefined {
+    const { publicKey } = this.#wireguard;
+    return this.#links && publicKey ? { publicKey, port: this.#port } : undefined;
+  }
+
+  /** Adopts or restores the device, also at a restart of the agent. `links` are the node's devices. */
+  async start(node: MeshNode, links: readonly Link[]): Promise<void> {
+    this.#node = node;
+    this.#uplink = uplinkOf(links, node.nodeIp) ?? this.#uplink;
+    const exists = links.some(({ ifname }) => ifname === this.device);
+    if (this.#options.mode === 'tunnel') await this.#wireguard.stop(links);
+    else if (this.#options.mode === 'wireguard' || this.#links || (exists && !this.#peers)) await this.#startDevice(links);
+    if (this.#peers) await this.#apply();
+  }
+
+  /** `route` sets the routes that `routeTo` names. It runs while both the old and the new paths work. */
+  async setPeers(peers: readonly MachinePeer[], route: () => Promise<void>): Promise<void> {
+    this.#peers = peers;
+    const isWanted = this.#isWanted(peers);
+    if (isWanted && !this.#links && !this.problem) await this.#startDevice(await this.#ip.links());
+    const isEnding = !isWanted && this.#links !== undefined;
+    if (!isWanted) this.#stopMeasuring();
+    await this.#takeMembers();
+    await route();
+    if (isEnding) await this.#wireguard.stop(await this.#ip.links());
+  }
+
+  /** Tries again after a problem, and corrects the device's peers, whose changes send no notification. */
+  async repair(route: () => Promise<void>): Promise<void> {
+    if (!this.#peers) return;
+    if (this.problem) await this.#startDevice(await this.#ip.links());
+    await this.setPeers(this.#peers, route);
+  }
+
+  async stop(links: readonly Link[]): Promise<void> {
+    this.#stopMeasuring();
+    this.#peers = undefined;
+    await this.#wireguard.stop(links);
+  }
+
+  /** Empty: through the tunnel. */
+  routeTo(peer: MachinePeer): Pick<Peer, 'device' | 'probesTunnel'> {
+    const path = this.#pathTo(peer);
+    if (path.type === 'vxlan') return {};
+    return { device: this.device, probesTunnel: path.type === 'none' && !this.#isRequired(peer) };
+  }
+
+  describe(peer: MachinePeer): PodPath {
+    const path = this.#pathTo(peer);
+    if (path.type === 'relay') return `relay:${this.#members.get(path.via)?.nodeName}`;
+    return this.#links?.isCutOff(this.#keyOf(peer) ?? '') ? 'none' : path.type;
+  }
+
+  /** Whether the peer is reached at another address than its own, or only through a relay. */
+  isHidden(peer: MachinePeer): boolean {
+    const { type } = this.#pathTo(peer);
+    if (type !== 'wireguard') return type !== 'vxlan';
+    const endpoint = this.#present.get(this.#keyOf(peer) ?? '')?.endpoint;
+    return endpoint !== undefined && !endpoint.startsWith(hostPort(peer.nodeIp, ''));
+  }
+
+  /** Two sites can have the same subnet. They also have a node in a third network then, or different external addresses. */
+  #isWanted(peers: readonly MachinePeer[]): boolean {
+    const { mode, externalIp } = this.#options;
+    const uplink = this.#uplink;
+    if (mode !== 'auto') return mode === 'wireguard';
+    if (!uplink) return this.#links !== undefined;
+    return !uplink.isVpn && peers.some((peer) => !uplink.hasInSubnet(peer.nodeIp) || peer.externalIp !== externalIp);
+  }
+
+  #isRequired({ publicKey }: MachinePeer): boolean {
+    return this.#options.mode === 'wireguard' && publicKey !== undefined;
+  }
+
+  #keyOf(peer: MachinePeer): string | undefined {
+    return this.#isRequired(peer) ? peer.publicKey : peer.mesh?.publicKey;
+  }
+
+  /** Peers of earlier releases answer no probes, and are reached as they were. */
+  #pathTo(peer: MachinePeer): MeshPath {
+    return this.#links?.pathTo(this.#keyOf(peer) ?? '') ?? { type: this.#isRequired(peer) ? 'wireguard' : 'vxlan' };
+  }
+
+  async #startDevice(links: readonly Link[]): Promise<void> {
+    const { mode, logger } = this.#options;
+    try {
+      const publicKey = await this.#wireguard.start({ ...this.#node, port: this.#port }, links);
+      this.#links ??= new MeshLinks(publicKey);
+      this.problem = undefined;
+    } catch (error) {
+      // A device that has worked is tried again by the caller.
+      if (mode === 'wireguard' || this.#links) throw error;
+      const problem = `the nodes are in several networks, and ${errorMessage(error)}. Pod traffic uses VXLAN, which is not encrypted and does not pass NAT`;
+      if (problem !== this.problem) logger.warn({ code: 'WireGuardUnavailable' }, problem);
+      this.problem = problem;
+      await this.#wireguard.stop(await this.#ip.links());
+    }
+  }
+
+  #stopMeasuring(): void {
+    // Not awaited: a round may be waiting for the caller's turn.
+    void this.#rounds.stop();
+    this.#server?.close();
+    this.#server = undefined;
+    this.#links = undefined;
+    this.problem = undefined;
+  }
+
+  async #takeMembers(): Promise<void> {
+    const links = this.#links;
+    if (!links) return;
+    const keyed = (this.#peers ?? []).map((peer) => [this.#keyOf(peer), peer] as const);
+    this.#members = new Map(keyed.flatMap(([key, peer]) => (key === undefined ? [] : [[key, peer]])));
+    const measured = [...this.#members].filter(([, { mesh }]) => mesh);
+    this.#keysByProbeAddress = new Map(measured.map(([key]) => [probeAddressOf(key), key]));
+    const hasNew = measured.some(([key]) => !links.has(key));
+    const pathInKernel = hasNew ? await this.#pathsInKernel() : undefined;
+    links.setPeers(
+      measured.map(([key, peer]) => ({ key, isRequired: this.#isRequired(peer), path: pathInKernel?.(key, peer) ?? this.#pathTo(peer) })),
+    );
+    await this.#apply();
+    if (measured.length === 0) return;
+    this.#rounds.start();
+    if (hasNew) this.#rounds.now();
+    await this.#serve();
+  }
+
+  /** The paths that the previous agent has left. */
+  async #pathsInKernel(): Promise<(key: string, peer: MachinePeer) => MeshPath> {
+    const ip = new IpTool(this.#options.executor, familyOf(this.#node.ranges[0]!.cidr));
+    const routed = new Set((await ip.routes(['dev', this.device])).map(({ dst }) => dst));
+    const owners = new Map([...(await this.#wireguard.peers())].flatMap(([key, { ranges }]) => ranges.map((range) => [range, key])));
+    return (key, { podCidr }) => {
+      const range = podCidr.split(',')[0]!;
+      const via = owners.get(range) ?? key;
+      if (via !== key) return { type: 'relay', via };
+      return { type: routed.has(range) ? 'wireguard' : 'vxlan' };
+    };
+  }
+
+  async #serve(): Promise<void> {
+    if (this.#server || !this.identity) return;
+    try {
+      this.#server = await serveReports(probeAddressOf(this.identity.publicKey), (caller) => {
+        const key = this.#keysByProbeAddress.get(caller);
+        if (key === undefined || !this.#links) return undefined;
+        this.#links.heardFrom(key);
+        // The peer changes to this link now, and drops what still comes through a relay.
+        this.#commitChanges().catch((error: unknown) => this.#options.logger.warn({ error }, 'failed to update the path to a node'));
+        return this.#links.report;
+      });
+    } catch (error) {
+      this.#options.logger.warn({ error }, 'failed to listen for path probes, so this node cannot be a relay');
+    }
+  }
+
+  async #measure(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const [links, own] = [this.#links, this.identity];
+    this.#roundStartMs = clock.monotonicMs();
+    if (!links || !own) return;
+    const tunnelAddress = (cidr: string) => formatAddress(parseRange(cidr.split(',')[0]!).first);
+    const probes = links.nextRound().map(async ({ key, alsoVxlan }) => {
+      const { podCidr } = this.#members.get(key)!;
+      const throughVxlan = alsoVxlan && probe(tunnelAddress(this.#node.ranges[0]!.cidr), tunnelAddress(podCidr), clock, signal);
+      links.record(key, await probe(probeAddressOf(own.publicKey), probeAddressOf(key), clock, signal));
+      if (throughVxlan) links.recordVxlan(key, (await throughVxlan) !== undefined);
+      if (!signal.aborted) await this.#commitChanges();
+    });
+    const failed = (await Promise.allSettled(probes)).find((result) => result.status === 'rejected');
+    if (failed) throw failed.reason;
+  }
+
+  async #commitChanges(): Promise<void> {
+    this.#links?.choose();
+    if (this.#state() === this.#applied) return;
+    try {
+      await this.#options.commit(async () => {
+        if (this.#state() !== this.#applied) await this.#apply();
+      });
+    } catch (error) {
+      // The next probe tries again.
+      this.#applied = '';
+      throw error;
+    }
+  }
+
+  /** Differs whenever the device or the routes must change. */
+  #state(): string {
+    return JSON.stringify([...this.#members].map(([key, peer]) => [this.#links?.pathTo(key), this.#links?.isUp(key), this.#links?.isCutOff(key), this.#endpointToTry(key, peer)]));
+  }
+
+  /** The peer's addresses in the order in which they are tried. */
+  #endpointsOf(peer: MachinePeer): string[] {
+    const { nodeIp, externalIp, mesh } = peer;
+    const addresses = this.#uplink?.hasInSubnet(nodeIp) ? [nodeIp, externalIp] : [externalIp, nodeIp];
+    return addresses
+      .filter((address): address is string => address !== this.#node.nodeIp && parseAddress(address ?? '') !== undefined)
+      .map((address) => hostPort(address, this.#isRequired(peer) ? wireguardPort : (mesh?.port ?? wireguardPort)));
+  }
+
+  /** Undefined while the link is up: WireGuard then follows the address from which the peer's packets come. */
+  #endpointToTry(key: string, peer: MachinePeer): string | undefined {
+    const attempt = Math.floor((this.#links?.missesOf(key) ?? 0) / probesToDecide);
+    if (attempt === 0) return undefined;
+    const endpoints = this.#endpointsOf(peer);
+    return endpoints[attempt % endpoints.length];
+  }
+
+  async #apply(): Promise<void> {
+    if (!this.#links) return;
+    const state = this.#state();
+    const owned = Map.groupBy(this.#members, ([key, peer]) => {
+      const path = this.#pathTo(peer);
+      return path.type === 'relay' ? path.via : key;
+    });
+    const retries = new Map<string, string | undefined>();
+    const peers = [...this.#members].map(([key, peer]): WireGuardPeer => {
+      const retry = this.#endpointToTry(key, peer);
+      retries.set(key, retry);
+      const ranges = (owned.get(key) ?? []).flatMap(([, { podCidr }]) => podCidr.split(','));
+      return {
+        publicKey: key,
+        endpoint: retry ?? this.#endpointsOf(peer)[0],
+        resetsEndpoint: retry !== undefined && retry !== this.#tried.get(key),
+        ranges: [...ranges, ...(peer.mesh ? [`${probeAddressOf(key)}/32`] : [])],
+      };
+    });
+    this.#present = await this.#wireguard.setPeers(peers);
+    this.#tried = retries;
+    this.#applied = state;
+  }
+}
