@@ -50,7 +50,7 @@ export class Binder {
     const previous = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
     const saysSo = previous?.status === 'False' && previous.reason === reason && previous.message === message;
     if (saysSo && nominatedNodeName === (pod.status?.nominatedNodeName ?? '')) return;
-    const condition = { type: 'PodScheduled', status: 'False', reason, message };
+    const condition = { type: 'PodScheduled', status: 'False', reason, message, observedGeneration: pod.metadata.generation };
     await this.#patchStatus(pod, {
       conditions: this.#withCondition(pod, condition),
       nominatedNodeName: nominatedNodeName || null,

@@ -60,7 +60,7 @@ export interface ResourceFieldRef {
   divisor?: string;
 }
 
-/** A request or limit divided by the divisor (default 1), rounded up. A missing limit is replaced by the machine's allocatable amount. */
+/** A request or limit divided by the divisor (default 1), rounded up. A missing limit is that of the pod, else the node's allocatable amount. */
 export function resourceField(pod: Pod, container: Container | undefined, ref: ResourceFieldRef, values: FieldValues): string {
   const all = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])];
   const of = ref.containerName ? all.find(({ name }) => name === ref.containerName) : container;
@@ -73,7 +73,9 @@ export function resourceField(pod: Pod, container: Container | undefined, ref: R
   const set = of.resources?.[kind]?.[name] ?? (kind === 'requests' ? of.resources?.limits?.[name] : undefined);
   const divisorText = ref.divisor && ref.divisor !== '0' ? ref.divisor : '1';
   const divisorMilli = quantityMilli(divisorText);
-  const milli = set !== undefined ? quantityMilli(set) : kind === 'limits' ? fallbackMilli(name, values) : 0;
+  const own = quantityMilli(set ?? '0');
+  const milli =
+    own || kind === 'requests' ? own : quantityMilli(pod.spec?.resources?.limits?.[name] ?? '0') || fallbackMilli(name, values);
   return String(Math.ceil(milli / divisorMilli));
 }
 

@@ -296,7 +296,7 @@ function conditions(
   }
   const ours = new Set([...own.map(({ type }) => type), ...resizeConditions]);
   const others = (pod.status?.conditions ?? []).filter(({ type }) => !ours.has(type));
-  return [...own, ...others];
+  return [...own, ...others.map((one) => (one.type === 'PodScheduled' ? { ...one, ...observed(pod) } : one))];
 }
 
 function restarting({ restartsAll, containers }: PodRecord): { reason: string; message: string } | undefined {

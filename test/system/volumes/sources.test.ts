@@ -328,7 +328,7 @@ test('an empty volume whose making broke off is made whole: all may write, and f
     );
     await make(2000);
     const { mode, gid } = statSync(dir);
-    assert.equal([mode & 0o7777, gid], [0o2777, 2000], medium);
+    assert.equal([mode & 0o7777, gid], [medium ? 0o3777 : 0o2777, 2000], medium);
   }
 });
 

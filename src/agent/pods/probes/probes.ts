@@ -12,6 +12,7 @@ import type { PodEvents } from '../../pod-facts/pod-events.ts';
 import type { ProbeResult } from '../../pod-facts/probe-counts.ts';
 import { countProbe } from '../../pod-facts/probe-counts.ts';
 import type { ContainerRun, PodPaths, RunOf } from '../../pod-facts/record.ts';
+import { expandVariables } from '../../runtime/expand.ts';
 import { fieldPathOf } from '../containers/container-launch.ts';
 import { grpcProbe } from './grpc-probe.ts';
 import type { HookParts } from './hooks.ts';
@@ -218,7 +219,10 @@ export class PodProbes {
     await execPlace(signal);
     try {
       const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };
-      const outcome = await parts.runtime.exec(target, probe.exec.command ?? [], { timeoutMs, signal });
+      // As the kubelet does, with the values that stand in the spec.
+      const known = new Map((container.env ?? []).map(({ name, value = '' }) => [name, value]));
+      const command = (probe.exec.command ?? []).map((word) => expandVariables(word, known));
+      const outcome = await parts.runtime.exec(target, command, { timeoutMs, signal });
       const ok = outcome.exitCode === 0;
       return { ok, message: ok ? '' : outcome.output.trim(), ...(outcome.ran ? {} : { unknown: true }) };
     } finally {

@@ -19,7 +19,7 @@ export class StatusTarget {
   constructor(parts: StatusParts, signal: AbortSignal, pod?: Pod) {
     this.#parts = parts;
     this.#signal = signal;
-    if (pod) this.#direct(pod, []);
+    if (pod) this.#direct(pod);
   }
 
   set(status: PodStatus, passing = false): void {
@@ -41,8 +41,7 @@ export class StatusTarget {
     this.forget();
     this.#writer = undefined;
     this.#uid = undefined;
-    // The scheduler sets this condition for other pods.
-    if (mirror) this.#direct(mirror, ['PodScheduled']);
+    if (mirror) this.#direct(mirror);
   }
 
   /** Stops writing. */
@@ -55,9 +54,11 @@ export class StatusTarget {
     await this.#writer?.flushed(signal);
   }
 
-  #direct(pod: Pod, conditions: string[]): void {
+  #direct(pod: Pod): void {
     const { client, clock, logger, passingStatuses: waiting } = this.#parts;
     this.#uid = pod.metadata.uid;
+    // The scheduler is done with this condition, and a mirror pod gets it from nobody else.
+    const conditions = ['PodScheduled'];
     this.#writer = new StatusWriter({ client, clock, logger, pod, conditions, waiting, signal: this.#signal });
     if (this.#status) this.#writer.set(this.#status);
   }

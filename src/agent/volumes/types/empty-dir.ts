@@ -28,7 +28,8 @@ export function emptyDirVolumes({ executor }: { executor: Executor }): VolumeTyp
         const ofPod = podCgroupLimits(pod.spec!, 0).memoryLimitBytes;
         const bytes = [sizeLimit === undefined ? 0 : quantityValue(sizeLimit), ofPod ?? 0].filter((limit) => limit > 0);
         const limit = bytes.length ? [`size=${Math.min(...bytes)}`] : [];
-        await mountTmpfs(executor, dir, [`mode=${modeFor(group).toString(8)}`, ...ownGroup, ...limit]);
+        // The kubelet leaves the sticky bit that a tmpfs has by default.
+        await mountTmpfs(executor, dir, [`mode=${(modeFor(group) | 0o1000).toString(8)}`, ...ownGroup, ...limit]);
       } else if (medium.startsWith('HugePages')) {
         const options = [hugePageOptions(medium, pod.spec!), ...ownGroup, 'nosuid', 'nodev'].join(',');
         await executor.check('mount', ['-t', 'hugetlbfs', '-o', options, 'none', dir]);
