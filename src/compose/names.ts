@@ -5,6 +5,8 @@ export const projectLabel = 'kontiki.io/compose-project';
 export const serviceLabel = composeServiceLabel;
 /** The label of the PVCs that hold a service's anonymous volumes. All of one service have the same value. */
 export const anonymousLabel = 'kontiki.io/compose-anonymous';
+/** Followed by a network's name in Docker, it is the label of the pods in that network. */
+export const networkLabelPrefix = 'network.compose.kontiki.io/';
 /** The directory from which `up` has deployed an object. Earlier releases did not write it. */
 export const directoryAnnotation = 'kontiki.io/compose-directory';
 

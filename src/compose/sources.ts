@@ -6,9 +6,12 @@ export const fileBytesMax = 1 << 20;
 
 export interface FoundFile {
   kind: 'folder' | 'file' | 'other';
-  /** The content of files up to `fileBytesMax`. */
+  /** The content of readable files up to `fileBytesMax`. */
   bytes?: Buffer;
-  isExecutable?: boolean;
+  /** The permission bits and the owner of a file. Left out: 0644 and root. */
+  mode?: number;
+  uid?: number;
+  gid?: number;
 }
 
 export interface Sources {
@@ -24,6 +27,8 @@ export interface Note {
   /** Such as `services.web.logging`. */
   of: string;
   text: string;
+  /** The project cannot be deployed like this. */
+  isError?: boolean;
 }
 
 export type Tell = (note: Note) => void;

@@ -11,6 +11,10 @@ interface Written {
 export interface Text extends Written {
   /** Undefined: nothing is written after the key. */
   text: string | undefined;
+  /** The text that Compose makes of an unquoted number or boolean in a variable or label. */
+  typed?: string;
+  /** An unquoted date. */
+  isDate?: boolean;
 }
 
 export interface List extends Written {
@@ -42,16 +46,25 @@ export function wordOf(value: Value | undefined): string | undefined {
 export function numberOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
-  const number = Number(word);
+  const number = Number((isText(value) && value.typed) || word);
   if (!Number.isFinite(number)) throw new ComposeError(value.place, `"${word}" is not a number`);
   return number;
 }
 
 export function isTrue(value: Value | undefined): boolean {
   const word = wordOf(value)?.toLowerCase();
-  if (value === undefined || word === undefined || word === 'false') return false;
-  if (word !== 'true') throw new ComposeError(value.place, `"${word}" is neither true nor false`);
+  if (value === undefined || word === undefined || ['false', 'no', 'n', 'off'].includes(word)) return false;
+  if (!['true', 'yes', 'y', 'on'].includes(word)) throw new ComposeError(value.place, `"${word}" is neither true nor false`);
   return true;
+}
+
+export const isFalse = (value: Value | undefined): boolean => wordOf(value) !== undefined && !isTrue(value);
+
+/** `external` and `name` of a top-level volume, network, secret or config. `external: {name: …}` is the older form. */
+export function externalOf(declared: Value | undefined): { isExternal: boolean; name: string | undefined } {
+  const [external, name] = [fieldsOf(declared).get('external'), wordOf(fieldsOf(declared).get('name'))];
+  if (external && isFields(external)) return { isExternal: true, name: wordOf(external.fields.get('name')) ?? name };
+  return { isExternal: isTrue(external), name };
 }
 
 /** A single text counts as a list of one. */
@@ -68,13 +81,13 @@ export function fieldsOf(value: Value | undefined): ReadonlyMap<string, Value> {
 }
 
 /** What may be written as a map or as a list of `KEY=VALUE`. A key alone has no text. */
-export function pairsOf(value: Value | undefined, separator: RegExp = /=/): ReadonlyMap<string, Value> {
+export function pairsOf(value: Value | undefined): ReadonlyMap<string, Value> {
   if (isNothing(value)) return new Map();
   if (isFields(value)) return value.fields;
   return new Map(
     itemsOf(value).map((item): [string, Text] => {
       const text = stringOf(item);
-      const at = text.search(separator);
+      const at = text.indexOf('=');
       return at < 0
         ? [text, { place: item.place, text: undefined }]
         : [text.slice(0, at), { place: item.place, text: text.slice(at + 1) }];
@@ -88,7 +101,7 @@ const unitBytes: Record<string, number> = { '': 1, b: 1, k: 1 << 10, m: 1 << 20,
 export function bytesOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
-  const [, size, unit = ''] = /^(\d+(?:\.\d+)?) ?([kmgt]?)i?b?$/i.exec(word) ?? [];
+  const [, size, unit = ''] = /^(\d+(?:\.\d*)?|\.\d+) ?([kmgt]?)i?b?$/i.exec(word) ?? [];
   if (size === undefined) throw new ComposeError(value.place, `invalid size "${word}": expected a value such as 64m`);
-  return Math.round(Number(size) * (unitBytes[unit.toLowerCase()] ?? 1));
+  return Math.floor(Number(size) * (unitBytes[unit.toLowerCase()] ?? 1));
 }

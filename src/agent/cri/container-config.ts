@@ -2,7 +2,9 @@
  * Translates a container's OCI configuration for a CRI runtime. Pure. What such a runtime adds by itself is left out: system mounts, standard
  * devices, namespaces. What it has no words for is refused.
  */
+
 import { join, relative } from 'node:path';
+import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
 import { AgentError } from '../errors.ts';
 import { ephemeralOf } from '../pod-facts/pod-context.ts';
 import type { HostDevice, OciMount, OciProcess } from '../runtime/spec.ts';
@@ -134,12 +136,14 @@ function usersOf({ pod, container, spec, image }: CreateOptions) {
   const [own = {}, shared = {}] = [container.securityContext, pod.spec?.securityContext];
   const runAsUser = own.runAsUser ?? shared.runAsUser;
   const runAsGroup = own.runAsGroup ?? shared.runAsGroup;
-  const [named = ''] = image.config.user.split(':');
+  const wanted = composeOptionsOf(pod, container.name).user;
+  const [named = ''] = (wanted ?? image.config.user).split(':');
   // A group may only come with a user.
-  const user = runAsUser ?? (runAsGroup !== undefined && /^\d*$/.test(named) ? Number(named) : undefined);
+  const needsUser = runAsGroup !== undefined || wanted !== undefined;
+  const user = runAsUser ?? (needsUser && /^\d*$/.test(named) ? Number(named) : undefined);
   return {
     ...(user === undefined ? {} : { runAsUser: { value: Number(user) } }),
-    ...(user === undefined && runAsGroup !== undefined ? { runAsUsername: named } : {}),
+    ...(user === undefined && needsUser ? { runAsUsername: named } : {}),
     ...(runAsGroup === undefined ? {} : { runAsGroup: { value: Number(runAsGroup) } }),
     supplementalGroups: spec.process.user.additionalGids,
   };

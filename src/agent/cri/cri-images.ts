@@ -203,7 +203,8 @@ function imageOf(
   info: Record<string, string> | undefined,
 ): Image {
   const { imageSpec } = infoOf(info) as { imageSpec?: { config?: unknown } };
-  const { volumes, ...others } = runConfigOf(imageSpec?.config);
+  // CRI runtimes report only the fields of the OCI specification, which has no HEALTHCHECK.
+  const { volumes, healthcheck: _unknown, ...others } = runConfigOf(imageSpec?.config);
   const config = { ...others, ...(imageSpec && volumes && { volumes }) };
   return { id, references: repoTags, digests: repoDigests, sizeBytes: size, config, layers: [] };
 }

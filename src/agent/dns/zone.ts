@@ -6,6 +6,7 @@
 import { isIP, isIPv6 } from 'node:net';
 import type { Answer } from 'dns-packet';
 import { type Address, familyOf, parseAddress } from '../../lib/addresses.ts';
+import { dnsAliasesAnnotation } from '../../machinery/pods/compose-options.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
 import { addressesOf, type Range } from '../network/ranges.ts';
 
@@ -22,6 +23,8 @@ interface Entry {
   clusterIps: string[];
   externalName?: string;
   ports: Port[];
+  /** Further names in its namespace. */
+  aliases: Set<string>;
   /** Keyed by host name. Of services with addresses of their own only pods that were given a name, such as a StatefulSet's. */
   endpoints: Map<string, { ip: string; ports: Port[] }[]>;
 }
@@ -45,6 +48,8 @@ export class Zone {
   revision = 0;
   /** Keyed by namespace, then by service. */
   readonly #services = new Map<string, Map<string, Entry>>();
+  /** The services that have an alias, keyed by ALIAS/NAMESPACE. */
+  readonly #aliases = new Map<string, Set<Entry>>();
   /** Names by the reverse name of their address, with their service. */
   readonly #reverse = new Map<string, Map<string, string>>();
   /** The addresses of pods and services: nobody else knows their names. */
@@ -61,6 +66,10 @@ export class Zone {
     const entry = entryOf(service, slices);
     const services = this.#services.get(namespace) ?? new Map<string, Entry>();
     this.#services.set(namespace, services.set(name, entry));
+    for (const alias of entry.aliases) {
+      const key = `${alias}/${namespace}`;
+      this.#aliases.set(key, (this.#aliases.get(key) ?? new Set<Entry>()).add(entry));
+    }
     const fullName = this.#nameOf(namespace, name);
     for (const ip of entry.clusterIps) this.#point(ip, `${namespace}/${name}`, fullName);
     for (const [host, addresses] of entry.endpoints)
@@ -74,6 +83,11 @@ export class Zone {
     this.revision++;
     services.delete(name);
     if (services.size === 0) this.#services.delete(namespace);
+    for (const alias of entry.aliases) {
+      const entries = this.#aliases.get(`${alias}/${namespace}`);
+      entries?.delete(entry);
+      if (entries?.size === 0) this.#aliases.delete(`${alias}/${namespace}`);
+    }
     const ips = [...entry.clusterIps, ...[...entry.endpoints.values()].flat().map(({ ip }) => ip)];
     for (const reverse of ips.map(reverseName)) {
       const names = this.#reverse.get(reverse);
@@ -107,7 +121,12 @@ export class Zone {
     const [service, ...rest] = inner;
     if (service === undefined) return found([]);
     const entry = services.get(service);
-    return entry ? this.#resolveService(name, type, entry, rest.toReversed()) : missing;
+    const reply = entry ? this.#resolveService(name, type, entry, rest.toReversed()) : missing;
+    // An alias never takes the name of a Service.
+    if (reply !== missing || (entry && rest.length === 0)) return reply;
+    const aliased = this.#aliases.get(`${inner.toReversed().join('.')}/${namespace}`) ?? [];
+    const ips = [...new Set([...aliased].flatMap(ipsOf))];
+    return ips.length > 0 ? found(addressRecords(name, type, ips)) : missing;
   }
 
   /**
@@ -128,9 +147,8 @@ export class Zone {
         ? { ...found([{ type: 'CNAME', name, ttl, data: entry.externalName }]), follow: entry.externalName }
         : missing;
     }
-    const isHeadless = entry.clusterIps.length === 0;
     if (rest.length === 0) {
-      const ips = isHeadless ? [...new Set([...entry.endpoints.values()].flat().map(({ ip }) => ip))] : entry.clusterIps;
+      const ips = ipsOf(entry);
       if (ips.length === 0) return missing;
       // As CoreDNS does: programs find their peers so without naming a port.
       return type === 'SRV' ? portRecords(name, placesOf(entry, name)) : found(addressRecords(name, type, ips));
@@ -189,6 +207,9 @@ export class Zone {
 
 const missing: Reply = { code: 'NXDOMAIN', answers: [] };
 const found = (answers: Answer[]): Reply => ({ code: 'NOERROR', answers });
+
+const ipsOf = ({ clusterIps, endpoints }: Entry): string[] =>
+  clusterIps.length > 0 ? clusterIps : [...new Set([...endpoints.values()].flat().map(({ ip }) => ip))];
 
 /** The same records for the name that was asked for. */
 function renamed(reply: Reply | undefined, name: string): Reply | undefined {
@@ -254,8 +275,12 @@ function addressesBehind(name: string): Range<Address> | undefined {
   return addressesOf(`${groups.join(':')}/${digits.length * 4}`, 'IPv6');
 }
 
-function entryOf({ spec }: Service, slices: readonly EndpointSlice[]): Entry {
-  const entry: Entry = { clusterIps: [], ports: [], endpoints: new Map() };
+/** Further aliases of a Service are ignored. */
+const aliasesMax = 256;
+
+function entryOf({ metadata, spec }: Service, slices: readonly EndpointSlice[]): Entry {
+  const aliases = new Set(metadata.annotations?.[dnsAliasesAnnotation]?.toLowerCase().split(',', aliasesMax));
+  const entry: Entry = { clusterIps: [], ports: [], aliases, endpoints: new Map() };
   if (spec?.type === 'ExternalName')
     return { ...entry, externalName: (spec.externalName ?? '').toLowerCase().replace(/\.$/, '') };
   const ports = (list: readonly { name?: string; protocol?: string; port?: number }[] | null | undefined) =>

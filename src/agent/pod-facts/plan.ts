@@ -4,9 +4,10 @@
  * (sidecars) started in order and kept running, then all other containers.
  */
 import { afterExit, restartPolicyOf } from '../../machinery/pods/after-exit.ts';
-import type { Container, PodSpec } from '../../machinery/types.ts';
+import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
+import type { Container, Pod, PodSpec } from '../../machinery/types.ts';
 import { backOffRemainingMs, backOffText } from './back-off.ts';
-import { type ContainerRecord, isOwnEnd, type PodRecord, restartingAll } from './record.ts';
+import { type ContainerRecord, type ContainerRun, isOwnEnd, lostExit, type PodRecord, restartingAll } from './record.ts';
 
 export interface Waiting {
   reason: string;
@@ -40,6 +41,18 @@ export interface PlanInput {
   nowMs: number;
   /** False for a sidecar until its startup probe has succeeded. */
   started: (container: string) => boolean;
+  /** See `staysExited`. Left out: false. */
+  staysExited?: (container: string) => boolean;
+}
+
+/**
+ * Whether the container of a Compose service has exited and is not restarted. Its pod does not end, since a controller would replace it. A
+ * container that the node has stopped or lost always starts again.
+ */
+export function staysExited(pod: Pod, container: string, run: ContainerRun | undefined): boolean {
+  if (run?.state !== 'exited' || !isOwnEnd(run) || run.exit!.reason === lostExit(0).reason) return false;
+  const { restartsMax } = composeOptionsOf(pod, container);
+  return restartsMax !== undefined && (run.exit!.code === 0 || run.attempt >= restartsMax);
 }
 
 export function planPod(spec: PodSpec, input: PlanInput): PodPlan {
@@ -92,7 +105,7 @@ export function planPod(spec: PodSpec, input: PlanInput): PodPlan {
   for (const container of spec.containers) {
     const state = recordOf(container.name);
     if (state.current?.state === 'running') continue;
-    if (endedForGood(spec, container, record)) continue;
+    if (endedForGood(spec, container, record) || input.staysExited?.(container.name)) continue;
     startOrWait(container, state, input, plan);
   }
   return plan;

@@ -19,6 +19,8 @@ export interface UserRequest {
   runAsGroup?: number;
   runAsNonRoot?: boolean;
   supplementalGroups: readonly number[];
+  /** Further groups, which the image's files must know. */
+  groupNames?: readonly string[];
   /** Ignores the groups that the image assigns to the user. */
   strictGroups: boolean;
   fsGroup?: number;
@@ -35,7 +37,9 @@ export interface UserFiles {
  * groups. AgentError 'ContainerConfig' when root is not allowed.
  */
 export function userByNumbers(request: UserRequest): ProcessUser {
-  const { runAsGroup = 0, supplementalGroups, fsGroup } = request;
+  const { runAsGroup = 0, supplementalGroups, fsGroup, groupNames = [] } = request;
+  if (groupNames.length > 0)
+    throw new AgentError('ContainerConfig', `a CRI runtime cannot look up the group ${groupNames[0]}; use its numeric ID`);
   const named = userOf(request);
   const numeric = /^\d+$/.test(named);
   if (request.runAsNonRoot) checkNotRoot(request, numeric, named);
@@ -61,6 +65,7 @@ export function resolveUser(request: UserRequest & UserFiles): ProcessUser {
   const uid = entry?.uid ?? Number(named);
   const gid = runAsGroup ?? (runAsUser === undefined && groupPart ? groupId(group, groupPart) : (entry?.gid ?? 0));
   const extra = new Set([...request.supplementalGroups, ...(request.fsGroup === undefined ? [] : [request.fsGroup])]);
+  for (const name of request.groupNames ?? []) extra.add(groupId(group, name));
   if (entry && !request.strictGroups) for (const id of groupsWith(group, entry.name)) extra.add(id);
   // Includes the primary group, so that a process cannot gain access to files that deny this group by dropping groups (CVE-2022-36109).
   extra.add(gid);

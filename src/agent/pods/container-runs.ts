@@ -4,7 +4,7 @@ import { restartPolicyOf } from '../../machinery/pods/after-exit.ts';
 import type { Container, Probe } from '../../machinery/types.ts';
 import type { PodObjects } from '../pod-facts/objects.ts';
 import { hasOwnUsers } from '../pod-facts/own-users.ts';
-import type { PodPlan } from '../pod-facts/plan.ts';
+import { type PodPlan, staysExited } from '../pod-facts/plan.ts';
 import { containersOf, ephemeralOf, type PodContext } from '../pod-facts/pod-context.ts';
 import { type ContainerRun, containerId, leaseLostExit, type RecordOf, type RunOf, restartingAll } from '../pod-facts/record.ts';
 import { endOrphans } from '../runtime/exec.ts';
@@ -161,8 +161,9 @@ export class ContainerRuns {
    */
   async startOver(): Promise<boolean> {
     const parts = this.#parts;
-    const { pod, save } = this.#context;
-    const runs = this.#lasting();
+    const { pod, record, save } = this.#context;
+    const exited = Object.entries(record.containers).filter(([name, { current }]) => staysExited(pod(), name, current));
+    const runs = this.#lasting().filter((run) => !exited.some(([, { current }]) => current === run));
     if (!runs.some(({ state, former }) => state !== 'creating' && !former)) return false;
     parts.events.record(pod(), 'Normal', 'SandboxChanged', 'Pod sandbox changed, it will be killed and re-created.');
     await this.stopAll({ quiet: true });

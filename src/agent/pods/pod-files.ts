@@ -3,6 +3,7 @@
 import { access, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { familyOf } from '../../lib/addresses.ts';
+import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { machineResolver } from '../dns/machine-resolver.ts';
 import { clusterDomain, type Resolver, resolverOf } from '../dns/pod-resolver.ts';
@@ -22,7 +23,8 @@ const nameLengthMax = 64;
 function hostnameOf(pod: Pod, nodeName: string): string {
   const spec = pod.spec!;
   if (spec.hostNetwork) return nodeName;
-  if (spec.hostnameOverride) return spec.hostnameOverride;
+  const override = spec.hostnameOverride || composeOptionsOf(pod, spec.containers[0]?.name ?? '').hostname;
+  if (override) return override;
   return (spec.hostname || pod.metadata.name).slice(0, 63).replace(/[-.]+$/, '');
 }
 
@@ -54,14 +56,21 @@ export const podFilesStand = ({ files }: PodPaths): Promise<boolean> =>
 /** Writes the files that containers mount, and returns problems with resolv.conf. */
 export async function writePodFiles(
   pod: Pod,
-  { paths, nodeName, mapping }: { paths: PodPaths; nodeName: string; mapping: IdMapping | undefined },
+  {
+    paths,
+    nodeName,
+    nodeIp,
+    mapping,
+  }: { paths: PodPaths; nodeName: string; nodeIp: string | undefined; mapping: IdMapping | undefined },
   ips: readonly string[],
   { clusterDns, resolvConf = '/etc/resolv.conf' }: { clusterDns: readonly string[]; resolvConf: string | undefined },
 ): Promise<Resolver['complaints']> {
   await mkdir(paths.files, { recursive: true, mode: 0o755 });
   const hostsFile = pod.spec?.hostNetwork ? await readFile('/etc/hosts', 'utf8').catch(() => '') : '';
   const names = [...new Set([fullNameOf(pod, nodeName), hostnameOf(pod, nodeName)])];
-  await writeFile(join(paths.files, 'hosts'), hostsText(pod, names, ips, hostsFile), { mode: 0o644 });
+  await writeFile(join(paths.files, 'hosts'), hostsText(pod, names, ips, hostsFile) + nodeAliasLines(pod, nodeIp), {
+    mode: 0o644,
+  });
   await writeFile(join(paths.files, 'hostname'), `${kernelHostnameOf(pod, nodeName)}\n`, { mode: 0o644 });
   const machine = await machineResolver(resolvConf, { hostNetwork: pod.spec?.hostNetwork });
   const { text, complaints } = resolverOf(pod, machine, clusterDns, ips.map(familyOf));
@@ -88,6 +97,12 @@ export function hostsText(pod: Pod, names: readonly string[], ips: readonly stri
   if (spec.hostAliases?.length) lines.push('', '# Entries added by HostAliases.');
   for (const alias of spec.hostAliases ?? []) lines.push(`${alias.ip}\t${(alias.hostnames ?? []).join('\t')}`);
   return `${lines.join('\n')}\n`;
+}
+
+/** The lines for Compose's `host-gateway`. */
+function nodeAliasLines(pod: Pod, nodeIp: string | undefined): string {
+  const names = pod.spec!.containers.flatMap(({ name }) => composeOptionsOf(pod, name).nodeAliases ?? []);
+  return nodeIp === undefined ? '' : names.map((name) => `${nodeIp}\t${name}\n`).join('');
 }
 
 /** Mounts for every container of the pod, unless it mounts something else there. */

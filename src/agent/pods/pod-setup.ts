@@ -341,7 +341,8 @@ export class PodSetup {
       await parts.policies.admit(pod, setup.ips);
       await parts.hostPorts.lead(uid, setup.ips);
     }
-    const place = { paths, nodeName, mapping: mappingOf(pod, record, paths) };
+    const nodeIp = parts.node().status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
+    const place = { paths, nodeName, nodeIp, mapping: mappingOf(pod, record, paths) };
     const complaints = await writePodFiles(pod, place, setup?.ips ?? this.#context.addresses(), {
       clusterDns: parts.clusterDns(),
       resolvConf: options.resolvConf,

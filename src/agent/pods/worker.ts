@@ -16,7 +16,7 @@ import type { PodMeter } from '../eviction/pod-meter.ts';
 import type { EvictablePod, Eviction } from '../eviction/pressure-relief.ts';
 import { took } from '../host/own-work.ts';
 import type { Objects, PodObjects } from '../pod-facts/objects.ts';
-import { type PodPlan, planPod, withoutStarts } from '../pod-facts/plan.ts';
+import { type PodPlan, planPod, staysExited, withoutStarts } from '../pod-facts/plan.ts';
 import { description, type PodContext } from '../pod-facts/pod-context.ts';
 import type { FieldValues } from '../pod-facts/pod-fields.ts';
 import { addressesIn, type PodPaths, type PodRecord, podPaths, type RecordOf } from '../pod-facts/record.ts';
@@ -334,6 +334,7 @@ export class PodWorker implements PodContext, EvictablePod {
       podLabel: podLabel(this.#pod),
       nowMs: clock.wallMs(),
       started: (name) => this.#runs.probes.started(name),
+      staysExited: (name) => staysExited(this.#pod, name, this.record.containers[name]?.current),
     });
     if (blocked(this.#pod.spec!)) withoutStarts(plan, { reason: 'Blocked' });
     if (!gate.held && this.#setup.needsLease) {

@@ -143,6 +143,11 @@ export class PodVolumes {
     );
   }
 
+  /** Where the files of a volume are on the node. */
+  filesOf(pod: Pod, name: string): Promise<string> {
+    return this.#files(this.#place(pod.spec!.volumes!.find((volume) => volume.name === name)!, pod));
+  }
+
   folderOf(name: string): string {
     return join(this.#options.paths.volumes, name);
   }

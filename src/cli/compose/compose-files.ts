@@ -1,37 +1,80 @@
-/** The files of this computer, for the conversion of Compose files. */
+/** Finds the project that a command means, in the files of this host. */
 import { readFileSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { type Converted, convert, type Wish } from '../../compose/convert.ts';
+import { hostName } from '../../compose/names.ts';
+import { projectFiles } from '../../compose/reading/project.ts';
 import { type FoundFile, fileBytesMax, type Sources } from '../../compose/sources.ts';
+import { errorCode } from '../../lib/errors.ts';
+import { isQuantity } from '../../machinery/quantity.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export const sourcesHere: Sources = {
-  environment: process.env,
+  // Compose sets PWD where the environment lacks it, as under sudo.
+  get environment() {
+    return { PWD: process.cwd(), ...process.env };
+  },
   find(path): FoundFile | undefined {
-    const about = statSync(path, { throwIfNoEntry: false });
-    if (!about) return undefined;
-    if (about.isDirectory()) return { kind: 'folder' };
-    if (!about.isFile()) return { kind: 'other' };
-    const isExecutable = (about.mode & 0o100) !== 0;
-    return { kind: 'file', isExecutable, ...(about.size <= fileBytesMax && { bytes: readFileSync(path) }) };
+    let found: FoundFile = { kind: 'other' };
+    try {
+      const about = statSync(path, { throwIfNoEntry: false });
+      if (!about) return undefined;
+      if (!about.isFile()) return { kind: about.isDirectory() ? 'folder' : 'other' };
+      found = { kind: 'file', mode: about.mode & 0o777, uid: about.uid, gid: about.gid };
+      // Reading a file of the kernel may block, or have an effect.
+      const isRead = about.size <= fileBytesMax && !/^\/(proc|sys)\//.test(path);
+      return isRead ? { ...found, bytes: readFileSync(path) } : found;
+    } catch (error) {
+      // A node can mount what this user may not read.
+      if (errorCode(error) === 'EACCES') return found;
+      throw error;
+    }
   },
 };
 
-/** The names in the order in which Compose looks for them. */
-const usual = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
-const overriding = [
-  'compose.override.yaml',
-  'compose.override.yml',
-  'docker-compose.override.yml',
-  'docker-compose.override.yaml',
-];
+export interface FileOptions {
+  file?: string[];
+  projectName?: string;
+  profile?: string[];
+  envFile?: string[];
+  volumeSize?: string;
+}
 
-/** Absolute paths. Without names: the usual file of this folder, and what overrides it. */
-export function composeFiles(named: readonly string[], folder = process.cwd()): string[] {
-  if (named.length > 0) return named.map((file) => resolve(folder, file));
-  const first = (names: readonly string[]) =>
-    names.map((name) => join(folder, name)).find((path) => sourcesHere.find(path)?.kind === 'file');
-  const found = first(usual);
-  if (!found) throw new CliError('Usage', `${folder} has no compose.yaml: specify a file, or change to its directory`);
-  const other = first(overriding);
-  return other ? [found, other] : [found];
+export interface Request extends FileOptions {
+  file: string[];
+  services: string[];
+}
+
+export const defaultVolumeSize = '10Gi';
+
+/** Earlier releases took files as operands, and Compose takes services. Without `--file`, whatever looks like a file is one. */
+export function requestOf(operands: readonly string[], options: FileOptions): Request {
+  // An unset variable in a script must not select a project.
+  if (options.projectName === '') throw new CliError('Usage', '--project-name is empty');
+  const isFile = (word: string) => !options.file && (/\/|\.(ya?ml|json)$/.test(word) || sourcesHere.find(word)?.kind === 'file');
+  return { ...options, file: options.file ?? operands.filter(isFile), services: operands.filter((word) => !isFile(word)) };
+}
+
+export function converted(request: Request, wish: Pick<Wish, 'imageFactsOf' | 'isLenient'> = {}): Converted {
+  const { file: files, services, projectName: name, profile: profiles = [], envFile: envFiles = [] } = request;
+  const { volumeSize = defaultVolumeSize } = request;
+  if (!isQuantity(volumeSize)) throw new CliError('Usage', `invalid size "${volumeSize}": use a quantity such as 10Gi`);
+  const found = projectFiles(process.cwd(), { files, envFiles }, sourcesHere);
+  if (found.files.length === 0)
+    throw new CliError('Usage', `${process.cwd()} has no compose.yaml: specify a file with -f, or change to its directory`);
+  return convert({ ...found, name, profiles, services, volumeSize, ...wish }, sourcesHere);
+}
+
+export interface Deployed {
+  project: string;
+  /** Undefined: the user has named only the project. */
+  files: Converted | undefined;
+  /** The object names of the services that the user has named. Empty: all. */
+  services: string[];
+}
+
+/** The project of a command about what already runs. With a project name it works without the files. */
+export function deployedProject(request: Request): Deployed {
+  const { projectName, file, services } = request;
+  const files = projectName !== undefined && file.length === 0 ? undefined : converted(request, { isLenient: true });
+  return { project: files?.project ?? projectName!, files, services: services.map(hostName) };
 }

@@ -1,18 +1,23 @@
 /**
- * Asks the cluster for an image's `VOLUME`s, with a pod that never starts a container. So the answer is about the image that the service
+ * Asks the cluster for an image's `VOLUME`s and `HEALTHCHECK`, with a pod that never starts a container. So the answer is about the image that the service
  * would get, with the nodes' mirrors, pull secrets and imported images, and needs no rights outside the namespace.
  */
 import { setTimeout as passed } from 'node:timers/promises';
 import { errorMessage } from '../../lib/errors.ts';
 import { Slots } from '../../lib/slots.ts';
 import type { NewObject } from '../../machinery/client/client.ts';
-import { imageInspectedReason, inspectImageAnnotation } from '../../machinery/pods/anonymous-volumes.ts';
+import {
+  fullReportAnnotation,
+  type ImageReport,
+  imageInspectedReason,
+  inspectImageAnnotation,
+} from '../../machinery/pods/image-inspection.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { Pod, PodSpec } from '../../machinery/types.ts';
 import type { Api } from '../client/api-access.ts';
 
-export type Inspection = { paths: string[] } | { failure: string; isEarlierNode?: true };
+export type Inspection = ImageReport | { failure: string; isEarlierNode?: true };
 
 const inspectionLabel = 'kontiki.io/compose-inspection';
 const podsAtOnce = 8;
@@ -58,7 +63,7 @@ function inspectionPod({ containers: [container], nodeSelector }: PodSpec, limit
     metadata: {
       generateName: 'compose-inspect-',
       labels: { [inspectionLabel]: 'true' },
-      annotations: { [inspectImageAnnotation]: 'true' },
+      annotations: { [inspectImageAnnotation]: 'true', [fullReportAnnotation]: 'true' },
     },
     spec: {
       restartPolicy: 'Never',
@@ -108,7 +113,10 @@ async function inspect({ client, namespace }: Api, wanted: NewObject<Pod>, end: 
 /** Undefined: not known yet. Pure. */
 export function resultOf({ spec, status }: Pod, ageMs: number): Inspection | undefined {
   const { waiting, running, terminated } = status?.containerStatuses?.[0]?.state ?? {};
-  if (waiting?.reason === imageInspectedReason) return { paths: JSON.parse(waiting.message ?? '') as string[] };
+  if (waiting?.reason === imageInspectedReason) {
+    const report = JSON.parse(waiting.message ?? '') as ImageReport | string[];
+    return Array.isArray(report) ? { paths: report } : report;
+  }
   if (status?.phase === 'Failed' && status.message) return { failure: status.message };
   if (running || terminated)
     return { failure: `node ${spec?.nodeName} runs an earlier release, which cannot report it`, isEarlierNode: true };

@@ -10,7 +10,7 @@ import { anonymousVolumesAnnotation } from '../../machinery/pods/anonymous-volum
 import { compareQuantities } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
-import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
+import type { Deployment, KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
 import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 
@@ -35,6 +35,8 @@ export interface Made {
 }
 
 export const keyOf = ({ kind, metadata: { name } }: KubeObject): string => `${kind}/${name}`;
+
+export const keysOf = (made: readonly Made[]): string => made.map(({ object }) => keyOf(object)).join(', ');
 
 /** Undefined for what is no workload. */
 export const templateOf = (object: KubeObject): PodTemplateSpec | undefined =>
@@ -74,7 +76,7 @@ export const dryRun = (api: Api, object: KubeObject, force: boolean): Promise<Ku
   apply(api, object, { force, dryRun: true });
 
 export interface ApplyOptions {
-  /** What goes first, such as a Deployment that is now a StatefulSet. */
+  /** What goes first, such as a Deployment that is now a StatefulSet, or what has exited and must start again. */
   stale: readonly Made[];
   /** Whether to overwrite fields that others have changed. */
   force: boolean;
@@ -82,8 +84,8 @@ export interface ApplyOptions {
   isEarlier(name: string): boolean;
 }
 
-/** Writes all or, if the cluster refuses one of them, nothing. */
-export async function applyAll(api: Api, converted: Converted, { stale, force, isEarlier }: ApplyOptions): Promise<void> {
+/** Writes all or, if the cluster refuses one of them, nothing. Returns what it has removed. */
+export async function applyAll(api: Api, converted: Converted, { stale, force, isEarlier }: ApplyOptions): Promise<Made[]> {
   const { project, directory } = converted;
   const present = await Promise.all(converted.objects.map((object) => findSettled(api, object)));
   const foreign = present.filter((object) => object && object.metadata.labels?.[projectLabel] !== project);
@@ -114,6 +116,7 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
   if (refused.length > 0) throw new CliError('CommandFailed', `nothing was changed:\n${refused.join('\n')}`);
   await removeAll(api, [...stale, ...replaced]);
   for (const object of changed) await apply(api, object, { force });
+  return [...stale, ...replaced];
 }
 
 /**
@@ -121,7 +124,9 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
  * rolling update, which `Recreate` does not allow.
  */
 const isReplaceable = (before: KubeObject, wanted: KubeObject) =>
-  wanted.kind === 'Job' || [before, wanted].some((one) => templateOf(one)?.metadata?.annotations?.[anonymousVolumesAnnotation]);
+  wanted.kind === 'Job' ||
+  (wanted as Deployment).spec?.strategy?.type === 'Recreate' ||
+  [before, wanted].some((one) => templateOf(one)?.metadata?.annotations?.[anonymousVolumesAnnotation]);
 
 const isAccepted = (api: Api, object: KubeObject) =>
   dryRun(api, object, false).then(

@@ -4,8 +4,11 @@
  */
 import type { Converted } from '../../compose/convert.ts';
 import { anonymousLabel, directoryAnnotation, serviceLabel } from '../../compose/names.ts';
-import type { KubeObject } from '../../machinery/types.ts';
+import type { Job } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { CliError } from '../terminal/errors.ts';
+import { containersIn } from './containers.ts';
 import { keyOf, type Made, templateOf } from './project-objects.ts';
 
 type Files = Pick<Converted, 'objects' | 'directory' | 'inactiveServices'>;
@@ -38,6 +41,41 @@ export function leftOver(files: Files, before: readonly Made[]): { stale: Made[]
       .flatMap(({ secret, configMap }) => [`Secret/${secret?.secretName}`, `ConfigMap/${configMap?.name}`]),
   );
   return { stale, orphans: others.filter((made) => !staying.includes(made) && !mounted.has(keyOf(made.object))) };
+}
+
+/**
+ * `up` starts containers that have exited, as Docker does. It does so by removing their pod or, if no other pod is left, their workload: an old
+ * version's controller would run the old command once more. A Job that an earlier release has completed stays so.
+ */
+export function startedAgain(
+  files: Pick<Files, 'objects'>,
+  before: readonly Made[],
+  pods: readonly Pod[],
+  isEarlier: (name: string) => boolean,
+): Made[] {
+  const wanted = new Set(files.objects.filter(templateOf).map(keyOf));
+  return before.flatMap((made): Made[] => {
+    const { kind, metadata, status } = made.object as Job;
+    if (!wanted.has(keyOf(made.object))) return [];
+    if (kind === 'Job') {
+      const has = (type: string) => status?.conditions?.some((one) => one.type === type && one.status === 'True');
+      return has('Failed') || (has('Complete') && !isEarlier(metadata.name)) ? [made] : [];
+    }
+    const own = pods.filter((pod) => serviceOf(pod) === metadata.name && pod.status?.phase !== 'Failed');
+    const exited = own.filter((pod) => containersIn(pod).some(({ exitCode }) => exitCode !== undefined));
+    if (exited.length > 0 && exited.length === own.length) return [made];
+    return exited.map((object) => ({ resource: r.pods, object }));
+  });
+}
+
+/** The objects that only these services have. CliError if one of them shares its pod with a service that is not named. */
+export function ofServices(made: readonly Made[], services: readonly string[]): Made[] {
+  for (const { object } of made) {
+    const members = templateOf(object)?.spec?.containers.map(({ name }) => name) ?? [];
+    if (members.some((name) => services.includes(name)) && !members.every((name) => services.includes(name)))
+      throw new CliError('Usage', `nothing was removed: ${members.join(', ')} share a pod; name all of them`);
+  }
+  return made.filter(({ object }) => services.includes(serviceOf(object) ?? ''));
 }
 
 export interface DownRequest {

@@ -1,9 +1,10 @@
-/** Decides for each service what `up` takes to be its image's `VOLUME`s, from the inspection and from what already runs. */
+/** Decides for each service what `up` takes to be the facts of its image, from the inspection and from what already runs. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Converted } from '../../compose/convert.ts';
 import { anonymousLabel, directoryAnnotation, projectLabel, serviceLabel } from '../../compose/names.ts';
-import type { ImageVolumes } from '../../compose/sections/scope.ts';
+import type { ImageFacts } from '../../compose/sections/scope.ts';
 import { anonymousVolumesAnnotation, uncoveredPaths } from '../../machinery/pods/anonymous-volumes.ts';
+import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/types.ts';
@@ -13,7 +14,7 @@ import { type Inspection, inspectImages, removeExpiredInspections } from './imag
 import { dryRun, keyOf, labelled, type Made, templateOf } from './project-objects.ts';
 
 export interface ServiceFacts {
-  /** The workload that the files give without knowledge of the image. */
+  /** The workload that the files give without knowledge of the image, with only this service's container. */
   wanted: KubeObject;
   inspection: Inspection;
   present?: KubeObject | undefined;
@@ -23,10 +24,10 @@ export interface ServiceFacts {
   earlier?: { isUnchanged: boolean; isRunning: boolean } | undefined;
 }
 
-export type Decision = { volumes: ImageVolumes; warning?: string } | { refusal: string };
+export type Decision = { volumes: ImageFacts; warning?: string } | { refusal: string };
 
 export interface VolumePlan {
-  imageVolumes: Map<string, ImageVolumes>;
+  imageFacts: Map<string, ImageFacts>;
   warnings: string[];
 }
 
@@ -45,7 +46,7 @@ export function decide(facts: ServiceFacts): Decision {
   const { wanted, inspection, present, earlier } = facts;
   const forEarlier = present && earlier && decideForEarlier(facts, present, earlier);
   if (forEarlier) return forEarlier;
-  if ('paths' in inspection) return { volumes: { paths: inspection.paths, isComplete: true } };
+  if ('paths' in inspection) return { volumes: { ...inspection, isComplete: true } };
   const unread = unreadText(wanted, inspection.failure);
   // Such a node would leave the PVC unused, and a later `up` would take the container for replaceable.
   if (inspection.isEarlierNode && !facts.hasClaim && (!present || earlier))
@@ -77,6 +78,12 @@ function decideForEarlier(
 ): Decision | undefined {
   // A new Job would do its work again.
   if (isUnchanged && present.kind === 'Job') return { volumes: 'in-container' };
+  const remove = `kubectl delete ${keyOf(present).toLowerCase()}`;
+  const moved = isUnchanged ? undefined : movedMount(present, wanted);
+  if (moved) {
+    const cause = 'the earlier release that started it may have read the file differently';
+    return { refusal: `${moved}, and ${cause}; correct the file or move the data, then run ${remove} and kontiki compose up` };
+  }
   if (!isRunning) return undefined;
   if ('failure' in inspection) {
     const unread = unreadText(wanted, inspection.failure);
@@ -89,11 +96,46 @@ function decideForEarlier(
     mounts.some(({ name, mountPath }) => mountPath === path && !volumes.find((volume) => volume.name === name)?.emptyDir);
   const listed = (anonymousPaths(wanted) ?? []).filter((path) => !isKept(path));
   const unkept = [...new Set([...listed, ...uncoveredPaths(inspection.paths, mounts, volumes, undefined)])];
-  if (unkept.length === 0) return undefined;
+  if (unkept.length === 0) {
+    // Docker does not replace an unchanged container either, so what it has written anywhere stays.
+    const warning = `keeps running as an earlier release started it; it gets this release's behavior when you change it, or after ${remove}`;
+    return isUnchanged ? { volumes: 'in-container', warning } : undefined;
+  }
   const text =
     `an earlier release started it without a volume at ${unkept.join(', ')}, so a new pod would not have the data there; ` +
-    `save that data (kubectl cp), then run kubectl delete ${keyOf(present).toLowerCase()} and kontiki compose up`;
+    `save that data (kubectl cp), then run ${remove} and kontiki compose up`;
   return isUnchanged ? { volumes: 'in-container', warning: text } : { refusal: text };
+}
+
+/** Earlier releases misread some variables, such as COMPOSE_PROJECT_NAME. The corrected path would show the service an empty directory. */
+function movedMount(present: KubeObject, wanted: KubeObject): string | undefined {
+  const [before, now] = [present, wanted].map((workload) => {
+    const { containers, volumes = [] } = templateOf(workload)!.spec!;
+    const writable = (containers[0]?.volumeMounts ?? []).filter(({ readOnly }) => !readOnly);
+    return new Map(
+      writable.map(({ name, mountPath }) => {
+        const { hostPath, persistentVolumeClaim, nfs } = volumes.find((volume) => volume.name === name) ?? {};
+        return [mountPath, hostPath?.path ?? persistentVolumeClaim?.claimName ?? (nfs && `${nfs.server}:${nfs.path}`)];
+      }),
+    );
+  });
+  const [path, from] = [...before!].find(([at, source]) => source && now!.get(at) && now!.get(at) !== source) ?? [];
+  return path && `its data at ${path} is in ${from}, but the file now mounts ${now!.get(path)} there`;
+}
+
+/** The workload as each of its services sees it: with only that one's container and anonymous volumes. Keyed by service. */
+function viewsOf(workload: KubeObject): [string, KubeObject][] {
+  const { metadata = {}, spec } = templateOf(workload) ?? {};
+  return (spec?.containers ?? []).map((container) => {
+    const { [anonymousVolumesAnnotation]: main, ...others } = metadata.annotations ?? {};
+    const options = composeOptionsOf({ metadata: { name: container.name, annotations: others } }, container.name);
+    const holder = container.name === workload.metadata.name ? main : options.anonymousVolumes;
+    const annotations = { ...(holder && { [anonymousVolumesAnnotation]: holder }) };
+    return [
+      container.name,
+      { ...workload, spec: { template: { metadata: { annotations }, spec: { ...spec, containers: [container] } } } },
+    ];
+  });
 }
 
 export interface PlanInput {
@@ -108,17 +150,21 @@ export interface PlanInput {
 export async function planVolumes(api: Api, { offline, inContainer, limitMs }: PlanInput): Promise<VolumePlan> {
   await removeExpiredInspections(api);
   const before = await labelled(api, offline.project);
-  const workloads = offline.objects.filter(templateOf);
-  const specs = workloads.map((workload) => templateOf(workload)!.spec!);
+  const services = offline.objects.flatMap(viewsOf);
+  const deployed = before.map(({ object }) => object);
+  const specs = services.map(([, workload]) => templateOf(workload)!.spec!);
   const inspections = await inspectImages(api, specs, limitMs);
-  const plan: VolumePlan = { imageVolumes: new Map(), warnings: [] };
+  const plan: VolumePlan = { imageFacts: new Map(), warnings: [] };
   const refusals: string[] = [];
-  for (const [index, wanted] of workloads.entries()) {
-    const { name } = wanted.metadata;
-    const present = before.find(({ object }) => templateOf(object) && object.metadata.name === name)?.object;
-    const isEarlier = present && present.metadata.annotations?.[directoryAnnotation] === undefined;
+  for (const [index, [name, wanted]] of services.entries()) {
+    const workload = deployed.find((object) => new Map(viewsOf(object)).has(name));
+    const present = workload && new Map(viewsOf(workload)).get(name);
+    const isEarlier = workload && workload.metadata.annotations?.[directoryAnnotation] === undefined;
     const earlier = isEarlier
-      ? { isUnchanged: await isUnchanged(api, present, inContainer, before), isRunning: await isRunning(api, offline, name) }
+      ? {
+          isUnchanged: await isUnchanged(api, workload, inContainer, before),
+          isRunning: await isRunning(api, offline, workload.metadata.name),
+        }
       : undefined;
     const hasClaim = before.some(
       ({ object: { metadata } }) => metadata.labels?.[anonymousLabel] && metadata.labels[serviceLabel] === name,
@@ -126,7 +172,7 @@ export async function planVolumes(api: Api, { offline, inContainer, limitMs }: P
     const decision = decide({ wanted, inspection: inspections[index]!, present, hasClaim, earlier });
     if ('refusal' in decision) refusals.push(`${name}: ${decision.refusal}`);
     else {
-      plan.imageVolumes.set(name, decision.volumes);
+      plan.imageFacts.set(name, decision.volumes);
       if (decision.warning) plan.warnings.push(`${name}: ${decision.warning}`);
     }
   }

@@ -1,10 +1,11 @@
 /** One file as values, with its variables replaced. */
+import { decodeText } from '../../machinery/bodies/text-encoding.ts';
 import { readYaml, Unquoted, YamlComplaint, type YamlPlace } from '../../machinery/bodies/yaml-text.ts';
 import { ComposeError } from '../errors.ts';
-import type { Place } from '../place.ts';
 import type { Tell } from '../sources.ts';
 import { type Fields, isFields, type Value } from '../value.ts';
-import { interpolated, type Variables } from './interpolation.ts';
+import { interpolated, unsetText, type Variables } from './interpolation.ts';
+import { scalarText } from './scalars.ts';
 
 interface Reading {
   /** The file as people are told it. */
@@ -14,40 +15,56 @@ interface Reading {
   tell: Tell;
 }
 
-export function composeFile(source: Uint8Array, { file, folder, variables, tell }: Reading): Fields {
-  const { value, place, duplicates } = readOrThrow(source, file);
-  const placeOf = ({ line }: { line: number }): Place => ({ file, folder, line });
-  if (duplicates[0] !== undefined) throw new ComposeError({ file }, duplicates[0]);
+/** Returns the file's YAML documents, which Compose merges like files. `only`: the other top-level keys are skipped. */
+export function composeFile(source: Uint8Array, { file, folder, variables, tell }: Reading, only?: string): Fields[] {
+  const { text: whole, problem } = decodeText(source);
+  if (problem !== undefined) throw new ComposeError({ file }, problem);
   const missing = new Set<string>();
-  const partOf = (of: unknown, at: YamlPlace): Value => {
-    const written = { place: placeOf(at), ...instead(at.tag) };
+  const partOf = (of: unknown, at: YamlPlace, isTop = false): Value => {
+    const written = { place: { file, folder, line: at.line }, ...instead(at.tag) };
     if (Array.isArray(of)) return { ...written, items: of.map((item, index) => partOf(item, at.at(index))) };
-    if (of instanceof Unquoted) return { ...written, text: of.text };
+    if (of instanceof Unquoted) return { ...written, text: of.text, typed: scalarText(of.text) };
     if (of === null || of === undefined) return { ...written, text: undefined };
     if (typeof of === 'object') {
-      const fields = Object.entries(of).map(([key, one]): [string, Value] => [key, partOf(one, at.at(key))]);
-      return { ...written, fields: new Map(fields) };
+      const entries = Object.entries(of).filter(([key]) => !isTop || only === undefined || key === only);
+      return { ...written, fields: new Map(entries.map(([key, one]) => [key, partOf(one, at.at(key))])) };
     }
     const text = interpolated(String(of), {
       variables,
       missing: (name) => {
-        if (!missing.has(name)) tell({ place: written.place, of: name, text: 'variable is not set; using an empty string' });
+        if (!missing.has(name)) tell({ place: written.place, of: name, text: unsetText });
         missing.add(name);
       },
       refuse: (why) => {
         throw new ComposeError(written.place, why);
       },
     });
-    return { ...written, text };
+    const isDate = date.test(String(of)) && !whole.includes(`"${of}"`) && !whole.includes(`'${of}'`);
+    return { ...written, text, ...(isDate && { isDate }) };
   };
-  const whole = partOf(value, place!);
-  if (!isFields(whole)) throw new ComposeError({ file, line: 1 }, 'not a Compose file: no services are defined');
-  return whole;
+  const documents = documentsOf(whole, file).map(({ value, place }) => partOf(value, place!, true));
+  if (documents.length === 0 || !documents.every(isFields))
+    throw new ComposeError({ file, line: 1 }, 'not a Compose file: no services are defined');
+  return documents;
 }
 
-function readOrThrow(source: Uint8Array, file: string) {
+const date = /^\d{4}-\d\d?-\d\d?(?:[Tt ]\d\d?:\d\d?:\d\d?\S*)?$/;
+
+function documentsOf(text: string, file: string) {
+  let firstLine = 1;
+  // A directive such as %YAML belongs to the document that follows it.
+  return text.split(/(?<!^%.*\n)^(?=---(?:\s|$))/m).flatMap((part) => {
+    const document = readOrThrow(part, file, firstLine);
+    if (document.duplicates[0] !== undefined) throw new ComposeError({ file }, document.duplicates[0]);
+    if (document.more) throw new ComposeError({ file, line: firstLine }, 'start each further YAML document with ---');
+    firstLine += part.split('\n').length - 1;
+    return document.value === null || document.value === undefined ? [] : [document];
+  });
+}
+
+function readOrThrow(source: string, file: string, firstLine: number) {
   try {
-    return readYaml(source, { unquoted: true, places: true });
+    return readYaml(source, { unquoted: true, places: true, firstLine });
   } catch (error) {
     if (!(error instanceof YamlComplaint)) throw error;
     throw new ComposeError({ file }, error.message);

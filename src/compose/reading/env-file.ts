@@ -1,26 +1,125 @@
-/** Files of `NAME=value` lines: `.env` and those that `env_file` names. */
-import { type Interpolation, interpolated } from './interpolation.ts';
+/** Files of `NAME=value` lines: `.env` and those that `env_file` names. The grammar is that of Docker Compose. */
+import { isUtf8 } from 'node:buffer';
+import { decodeText } from '../../machinery/bodies/text-encoding.ts';
+import { ComposeError } from '../errors.ts';
+import type { Tell } from '../sources.ts';
+import { interpolated, unsetText, type Variables } from './interpolation.ts';
 
-const assignment = /^[ \t]*(?:export[ \t]+)?([^\s=#][^\s=]*)[ \t]*(?:=[ \t]*('[^']*'|"(?:[^"\\]|\\[\s\S])*"|[^\n]*)[^\n]*)?$/gm;
-const escapes: Record<string, string> = { n: '\n', r: '\r', t: '\t' };
+export interface EnvFile {
+  /** The path that messages show. */
+  file: string;
+  folder: string;
+  bytes: Buffer;
+  /** They take precedence over the variables that the file sets. */
+  variables: Variables;
+  tell: Tell;
+}
 
-/** A name without `=` has no value. Later lines may use the variables of earlier ones. `raw`: values are as they are written. */
-export function envFile(text: string, how: Interpolation, raw = false): Map<string, string | undefined> {
-  const found = new Map<string, string | undefined>();
-  const variables = (name: string) => how.variables(name) ?? found.get(name);
-  for (const [, name = '', value] of text.replaceAll('\r\n', '\n').matchAll(assignment)) {
-    if (value === undefined) found.set(name, undefined);
-    else found.set(name, raw ? value : unquoted(value, { ...how, variables }));
+/** White space within a line, and white space at all, as Go defines them. */
+const blank = '[ \\t\\v\\f\\r\\x85\\xa0]';
+const space = '[\\t-\\r \\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
+const isSpace = new RegExp(space);
+const skipped = new RegExp(`${space}+|#[^\\n]*`, 'y');
+const head = new RegExp(`(?:export(?=[ \\t\\n\\f\\r])${blank}*)?([^=:\\n]*)([=:]${blank}*)?`, 'y');
+const notInName = /[^\p{L}\p{N}_.[\]\t\v\f\r\x85\xa0-]/u;
+const escapes: Record<string, string> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', $: '$$' };
+
+/** Adds the file's variables to `found`, whose values it may refer to. ComposeError. */
+export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
+  const { file, folder, tell } = source;
+  const text = textOf(source);
+  let [at, line] = [0, 1];
+  const advance = (to: number) => {
+    for (; at < to; at++) if (text[at] === '\n') line++;
+  };
+  const take = (pattern: RegExp) => {
+    pattern.lastIndex = at;
+    const match = pattern.exec(text);
+    if (match) advance(pattern.lastIndex);
+    return match;
+  };
+  while (at < text.length) {
+    if (take(skipped)) continue;
+    const place = { file, folder, line };
+    const refuse = (why: string): never => {
+      throw new ComposeError(place, why);
+    };
+    const [, written = '', separator] = take(head)!;
+    const name = trimEnd(written);
+    const wrong = notInName.exec(name)?.[0];
+    if (wrong !== undefined) refuse(`unexpected character ${JSON.stringify(wrong)} in a variable name; expected NAME=value`);
+    const variables = (one: string) => source.variables(one) ?? found.get(one);
+    const expand = (value: string) =>
+      interpolated(value, { variables, refuse, missing: (one) => tell({ place, of: one, text: unsetText }) });
+    const quote = text[at];
+    let value: string | undefined;
+    if (separator === undefined) value = source.variables(name);
+    else if (quote === '"' || quote === "'") {
+      const inner = quoted(text, at) ?? refuse(`the value of ${name} has no closing ${quote}`);
+      advance(inner.end);
+      value = quote === '"' ? expand(unescaped(inner.value)) : inner.value;
+    } else value = expand(trimEnd(take(/[^\n]*/y)![0].split(' #', 1)[0]!));
+    if (value === undefined) continue;
+    if (name === '') refuse('a variable has no name; expected NAME=value');
+    found.set(name, checked(value, name, source, place));
   }
-  return found;
 }
 
-function unquoted(written: string, how: Interpolation): string {
-  if (/^'[^']*'$/.test(written)) return written.slice(1, -1);
-  if (!/^"(?:[^"\\]|\\[\s\S])*"$/.test(written)) return interpolated(written.replace(/(?:^|[ \t]+)#.*$/, '').trimEnd(), how);
-  const unescaped = written.slice(1, -1).replace(/\\([\s\S])/g, (_, letter: string) => {
-    if (letter === '$') return '$$';
-    return escapes[letter] ?? letter;
-  });
-  return interpolated(unescaped, how);
+/** `format: raw`: a value is the rest of its line. */
+export function readRawEnvFile(source: EnvFile, found: Map<string, string>): void {
+  for (const [index, written] of textOf(source).split(/\r?\n/).entries()) {
+    const place = { file: source.file, line: index + 1 };
+    const [, name = '', value = source.variables(name)] = /^([^=]*)(?:=(.*))?$/s.exec(written.trimStart())!;
+    if (name.startsWith('#') || written.trim() === '') continue;
+    if (!/^[^ \t]+$/.test(name)) throw new ComposeError(place, 'invalid variable name; expected NAME=value');
+    if (value !== undefined) found.set(name, checked(value, name, source, place));
+  }
 }
+
+/** Bytes that are not UTF-8 may stand in comments. */
+function checked(value: string, name: string, { bytes }: EnvFile, place: { file: string; line: number }): string {
+  if (value.includes('\0')) throw new ComposeError(place, `the value of ${name} contains a NUL byte`);
+  if (value.includes('\ufffd') && !isUtf8(bytes))
+    throw new ComposeError(place, `the value of ${name} is not valid UTF-8; save the file as UTF-8`);
+  return value;
+}
+
+/** CRLF stays, since Compose keeps it inside quotes. */
+function textOf({ bytes, file, folder, tell }: EnvFile): string {
+  if (bytes[0] === 0xff || bytes[0] === 0xfe || bytes.subarray(0, 2).includes(0)) {
+    const { text, problem } = decodeText(bytes);
+    if (problem !== undefined) throw new ComposeError({ file }, problem);
+    return text;
+  }
+  const text = bytes.toString().replace(/^\ufeff/, '');
+  const lone = text.search(/\r(?![\r\n]|$)/);
+  if (lone < 0) return text;
+  const place = { file, folder, line: text.slice(0, lone).split('\n').length };
+  tell({ place, of: 'CR', text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF' });
+  return text.replace(/\r(?!\n)/g, '\n');
+}
+
+function trimEnd(text: string): string {
+  let end = text.length;
+  while (end > 0 && isSpace.test(text[end - 1]!)) end--;
+  return text.slice(0, end);
+}
+
+/** The text between the quote at `start` and its partner. A backslash goes only before that quote. Undefined: there is no partner. */
+function quoted(text: string, start: number): { value: string; end: number } | undefined {
+  const quote = text[start];
+  let value = '';
+  for (let at = start + 1; at < text.length; at++) {
+    if (text[at] === quote) return { value, end: at + 1 };
+    if (text[at] === '\\' && text[++at] !== quote) value += '\\';
+    value += text[at] ?? '';
+  }
+  return undefined;
+}
+
+/** Unknown escapes stay, as in `C:\Users`. */
+const unescaped = (text: string) =>
+  text.replace(/\\(?:([abfnrtv$"\\])|0(\d{0,3}))/g, (_, letter: string | undefined, digits: string) => {
+    if (letter !== undefined) return escapes[letter] ?? letter;
+    return /^[0-3][0-7]{2}$/.test(digits) ? String.fromCharCode(Number.parseInt(digits, 8)) : `\\${digits}`;
+  });

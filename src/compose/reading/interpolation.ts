@@ -10,6 +10,8 @@ export interface Interpolation {
   refuse: (why: string) => never;
 }
 
+export const unsetText = 'variable is not set; using an empty string. For a dollar sign, write $$';
+
 const name = /[A-Za-z_][A-Za-z0-9_]*/y;
 
 export function interpolated(text: string, how: Interpolation): string {
@@ -23,7 +25,7 @@ export function interpolated(text: string, how: Interpolation): string {
       at = next + 2;
     } else if (rest === '{') {
       const end = closing(text, next + 2);
-      if (end < 0) return how.refuse(`unterminated \${ in "${text}"`);
+      if (end < 0) return how.refuse(`unterminated \${; for a dollar sign, write $$`);
       result += braced(text.slice(next + 2, end), how);
       at = end + 1;
     } else {
@@ -41,14 +43,16 @@ function nameAt(text: string, at: number): string {
   return name.exec(text)?.[0] ?? '';
 }
 
-/** The end of the brace that was opened before `from`; -1 without one. */
+/** The partner of the brace before `from`, else the last closing brace of the line; -1 without one. */
 function closing(text: string, from: number): number {
-  let depth = 1;
-  for (let at = from; at < text.length; at++) {
-    if (text[at] === '$' && text[at + 1] === '{') depth += 1;
+  const lineEnd = text.indexOf('\n', from);
+  const last = text.lastIndexOf('}', lineEnd < 0 ? text.length : lineEnd);
+  for (let [at, depth] = [from, 1]; at <= last; at++) {
     if (text[at] === '}' && --depth === 0) return at;
+    // Compose overlooks the character after an opening brace, so `{}` does not close.
+    if (text[at] === '{') [at, depth] = [at + 1, depth + 1];
   }
-  return -1;
+  return last < from ? -1 : last;
 }
 
 function setValue(variable: string, { variables, missing }: Interpolation): string {

@@ -1,56 +1,91 @@
 /** What several files say of the same thing, and a service that extends another one. The later value counts. */
-import { type Fields, isFields, isList, isText, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { posix } from 'node:path';
+import { type Fields, isFields, isList, isText, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 
-/** The lists of a service that are replaced; others are appended to. */
-const replaced = new Set(['command', 'entrypoint', 'test']);
-const pairs = new Set(['environment', 'labels', 'annotations', 'args', 'sysctls', 'extra_hosts']);
-/** Lists of names, or names with more about each. */
-const named = new Set(['depends_on', 'networks']);
-/** Lists in which only one may have a key. */
-const keyed: Record<string, (item: Value) => string> = {
-  volumes: (item) => (isText(item) ? (stringOf(item).split(':')[1] ?? stringOf(item)) : partsOf(item, 'target')),
-  devices: (item) => (isText(item) ? (stringOf(item).split(':')[1] ?? stringOf(item)) : partsOf(item, 'target')),
-  ports: (item) =>
-    isText(item) ? stringOf(item).replace(/\/tcp$/, '') : partsOf(item, 'host_ip', 'published', 'target', 'protocol'),
-  secrets: (item) => (isText(item) ? stringOf(item) : partsOf(item, 'target') || partsOf(item, 'source')),
-  configs: (item) => (isText(item) ? `/${stringOf(item)}` : partsOf(item, 'target') || `/${partsOf(item, 'source')}`),
-};
+const words = (text: string) => new Set(text.split(' '));
 
-const partsOf = (item: Value, ...names: string[]) =>
-  names.map((name) => (isFields(item) ? (wordOf(item.fields.get(name)) ?? '') : '')).join(':');
+/** These sets hold paths below a service. Other lists are appended to. */
+const replaced = words('command entrypoint healthcheck.test');
+const pairs = words('environment labels annotations sysctls deploy.labels build.args');
+/** Lists that may be written as one string. */
+const sequences = words('env_file label_file dns dns_opt dns_search tmpfs');
 
-/** Two whole files. The keys of their sections are names that people chose. */
-export const mergedFiles = (before: Fields, after: Fields): Fields =>
-  mergedFields(before, after, (section, one, other) =>
-    isFields(one) && isFields(other)
-      ? mergedFields(one, other, (_, earlier, later) =>
-          isFields(earlier) && isFields(later) ? mergedServices(earlier, later) : merged('', earlier, later),
-        )
-      : merged(section, one, other),
-  );
+const field = (item: Value, name: string) => (isFields(item) ? wordOf(item.fields.get(name)) : undefined);
+const mountTarget = (item: Value) =>
+  posix.resolve('/', (isText(item) ? stringOf(item).split(':').slice(0, 2).at(-1) : field(item, 'target')) ?? '');
+const fileTarget = (directory: string) => (item: Value) =>
+  posix.resolve(directory, isText(item) ? stringOf(item) : (field(item, 'target') ?? field(item, 'source') ?? ''));
 
-export const mergedServices = (before: Fields, after: Fields): Fields => mergedFields(before, after, merged);
+/** Lists in which only one item may have a key. */
+const keyed = new Map<string, (item: Value) => string>([
+  ['volumes', mountTarget],
+  ['devices', (item) => (isFields(item) && !field(item, 'target') ? (field(item, 'source') ?? '') : mountTarget(item))],
+  ['secrets', fileTarget('/run/secrets')],
+  ['configs', fileTarget('/')],
+  ['env_file', (item) => posix.resolve(item.place.folder, isText(item) ? stringOf(item) : (field(item, 'path') ?? ''))],
+]);
+const distinct = words('cap_add cap_drop dns dns_opt dns_search links tmpfs security_opt group_add profiles');
 
-function mergedFields(before: Fields, after: Fields, both: (key: string, before: Value, after: Value) => Value): Fields {
+export const mergedFiles = (before: Value, after: Value): Value => merged([], before, after);
+export const mergedServices = (before: Fields, after: Fields): Fields => mergedFields(['services', ''], before, after);
+
+/** Keeps the last of the items that have the same key, at the position of the first. */
+export function withoutDuplicates(service: Fields): Fields {
+  const fields = [...service.fields].map(([key, value]): [string, Value] => {
+    const keyOf = keyed.get(key) ?? (distinct.has(key) ? stringOf : undefined);
+    if (!keyOf || !isList(value)) return [key, value];
+    return [key, { ...value, items: [...new Map(value.items.map((item) => [keyOf(item), item])).values()] }];
+  });
+  return { ...service, fields: new Map(fields) };
+}
+
+/** Removes what is marked `!reset`, when nothing more is merged. */
+export function withoutResets(value: Value): Value {
+  if (isText(value)) return value;
+  const stays = ({ instead }: Value) => instead !== 'reset';
+  if (isList(value)) return { ...value, items: value.items.filter(stays).map(withoutResets) };
+  const fields = [...value.fields].filter(([, one]) => stays(one));
+  return { ...value, fields: new Map(fields.map(([key, one]) => [key, withoutResets(one)])) };
+}
+
+function mergedFields(path: readonly string[], before: Fields, after: Fields): Fields {
   const fields = new Map(before.fields);
   for (const [key, value] of after.fields) {
     const earlier = fields.get(key);
-    if (value.instead === 'reset') fields.delete(key);
-    else fields.set(key, earlier && value.instead !== 'override' ? both(key, earlier, value) : value);
+    fields.set(key, earlier && earlier.instead !== 'reset' && !value.instead ? merged([...path, key], earlier, value) : value);
   }
-  return { ...after, fields };
+  return { place: after.place, fields };
 }
 
-function merged(key: string, before: Value, after: Value): Value {
+function merged(path: readonly string[], before: Value, after: Value): Value {
+  const key = path[0] === 'services' ? path.slice(2).join('.') : '';
+  const { place } = after;
   if (replaced.has(key)) return after;
-  if (isText(after) && after.text === undefined && !isText(before)) return before;
-  if (isFields(before) && isFields(after)) return mergedFields(before, after, merged);
-  if ((pairs.has(key) || named.has(key)) && !isText(before) && !isText(after)) {
-    const separator = key === 'extra_hosts' ? /[:=]/ : /=/;
-    const [one, other] = [before, after].map((value): Fields => ({ place: value.place, fields: pairsOf(value, separator) }));
-    return mergedFields(one!, other!, merged);
+  if (isText(after) && after.text === undefined) return before;
+  if (pairs.has(key)) return { place, fields: new Map([...pairsOf(before), ...pairsOf(after)]) };
+  if (sequences.has(key)) return { place, items: [...itemsOf(before), ...itemsOf(after)] };
+  if (key === 'extra_hosts') return { place, items: [...hostEntries(before), ...hostEntries(after)] };
+  if (key === 'networks' || key === 'depends_on') {
+    const [one, other] = [before, after].map((value) => (key === 'networks' ? named(value) : dependencies(value)));
+    return mergedFields(path, one!, other!);
   }
-  if (!isList(before) || !isList(after)) return after;
-  const keyOf = Object.hasOwn(keyed, key) ? keyed[key]! : (item: Value) => (isText(item) ? stringOf(item) : item);
-  return { ...after, items: [...new Map([...before.items, ...after.items].map((item) => [keyOf(item), item])).values()] };
+  if (isFields(before) && isFields(after)) return mergedFields(path, before, after);
+  return isList(before) && isList(after) ? { place, items: [...before.items, ...after.items] } : after;
+}
+
+const named = (value: Value): Fields => ({ place: value.place, fields: pairsOf(value) });
+
+/** A name in a list has the default condition, which overrides an earlier one. */
+function dependencies(value: Value): Fields {
+  if (!isList(value)) return named(value);
+  const started = ({ place }: Value): Fields => ({ place, fields: new Map([['condition', { place, text: 'service_started' }]]) });
+  return { place: value.place, fields: new Map(value.items.map((item) => [stringOf(item), started(item)])) };
+}
+
+/** `extra_hosts` as a list of `HOST=ADDRESS` or `HOST:ADDRESS`. A host may have several addresses. */
+export function hostEntries(value: Value | undefined): readonly Value[] {
+  if (!value || !isFields(value)) return itemsOf(value);
+  return [...value.fields].flatMap(([host, addresses]) =>
+    itemsOf(addresses).map((item) => ({ place: item.place, text: `${host}=${stringOf(item)}` })),
+  );
 }

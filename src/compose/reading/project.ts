@@ -1,22 +1,23 @@
-/** All files of a project as one: several ones merged, `include`, `extends`, `profiles` and the variables of `.env`. */
-import { basename, dirname, relative, resolve } from 'node:path';
+/** A project: its files, its name, and which of its services run. */
+import { basename, dirname, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
-import type { Place } from '../place.ts';
 import type { Sources, Tell } from '../sources.ts';
-import { type Fields, fieldsOf, isFields, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { composeFile } from './compose-file.ts';
-import { envFile } from './env-file.ts';
+import { type Fields, fieldsOf, isFields, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Variables } from './interpolation.ts';
-import { mergedFiles, mergedServices } from './merging.ts';
+import { Loader, sections } from './loader.ts';
 
 export interface Asked {
   /** Absolute paths; later ones are merged into the earlier ones. Relative paths in them count from the folder of the first. */
   files: readonly string[];
-  /** Left out: what the file says, else the folder's name. */
+  /** Left out: COMPOSE_PROJECT_NAME, else what the file says, else the folder's name. */
   name?: string | undefined;
   profiles?: readonly string[];
   /** Absolute paths. Left out: `.env` beside the first file, if it exists. */
   envFiles?: readonly string[] | undefined;
+  /** Variables that take precedence over `.env`, though not over the environment. */
+  variables?: Variables;
+  /** Only these, with what they depend on. Left out or empty: all. */
+  services?: readonly string[];
 }
 
 export interface Project {
@@ -25,8 +26,14 @@ export interface Project {
   services: ReadonlyMap<string, Fields>;
   /** The services of the other profiles. */
   inactiveServices: readonly string[];
+  /** The service in whose pod each one with `network_mode: service:…` runs. */
+  hosts: ReadonlyMap<string, string>;
+  /** The part of `services` that was asked for. It consists of whole pods. */
+  selected: ReadonlySet<string>;
   /** The directory of the first file. */
   directory: string;
+  /** The name that Compose prefixes to its networks and images. Unlike `name`, it need not be a valid label value. */
+  prefix: string;
   volumes: ReadonlyMap<string, Value>;
   networks: ReadonlyMap<string, Value>;
   secrets: ReadonlyMap<string, Value>;
@@ -34,121 +41,45 @@ export interface Project {
   variables: Variables;
 }
 
-const sections = ['services', 'volumes', 'networks', 'secrets', 'configs'] as const;
 const known = new Set<string>([...sections, 'include', 'name', 'version']);
-/** Files that include or extend one another: more are a circle, or nobody understands them. */
-const depthMax = 20;
 
-export function readProject({ files, name, profiles = [], envFiles }: Asked, sources: Sources, tell: Tell): Project {
+export function readProject(asked: Asked, sources: Sources, tell: Tell): Project {
+  const { files, profiles = [], envFiles, services: named = [] } = asked;
   const root = dirname(files[0] ?? '/');
-  const shown = (path: string) => relative(root, path) || path;
-  const readFile = (path: string, from?: Place): Buffer => {
-    const found = sources.find(path);
-    const place = from ?? { file: shown(path) };
-    if (found?.bytes) return found.bytes;
-    throw new ComposeError(
-      place,
-      `${path} ${found === undefined ? 'does not exist' : 'is not a regular file, or is larger than 1 MiB'}`,
-    );
-  };
-  const variablesOf = (paths: readonly string[], before: Variables): Variables => {
-    let variables = before;
-    for (const path of paths) {
-      const earlier = variables;
-      const refuse = (why: string) => {
-        throw new ComposeError({ file: shown(path) }, why);
-      };
-      const found = envFile(readFile(path).toString(), { variables: earlier, missing: () => {}, refuse });
-      // What the person has set counts more than any file, and a later file more than an earlier one.
-      variables = (one) => before(one) ?? found.get(one) ?? earlier(one);
-    }
-    return variables;
-  };
-  const beside = (folder: string) => [resolve(folder, '.env')].filter((path) => sources.find(path)?.kind === 'file');
-
-  const load = (paths: readonly string[], folder: string, variables: Variables, depth: number): Fields => {
-    if (depth > depthMax) throw new ComposeError({ file: shown(paths[0] ?? '') }, 'include cycle: the file includes itself');
-    const read = paths.map((path) => composeFile(readFile(path), { file: shown(path), folder, variables, tell }));
-    const whole = read.reduce(mergedFiles);
-    const extended = new Map(whole.fields);
-    const services = fieldsOf(whole.fields.get('services'));
-    const complete = [...services].map(([service, value]): [string, Value] => [
-      service,
-      extendedService(service, services, variables, value.place, depth),
-    ]);
-    extended.set('services', { place: whole.place, fields: new Map(complete) });
-    for (const item of itemsOf(whole.fields.get('include'))) include(item, extended, variables, depth);
-    return { ...whole, fields: extended };
-  };
-
-  const include = (item: Value, into: Map<string, Value>, variables: Variables, depth: number): void => {
-    const of = isText(item) ? new Map([['path', item]]) : fieldsOf(item);
-    const paths = itemsOf(of.get('path')).map((path) => resolve(item.place.folder, stringOf(path)));
-    if (paths.length === 0) throw new ComposeError(item.place, 'include requires a path');
-    const folder = resolve(item.place.folder, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
-    const named = itemsOf(of.get('env_file')).map((path) => resolve(item.place.folder, stringOf(path)));
-    const found = load(paths, folder, variablesOf(named.length > 0 ? named : beside(folder), variables), depth + 1);
-    for (const section of sections) {
-      const fields = new Map(fieldsOf(into.get(section)));
-      for (const [key, value] of fieldsOf(found.fields.get(section))) {
-        if (section === 'services' && fields.has(key))
-          throw new ComposeError(item.place, `${shown(paths[0]!)} also defines the service ${key}`);
-        if (!fields.has(key)) fields.set(key, value);
-      }
-      into.set(section, { place: item.place, fields });
-    }
-  };
-
-  const extendedService = (
-    service: string,
-    services: ReadonlyMap<string, Value>,
-    variables: Variables,
-    from: Place,
-    depth: number,
-  ): Fields => {
-    const value = services.get(service);
-    if (!value) throw new ComposeError(from, `cannot extend the service ${service}: it is not defined`);
-    if (!isFields(value)) throw new ComposeError(value.place, `the service ${service} is empty`);
-    const extending = value.fields.get('extends');
-    if (!extending) return value;
-    if (depth > depthMax) throw new ComposeError(extending.place, `${service} extends itself`);
-    const of = isText(extending) ? new Map([['service', extending]]) : fieldsOf(extending);
-    const base = wordOf(of.get('service'));
-    if (base === undefined) throw new ComposeError(extending.place, 'extends requires a service');
-    const file = wordOf(of.get('file'));
-    const fields = new Map(value.fields);
-    fields.delete('extends');
-    const own = { ...value, fields };
-    if (file === undefined) return mergedServices(extendedService(base, services, variables, extending.place, depth + 1), own);
-    const path = resolve(extending.place.folder, file);
-    const source = readFile(path, extending.place);
-    const other = composeFile(source, { file: shown(path), folder: dirname(path), variables, tell });
-    const others = fieldsOf(other.fields.get('services'));
-    return mergedServices(extendedService(base, others, variables, extending.place, depth + 1), own);
-  };
-
-  const variables = variablesOf(envFiles ?? beside(root), (one) => sources.environment[one]);
-  const whole = load(files, root, variables, 0);
-  for (const [key, value] of whole.fields) {
+  const loader = new Loader(root, sources, tell);
+  const given = loader.variables(root, envFiles, (name) => environmentOf(sources)(name) ?? asked.variables?.(name));
+  const [written, fromVariable] = [loader.name(files, given), given('COMPOSE_PROJECT_NAME')];
+  const prefix = normalized(asked.name || fromVariable || wordOf(written) || basename(root));
+  if (written && fromVariable && !asked.name && normalized(stringOf(written)) !== prefix)
+    tell({ place: written.place, of: 'name', text: `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}` });
+  const variables: Variables = (name) => (name === 'COMPOSE_PROJECT_NAME' ? prefix : given(name));
+  const whole = loader.load(files, root, variables);
+  for (const [key, value] of whole) {
     if (!known.has(key) && !key.startsWith('x-')) tell({ place: value.place, of: key, text: 'is ignored' });
   }
-  const of = (section: (typeof sections)[number]) => fieldsOf(whole.fields.get(section));
-  const chosen = new Set([...profiles, ...(variables('COMPOSE_PROFILES') ?? '').split(',')]);
-  const isChosen = (service: Fields) => {
-    const wanted = itemsOf(service.fields.get('profiles')).map(stringOf);
-    return wanted.length === 0 || chosen.has('*') || wanted.some((profile) => chosen.has(profile));
-  };
-  const services = new Map(
-    [...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1]) && isChosen(entry[1])),
-  );
-  const file = shown(files[0] ?? '');
-  if (of('services').size === 0) throw new ComposeError({ file }, 'no services are defined');
+  const of = (section: (typeof sections)[number]) => fieldsOf(whole.get(section));
+  const all = new Map([...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1])));
+  const file = loader.shown(files[0] ?? '');
+  if (all.size === 0) throw new ComposeError({ file }, 'no services are defined');
+  const unknown = named.find((service) => !all.has(service));
+  if (unknown !== undefined)
+    throw new ComposeError({ file }, `no such service: ${unknown}; the services are ${[...all.keys()].join(', ')}`);
+  const chosen = new Set([
+    ...(profiles.length > 0 ? profiles : (variables('COMPOSE_PROFILES') ?? '').split(',').map((one) => one.trim())),
+    ...named.flatMap((service) => profilesOf(all.get(service)!)),
+  ]);
+  const isChosen = (wanted: string[]) => wanted.length === 0 || chosen.has('*') || wanted.some((one) => chosen.has(one));
+  const services = new Map([...all].filter(([, service]) => isChosen(profilesOf(service))));
   if (services.size === 0)
     throw new ComposeError({ file }, 'all services belong to profiles, and none of these profiles is enabled');
+  const hosts = hostsOf(services);
   return {
-    name: projectName(name ?? wordOf(whole.fields.get('name')) ?? variables('COMPOSE_PROJECT_NAME') ?? basename(root)),
+    name: prefix.slice(0, 63).replace(/[-_]+$/, '') || 'compose',
+    prefix,
     services,
-    inactiveServices: [...of('services').keys()].filter((service) => !services.has(service)),
+    inactiveServices: [...all.keys()].filter((service) => !services.has(service)),
+    hosts,
+    selected: named.length > 0 ? withDependencies(named, services, hosts) : new Set(services.keys()),
     directory: root,
     volumes: of('volumes'),
     networks: of('networks'),
@@ -158,10 +89,72 @@ export function readProject({ files, name, profiles = [], envFiles }: Asked, sou
   };
 }
 
-/** The name is made as Compose does it, since its images are called so. */
-const projectName = (text: string) =>
+const environmentOf =
+  ({ environment }: Sources): Variables =>
+  (name) =>
+    Object.hasOwn(environment, name) ? environment[name] : undefined;
+
+const profilesOf = ({ fields }: Fields) => itemsOf(fields.get('profiles')).map(stringOf);
+
+const normalized = (text: string) =>
   text
     .toLowerCase()
     .replace(/[^a-z0-9_-]/g, '')
-    .slice(0, 63)
-    .replace(/^[-_]+|[-_]+$/g, '') || 'compose';
+    .replace(/^[-_]+/, '');
+
+/** Has no entry for a service that names a container outside the project. */
+function hostsOf(services: ReadonlyMap<string, Fields>): Map<string, string> {
+  const direct = (service: string) => {
+    const [kind, name] = (wordOf(services.get(service)?.fields.get('network_mode')) ?? '').split(':');
+    if (kind === 'service') return services.has(name ?? '') ? name : undefined;
+    if (kind !== 'container') return undefined;
+    return [...services].find(([, { fields }]) => wordOf(fields.get('container_name')) === name)?.[0];
+  };
+  const hosts = new Map<string, string>();
+  for (const [service, { place }] of services) {
+    const chain = [service];
+    for (let next = direct(service); next !== undefined; next = direct(next)) {
+      if (chain.includes(next)) throw new ComposeError(place, `network_mode cycle: ${[...chain, next].join(', ')}`);
+      chain.push(next);
+      hosts.set(service, next);
+    }
+  }
+  return hosts;
+}
+
+function withDependencies(named: readonly string[], services: Project['services'], hosts: Project['hosts']): Set<string> {
+  const selected = new Set(named);
+  for (const service of selected) {
+    const { fields } = services.get(service)!;
+    const linked = itemsOf(fields.get('links')).map((link) => stringOf(link).split(':')[0]!);
+    const samePod = [...hosts].filter((pair) => pair.includes(service)).flat();
+    for (const other of [...pairsOf(fields.get('depends_on')).keys(), ...linked, ...samePod])
+      if (services.has(other)) selected.add(other);
+  }
+  return selected;
+}
+
+/** The names in the order in which Compose looks for them. */
+const usual = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+const overriding = ['compose', 'docker-compose'].flatMap((name) => [`${name}.override.yml`, `${name}.override.yaml`]);
+
+/**
+ * The files of a command that runs in `directory`: the `named` ones, else those of COMPOSE_FILE, else the usual ones. Empty `files`: there are
+ * none. The `.env` of that directory counts, too, when COMPOSE_FILE leads elsewhere.
+ */
+export function projectFiles(
+  directory: string,
+  named: { files: readonly string[]; envFiles: readonly string[] },
+  sources: Sources,
+): Pick<Asked, 'files' | 'envFiles' | 'variables'> {
+  const paths = (names: readonly string[]) => names.filter(Boolean).map((name) => resolve(directory, name));
+  const listed = paths(named.envFiles.length > 0 ? named.envFiles : (sources.environment.COMPOSE_ENV_FILES ?? '').split(','));
+  const envFiles = listed.length > 0 ? listed : undefined;
+  if (named.files.length > 0) return { files: paths(named.files), envFiles };
+  // The conversion repeats these notes.
+  const variables = new Loader(directory, sources, () => {}).variables(directory, envFiles, environmentOf(sources));
+  const files = paths((variables('COMPOSE_FILE') ?? '').split(variables('COMPOSE_PATH_SEPARATOR') || ':'));
+  if (files.length > 0) return { files, envFiles, ...(dirname(files[0]!) !== directory && { variables }) };
+  const [first, other] = [usual, overriding].map((names) => paths(names).find((path) => sources.find(path)?.kind === 'file'));
+  return { files: first ? [first, ...(other ? [other] : [])] : [], envFiles };
+}

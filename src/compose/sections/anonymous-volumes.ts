@@ -1,12 +1,7 @@
 /** Anonymous volumes: those without a name in the file, and the image's `VOLUME`s. Each replica has one PVC for all of them. */
 import { createHash } from 'node:crypto';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
-import {
-  anonymousMount,
-  anonymousVolumesAnnotation,
-  noCopyAnnotation,
-  uncoveredPaths,
-} from '../../machinery/pods/anonymous-volumes.ts';
+import { anonymousMount, uncoveredPaths } from '../../machinery/pods/anonymous-volumes.ts';
 import type { Volume } from '../../machinery/types.ts';
 import { anonymousLabel, objectName } from '../names.ts';
 import type { Value } from '../value.ts';
@@ -25,7 +20,10 @@ export interface Unnamed {
 export interface AnonymousVolumes {
   /** Empty for a StatefulSet, whose controller adds the volume to each pod. */
   volumes: Volume[];
-  annotations: Record<string, string>;
+  /** The name of the pod volume. */
+  name: string;
+  /** The subdirectories that start empty. */
+  noCopy: string[];
   claims: PersistentVolumeClaim[];
   claimTemplate?: Pick<PersistentVolumeClaim, 'metadata' | 'spec'>;
 }
@@ -37,8 +35,8 @@ interface Others {
 
 /** The mounts of a service's anonymous volumes. Undefined: it needs no storage for any. `others`: everything else that it mounts. */
 export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], others: Others): Mount[] | undefined {
-  if (scope.imageVolumes === 'in-container') return undefined;
-  const { paths, isComplete } = scope.imageVolumes;
+  if (scope.imageFacts === 'in-container') return undefined;
+  const { paths, isComplete } = scope.imageFacts;
   const name = holderName(scope);
   const mounts: Mount[] = [];
   for (const { target, readOnly } of unnamed) {
@@ -55,13 +53,12 @@ export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], oth
 export function anonymousVolumesOf(scope: Scope, unnamed: readonly Unnamed[], mounts: Mount[], shape: Shape): AnonymousVolumes {
   const { place, volumeSize } = scope;
   const name = holderName(scope);
-  const noCopy = unnamed.filter((one) => one.noCopy).map(({ target }) => anonymousMount(name, target).subPath);
-  const annotations = { [anonymousVolumesAnnotation]: name, ...(noCopy.length > 0 && { [noCopyAnnotation]: noCopy.join(',') }) };
+  const noCopy = unnamed.filter((one) => one.noCopy).map(({ target }) => anonymousMount(name, target).subPath!);
   const paths = mounts.map(({ mountPath }) => mountPath).join(', ') || "the image's VOLUMEs";
   const tell = (text: string) => tellOf(scope, unnamed[0]?.item ?? { place, text: undefined }, 'volumes', text);
   if (shape.kind === 'DaemonSet') {
     tell(`with mode: global, data in ${paths} is LOST when a pod is replaced, as in Swarm; bind-mount a directory to keep it`);
-    return { annotations, volumes: [{ name, emptyDir: {} }], claims: [] };
+    return { name, noCopy, volumes: [{ name, emptyDir: {} }], claims: [] };
   }
   tell(`data in ${paths} is kept in a PVC of ${volumeSize} for each replica`);
   const labels = { [anonymousLabel]: name };
@@ -73,8 +70,8 @@ export function anonymousVolumesOf(scope: Scope, unnamed: readonly Unnamed[], mo
     return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: claimName(replica), labels }, spec };
   });
   if (shape.kind !== 'StatefulSet')
-    return { annotations, claims, volumes: [{ name, persistentVolumeClaim: { claimName: claimName(0) } }] };
-  return { annotations, claims, volumes: [], claimTemplate: { metadata: { name, labels }, spec } };
+    return { name, noCopy, claims, volumes: [{ name, persistentVolumeClaim: { claimName: claimName(0) } }] };
+  return { name, noCopy, claims, volumes: [], claimTemplate: { metadata: { name, labels }, spec } };
 }
 
 /** The StatefulSet's controller creates the PVCs of further replicas. */

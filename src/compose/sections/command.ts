@@ -1,41 +1,67 @@
-/** `command` and `entrypoint`. */
-
+/** `command`, `entrypoint` and `stop_signal`. */
+import { constants } from 'node:os';
 import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
-import { isText, itemsOf, stringOf, type Value } from '../value.ts';
+import { isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import { literal } from './environment.ts';
-import type { Scope } from './scope.ts';
+import { type Scope, tellOf } from './scope.ts';
 
-export function commandOf({ fields }: Scope): Pick<Container, 'command' | 'args'> {
-  const [command, args] = [wordsOf(fields.get('entrypoint')), wordsOf(fields.get('command'))];
+export function commandOf(scope: Scope): Pick<Container, 'command' | 'args'> {
+  const [command, args] = [wordsOf(scope, 'entrypoint'), wordsOf(scope, 'command')];
   // An empty entrypoint removes that of the image: the command is the program.
-  if (command?.length === 0 && args?.length) return { command: args };
-  return { ...(command?.length && { command }), ...(args?.length && { args }) };
+  if (command && command.length <= 1 && !command[0]) {
+    if (args?.length) return { command: args };
+    tellOf(
+      scope,
+      scope.fields.get('entrypoint')!,
+      'entrypoint',
+      "is ignored: to remove the image's entrypoint, also set command",
+    );
+    return {};
+  }
+  return { ...(command && { command }), ...(args?.length && { args }) };
 }
 
-function wordsOf(value: Value | undefined): string[] | undefined {
+export function stopSignalOf({ fields }: Scope): string | undefined {
+  const value = fields.get('stop_signal');
+  const name = wordOf(value)?.toUpperCase().replace(/^SIG/, '');
+  if (name === undefined || `SIG${name}` in constants.signals || /^(\d\d?|RT(MIN|MAX)([+-]\d\d?)?)$/.test(name)) return name;
+  throw new ComposeError(value!.place, `unknown signal "${wordOf(value)}": expected a name such as SIGINT`);
+}
+
+function wordsOf(scope: Scope, key: string): string[] | undefined {
+  const value = scope.fields.get(key);
   if (value === undefined || (isText(value) && value.text === undefined)) return undefined;
-  const words = isText(value) ? shellWords(value, stringOf(value)) : itemsOf(value).map(stringOf);
+  if (!isText(value)) return itemsOf(value).map(stringOf).map(literal);
+  const { words, stop } = split(value);
+  if (stop) tellOf(scope, value, key, `ends before the unquoted ${stop}, as in Docker Compose; to use a shell: sh -c '…'`);
   return words.map(literal);
 }
 
-const word = /\s*((?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+)\s*/y;
+const escapes: Record<string, string> = { n: '\n', t: '\t' };
+/** One piece of a word. No shell runs, so substitutions stay as they are written. */
+const piece =
+  /'(?<single>[^']*)'|"(?<double>(?:[^"\\]|\\.)*)"|\\(?<escaped>[^$]|\$(?!\())|\\?(?<kept>\$\((?:[^)\\]|\\.)*\)|`(?:[^`\\]|\\.)*`|[^'"\\`])/suy;
 
-/** Splits a line as a shell does, without running one. */
-function shellWords(value: Value, text: string): string[] {
+/** Splits a line as Compose does: like a shell, but `\n` and `\t` are control characters, and an operator ends the line. */
+function split(value: Value): { words: string[]; stop?: string } {
+  const text = stringOf(value);
   const words: string[] = [];
-  word.lastIndex = 0;
-  while (word.lastIndex < text.length && text.slice(word.lastIndex).trim() !== '') {
-    const found = word.exec(text);
+  let word: string | undefined;
+  for (let at = 0; at < text.length; at = piece.lastIndex) {
+    piece.lastIndex = at;
+    const found = piece.exec(text);
     if (!found) throw new ComposeError(value.place, 'unterminated quote');
-    words.push(unquoted(found[1]!));
+    const { single, double, escaped, kept } = found.groups!;
+    if (kept !== undefined && /^[ \t\r\n;&|<>]$/.test(kept)) {
+      const isDescriptor = kept === '>' && /^\d+$/.test(word ?? '');
+      if (word !== undefined && !isDescriptor) words.push(word);
+      word = undefined;
+      if (kept.trim()) return { words, stop: kept };
+      continue;
+    }
+    const unescaped = double?.replace(/\\(.)/gsu, (_, letter: string) => escapes[letter] ?? letter);
+    word = (word ?? '') + (single ?? unescaped ?? kept ?? escapes[escaped!] ?? escaped);
   }
-  return words;
+  return { words: word === undefined ? words : [...words, word] };
 }
-
-const unquoted = (text: string) =>
-  text.replace(
-    /'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"|\\([\s\S])/g,
-    (_, single?: string, double?: string, escaped?: string) =>
-      single ?? double?.replace(/\\(["\\$`\n])/g, '$1') ?? (escaped === '\n' ? '' : (escaped ?? '')),
-  );

@@ -1,10 +1,11 @@
 /** Files that the conversion takes along: `configs`, `secrets`, and mounted files of the project. */
-import { resolve } from 'node:path';
+import { type FileOwner, contentKey as key } from '../../machinery/pods/compose-options.ts';
 import type { ConfigMap, Container, Secret, Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
-import { fieldsOf, isFields, isTrue, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { externalOf, fieldsOf, isFields, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { hostPathOf } from './environment.ts';
+import { type Scope, tellOf, tellOthers } from './scope.ts';
 
 export type Mount = NonNullable<Container['volumeMounts']>[number];
 
@@ -13,39 +14,88 @@ export interface Mounted {
   mount: Mount;
   volume: Volume;
   object?: ConfigMap | Secret | undefined;
+  /** Left out: root. */
+  owner?: FileOwner | undefined;
 }
 
-const key = 'content';
+type Kind = 'configs' | 'secrets';
 
-export function configsOf(scope: Scope): Mounted[] {
-  return itemsOf(scope.fields.get('configs')).map((item) => mountedFile(scope, item, 'configs'));
+export function contentsOf(scope: Scope): Mounted[] {
+  const found: Mounted[] = [];
+  for (const kind of ['configs', 'secrets'] as const) {
+    for (const item of itemsOf(scope.fields.get(kind))) found.push(mountedFile(scope, item, kind, found));
+  }
+  return found;
 }
 
-export function secretsOf(scope: Scope): Mounted[] {
-  return itemsOf(scope.fields.get('secrets')).map((item) => mountedFile(scope, item, 'secrets'));
-}
-
-function mountedFile(scope: Scope, item: Value, kind: 'configs' | 'secrets'): Mounted {
+function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mounted[]): Mounted {
   const of = isFields(item) ? fieldsOf(item) : new Map([['source', item]]);
+  if (isFields(item)) tellOthers(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
   const source = stringOf(of.get('source') ?? item);
   const declared = scope.project[kind].get(source);
   if (!declared) throw new ComposeError(item.place, `${source} is not declared in ${kind}`);
-  for (const name of ['uid', 'gid']) {
-    const value = of.get(name);
-    if (value && stringOf(value) !== '0') tellOf(scope, value, `${kind}.${name}`, 'is ignored: the file is owned by root');
+  for (const [name, { place }] of fieldsOf(declared)) {
+    if (!['name', 'external', 'file', 'content', 'environment'].includes(name) && !name.startsWith('x-'))
+      scope.tell({ place, of: `${kind}.${source}.${name}`, text: 'is ignored' });
   }
   const target = wordOf(of.get('target')) ?? source;
   const mountPath = target.startsWith('/') ? target : `${kind === 'secrets' ? '/run/secrets/' : '/'}${target}`;
-  const about = fieldsOf(declared);
-  const name = objectName(wordOf(about.get('name')) ?? source);
-  const mode = Number.parseInt(wordOf(of.get('mode')) ?? '0444', 8);
-  const volumeName = objectName(kind === 'secrets' ? 'secret' : 'config', source);
-  const external = isTrue(about.get('external'));
-  if (external) {
+  const external = externalOf(declared);
+  const name = objectName(external.name ?? source);
+  // Each mount has its own mode and owner, so it needs a volume of its own.
+  const plain = objectName(...(scope.pod === scope.name ? [] : [scope.name]), kind === 'secrets' ? 'secret' : 'config', source);
+  const volumeName = earlier.some(({ volume }) => volume.name === plain) ? objectName(String(earlier.length), plain) : plain;
+  if (external.isExternal) {
     const what = kind === 'secrets' ? 'Secret' : 'ConfigMap';
     tellOf(scope, item, kind, `requires an existing ${what} ${name} with the key ${key} in the namespace`);
   }
-  const bytes = external ? undefined : contentOf(scope, declared, source);
+  const [uid = 0, gid = 0] = ['uid', 'gid'].map((id) => {
+    const word = wordOf(of.get(id)) ?? '0';
+    if (/^\d+$/.test(word)) return Number(word);
+    tellOf(scope, of.get(id)!, `${kind}.${id}`, 'is ignored: use a numeric ID');
+    return 0;
+  });
+  const bytes = external.isExternal ? undefined : contentOf(scope, declared, source);
+  return copy({ kind, name, volumeName, mountPath, bytes, mode: modeOf(of.get('mode')), uid, gid });
+}
+
+/** A string is octal, and a YAML number is what it is. */
+function modeOf(value: Value | undefined): number {
+  if (!value || wordOf(value) === undefined) return 0o444;
+  const mode = isText(value) && value.typed ? Number(value.typed) : Number(`0o${stringOf(value).replace(/^0o/, '')}`);
+  if (!(mode >= 0 && mode <= 0o777)) throw new ComposeError(value.place, 'invalid mode: expected a value such as 0440');
+  return mode;
+}
+
+function contentOf(scope: Scope, declared: Value, name: string): Buffer {
+  const of = fieldsOf(declared);
+  const [content, variable, file] = [of.get('content'), wordOf(of.get('environment')), of.get('file')];
+  if (content) return Buffer.from(stringOf(content));
+  if (variable !== undefined) {
+    const value = scope.project.variables(variable);
+    if (value === undefined) throw new ComposeError(declared.place, `the variable ${variable} must be set`);
+    return Buffer.from(value);
+  }
+  if (file === undefined) throw new ComposeError(declared.place, `${name} requires file, content or environment`);
+  const path = hostPathOf(scope, file, stringOf(file));
+  const found = scope.sources.find(path);
+  if (found?.bytes) return found.bytes;
+  throw new ComposeError(file.place, `${path} ${found ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`);
+}
+
+interface Copy extends Omit<FileOwner, 'volume'> {
+  kind: Kind;
+  /** The name of the Secret or ConfigMap. */
+  name: string;
+  volumeName: string;
+  mountPath: string;
+  /** Undefined: the object exists. */
+  bytes: Buffer | undefined;
+  mode: number;
+}
+
+/** A read-only file from a Secret or ConfigMap. */
+export function copy({ kind, name, volumeName, mountPath, bytes, mode, uid, gid }: Copy): Mounted {
   const items = [{ key, path: key, mode }];
   return {
     mount: { name: volumeName, mountPath, subPath: key, readOnly: true },
@@ -54,27 +104,8 @@ function mountedFile(scope: Scope, item: Value, kind: 'configs' | 'secrets'): Mo
       ...(kind === 'secrets' ? { secret: { secretName: name, items } } : { configMap: { name, items } }),
     },
     object: bytes && (kind === 'secrets' ? secret(name, bytes) : configMap(name, bytes)),
+    owner: uid + gid > 0 ? { volume: volumeName, uid, gid } : undefined,
   };
-}
-
-function contentOf({ project, sources }: Scope, declared: Value, name: string): Buffer {
-  const of = fieldsOf(declared);
-  const [content, variable, file] = [of.get('content'), wordOf(of.get('environment')), wordOf(of.get('file'))];
-  if (content) return Buffer.from(stringOf(content));
-  if (variable !== undefined) {
-    const value = project.variables(variable);
-    if (value === undefined) throw new ComposeError(declared.place, `the variable ${variable} must be set`);
-    return Buffer.from(value);
-  }
-  if (file === undefined) throw new ComposeError(declared.place, `${name} requires file, content or environment`);
-  const path = resolve(declared.place.folder, file);
-  const found = sources.find(path);
-  if (!found?.bytes)
-    throw new ComposeError(
-      declared.place,
-      `${path} ${found ? 'is not a regular file, or is larger than 1 MiB' : 'does not exist'}`,
-    );
-  return found.bytes;
 }
 
 const secret = (name: string, bytes: Buffer): Secret => ({
@@ -89,16 +120,4 @@ function configMap(name: string, bytes: Buffer): ConfigMap {
   const isText = Buffer.from(text).equals(bytes) && !text.includes('\0');
   const content = isText ? { data: { [key]: text } } : { binaryData: { [key]: bytes.toString('base64') } };
   return { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name }, ...content };
-}
-
-/** A file of the project that is mounted at a path. Undefined if it is none to copy: what is empty or no text is written to by its program. */
-export function copiedFile({ name, sources }: Scope, path: string, mountPath: string, number: number): Mounted | undefined {
-  const { bytes, isExecutable } = sources.find(path) ?? {};
-  if (!bytes || bytes.length === 0 || bytes.includes(0)) return undefined;
-  const of = objectName(name, 'file', String(number));
-  return {
-    mount: { name: of, mountPath, subPath: key, readOnly: true },
-    volume: { name: of, configMap: { name: of, items: [{ key, path: key, mode: isExecutable ? 0o555 : 0o444 }] } },
-    object: configMap(of, bytes),
-  };
 }

@@ -1,11 +1,13 @@
-/** `depends_on`: the pods of a service start when those that it names are as far as it wants them. */
+/** `depends_on`: a service starts when those that it names are as far as it wants them. */
+import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import { type Awaited, type AwaitedState, awaitedText, startAfter } from '../../machinery/pods/start-after.ts';
 import type { PodTemplateSpec } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
-import { hostName } from '../names.ts';
 import type { Project } from '../reading/project.ts';
-import { fieldsOf, isFields, pairsOf, type Value, wordOf } from '../value.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { fieldsOf, isFalse, isFields, isTrue, pairsOf, type Value, wordOf } from '../value.ts';
+import { healthSource, uninspected } from './health.ts';
+import { isJob } from './restart.ts';
+import { refuse, type Scope, tellOf } from './scope.ts';
 
 const states: Record<string, AwaitedState> = {
   service_started: 'started',
@@ -13,10 +15,12 @@ const states: Record<string, AwaitedState> = {
   service_completed_successfully: 'completed',
 };
 
+const optionOf = (value: Value | undefined, key: string) => (value && isFields(value) ? fieldsOf(value).get(key) : undefined);
+
 /** Undefined: the service does not depend on the other one. */
 export function awaitedStateOf(value: Value | undefined): AwaitedState | undefined {
   if (!value) return undefined;
-  const condition = isFields(value) ? fieldsOf(value).get('condition') : undefined;
+  const condition = optionOf(value, 'condition');
   const word = wordOf(condition) ?? 'service_started';
   const state = Object.hasOwn(states, word) ? states[word] : undefined;
   if (!state)
@@ -24,37 +28,85 @@ export function awaitedStateOf(value: Value | undefined): AwaitedState | undefin
   return state;
 }
 
-/** Those that the project starts. */
-function dependenciesOf(project: Project, service: string): [name: string, value: Value][] {
-  return [...pairsOf(project.services.get(service)?.fields.get('depends_on'))].filter(([name]) => project.services.has(name));
+const namedBy = (project: Project, service: string) => [...pairsOf(project.services.get(service)?.fields.get('depends_on'))];
+const hostOf = (project: Project, service: string) => project.hosts.get(service) ?? service;
+
+interface Dependency {
+  other: Scope;
+  state: AwaitedState;
+  value: Value;
 }
 
-export function withDependencies(scope: Scope, template: PodTemplateSpec): PodTemplateSpec {
-  const { service, project, fields } = scope;
-  const found = dependenciesOf(project, service);
-  if (found.length === 0) return template;
-  refuseCircle(project, service, fields.get('depends_on')!);
-  const awaited = found.map(([name, value]): Awaited => {
-    const restart = isFields(value) ? value.fields.get('restart') : undefined;
-    if (wordOf(restart) === 'true') tellOf(scope, restart!, `depends_on.${name}.restart`);
-    return { name: hostName(name), state: awaitedStateOf(value)! };
+/** Those that the project starts. */
+function dependenciesOf(scope: Scope): Dependency[] {
+  const { project, service } = scope;
+  return namedBy(project, service).flatMap(([name, value]) => {
+    const key = `depends_on.${name}`;
+    const other = scope.scopeOf(name);
+    if (!other) {
+      if (!isFalse(optionOf(value, 'required'))) tellOf(scope, value, key, `is ignored: ${name} is no active service`);
+      return [];
+    }
+    if (reaches(name, service, (one) => namedBy(project, one).map(([next]) => next)))
+      throw new ComposeError(scope.fields.get('depends_on')!.place, `dependency cycle: ${service} depends on itself`);
+    const restart = optionOf(value, 'restart');
+    if (isTrue(restart)) tellOf(scope, restart!, `${key}.restart`);
+    const state = awaitedStateOf(value)!;
+    const health = state === 'ready' && healthSource(other);
+    if (health === 'unknown') tellOf(scope, value, key, `waits only until ${name} runs: ${uninspected}`);
+    if (health === 'none')
+      refuse(scope, value, key, `neither ${name} nor its image has a health check; add one, or use service_started`);
+    if (state !== 'completed' || isJob(other)) return { other, state, value };
+    tellOf(scope, value, key, `waits only until ${name} has started, since that has replicas or shares its pod`);
+    return { other, state: 'started', value };
   });
+}
+
+function reaches(from: string, to: string, next: (name: string) => string[]): boolean {
+  const seen = new Set([from]);
+  for (const name of seen) for (const other of next(name)) seen.add(other);
+  return seen.has(to);
+}
+
+/** The dependencies within the service's own pod, which the agent waits for. */
+export function startOrderOf(scope: Scope): NonNullable<ComposeOptions['after']> {
+  const after = new Map(scope.pod === scope.name ? [] : [[scope.pod, false]]);
+  for (const { other, state } of dependenciesOf(scope)) {
+    if (other.pod === scope.pod) after.set(other.name, state === 'ready' && ['file', 'image'].includes(healthSource(other)));
+  }
+  const { project, service } = scope;
+  const host = project.hosts.get(service);
+  if (host !== undefined && reaches(host, service, (one) => namedBy(project, one).map(([next]) => next)))
+    throw new ComposeError(scope.place, `dependency cycle: ${service} uses the network of ${host}, which depends on it`);
+  return [...after].map(([container, healthy]) => ({ container, healthy }));
+}
+
+/** Holds the pod of these services back until their dependencies in other pods are met. */
+export function withDependencies(members: readonly Scope[], template: PodTemplateSpec): PodTemplateSpec {
+  const { project, service: host, pod } = members[0]!;
+  const podsAwaitedBy = (one: string) =>
+    [...project.services.keys()]
+      .filter((service) => hostOf(project, service) === one)
+      .flatMap((service) => namedBy(project, service).map(([name]) => hostOf(project, name)));
+  const awaited = members.flatMap((scope) =>
+    dependenciesOf(scope).flatMap(({ other, state, value }): Awaited[] => {
+      if (other.pod === pod) return [];
+      const isCycle = members.length > 1 && reaches(hostOf(project, other.service), host, podsAwaitedBy);
+      if (!isCycle) return [{ name: other.pod, state }];
+      tellOf(
+        scope,
+        value,
+        `depends_on.${other.service}`,
+        `is ignored: ${other.service} waits for the pod ${pod}, in which this service runs`,
+      );
+      return [];
+    }),
+  );
+  if (awaited.length === 0) return template;
   const annotations = { ...template.metadata?.annotations, [startAfter]: awaitedText(awaited) };
   return {
     ...template,
     metadata: { ...template.metadata, annotations },
     spec: { ...template.spec!, schedulingGates: [{ name: startAfter }] },
   };
-}
-
-/** All of them would wait for ever. */
-function refuseCircle(project: Project, service: string, { place }: Value): void {
-  const seen = new Set<string>();
-  const open = dependenciesOf(project, service).map(([name]) => name);
-  for (let name = open.pop(); name !== undefined; name = open.pop()) {
-    if (name === service) throw new ComposeError(place, `dependency cycle: ${service} depends on itself`);
-    if (seen.has(name)) continue;
-    seen.add(name);
-    open.push(...dependenciesOf(project, name).map(([other]) => other));
-  }
 }

@@ -1,36 +1,72 @@
-/** `environment` and `env_file`. */
-import { resolve } from 'node:path';
+/** `environment`, `env_file`, `labels` and `annotations`. */
+import { relative, resolve } from 'node:path';
+import { isQualifiedName } from '../../machinery/names.ts';
 import { ComposeError } from '../errors.ts';
-import { envFile } from '../reading/env-file.ts';
-import { fieldsOf, isFields, isText, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
-import type { Scope } from './scope.ts';
+import { readEnvFile, readRawEnvFile } from '../reading/env-file.ts';
+import { fieldsOf, isFalse, isFields, isText, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { type Scope, tellOf } from './scope.ts';
 
-/** Kubernetes replaces `$(NAME)` in variables and commands, Compose does not. */
-export const literal = (text: string): string => text.replaceAll('$(', '$$$$(');
+/** Kubernetes replaces `$(NAME)` in variables and commands, and turns `$$` into `$`. Docker does neither. */
+export const literal = (text: string): string => text.replace(/\$(?=[$(])/g, '$$$$');
 
-export function environmentOf({ fields, project, sources }: Scope): { name: string; value: string }[] {
-  const { variables } = project;
+/** The text of a value in a mapping such as `environment`. Undefined: it has none. */
+export function pairValue(scope: Scope, key: string, value: Value): string | undefined {
+  if (!isText(value)) return stringOf(value);
+  const { text, typed = text, isDate } = value;
+  if (isDate) tellOf(scope, value, key, 'is kept as written, but Docker Compose would rewrite it as a timestamp; quote it');
+  if (typed?.toLowerCase() !== text?.toLowerCase())
+    tellOf(scope, value, key, 'is a YAML number and gets another spelling, as in Docker Compose; quote it to keep it');
+  return typed;
+}
+
+export function environmentOf(scope: Scope): { name: string; value: string }[] {
+  const { fields, project, sources, tell } = scope;
+  // A name alone takes the value that it has where the command runs.
+  const own = new Map(
+    [...pairsOf(fields.get('environment'))].map(([name, value]) => {
+      return [name, pairValue(scope, `environment.${name}`, value) ?? project.variables(name)];
+    }),
+  );
+  const variables = (name: string) => project.variables(name) ?? own.get(name);
   const found = new Map<string, string>();
-  const add = (name: string, value: string | undefined) => {
-    // A name alone takes the value that it has where the command runs.
-    const known = value ?? variables(name);
-    if (known !== undefined) found.set(name, known);
-  };
   for (const item of itemsOf(fields.get('env_file'))) {
+    const { folder } = item.place;
     const of = isFields(item) ? fieldsOf(item) : new Map([['path', item]]);
-    const path = resolve(item.place.folder, wordOf(of.get('path')) ?? '');
+    const path = hostPathOf(scope, item, wordOf(of.get('path')) ?? '');
     const file = sources.find(path);
-    if (!file?.bytes) {
-      if (wordOf(of.get('required')) === 'false') continue;
-      throw new ComposeError(item.place, `the file ${path} does not exist`);
-    }
-    const refuse = (why: string) => {
-      throw new ComposeError(item.place, `${path}: ${why}`);
-    };
-    const how = { variables, missing: () => {}, refuse };
-    for (const [name, value] of envFile(file.bytes.toString(), how, wordOf(of.get('format')) === 'raw')) add(name, value);
+    if (!file && isFalse(of.get('required'))) continue;
+    if (!file?.bytes)
+      throw new ComposeError(
+        item.place,
+        `the file ${path} ${file ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`,
+      );
+    const format = wordOf(of.get('format'));
+    if (format !== undefined && format !== 'raw') throw new ComposeError(item.place, `unknown format "${format}": expected raw`);
+    const source = { file: relative(project.directory, path), folder, bytes: file.bytes, variables, tell };
+    (format ? readRawEnvFile : readEnvFile)(source, found);
   }
-  for (const [name, value] of pairsOf(fields.get('environment')))
-    add(name, isText(value) && value.text === undefined ? undefined : stringOf(value));
-  return [...found].map(([name, value]) => ({ name, value: literal(value) }));
+  return [...new Map([...found, ...own])].flatMap(([name, value]) =>
+    value === undefined ? [] : { name, value: literal(value) },
+  );
+}
+
+/** The absolute form of a path on the host that `item` names. */
+export const hostPathOf = ({ sources }: Scope, item: Value, path: string): string =>
+  resolve(
+    item.place.folder,
+    path.replace(/^~(?=\/|$)/, () => sources.environment.HOME ?? '~'),
+  );
+
+/** Docker's labels take any value, as only annotations do in Kubernetes. */
+export function annotationsOf(scope: Scope): Record<string, string> {
+  const found = new Map<string, string>();
+  for (const key of ['labels', 'annotations']) {
+    const all = scope.fields.get(key);
+    for (const [name, value] of pairsOf(all)) {
+      if (name.startsWith('traefik.')) tellOf(scope, all!, key, 'Traefik labels are ignored: create an Ingress instead');
+      else if (isQualifiedName(name).length > 0) tellOf(scope, value, `${key}.${name}`, 'is ignored: not a valid annotation key');
+      else found.set(name, pairValue(scope, `${key}.${name}`, value) ?? '');
+    }
+  }
+  return Object.fromEntries(found);
 }

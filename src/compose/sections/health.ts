@@ -1,46 +1,81 @@
-/** `healthcheck` as a readiness probe: like Compose, it restarts nothing. */
+/** `healthcheck` and the image's `HEALTHCHECK` as a readiness probe: like Compose, it restarts nothing. */
 import { durationMs } from '../../machinery/duration.ts';
+import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
 import type { Container } from '../../machinery/types.ts';
+import { ComposeError } from '../errors.ts';
 import { fieldsOf, isText, isTrue, itemsOf, numberOf, stringOf, type Value, wordOf } from '../value.ts';
 import { literal } from './environment.ts';
-import { type Scope, tellOthers } from './scope.ts';
+import { at, type Scope, tellOf, tellOthers } from './scope.ts';
 
+/** A probe starts as not ready and asks often, so the start period and its interval change nothing. */
 const read = ['test', 'interval', 'timeout', 'retries', 'start_period', 'start_interval', 'disable'];
 /** Compose asks every 30 s from the start. Whoever waits for a new pod should not wait for that long. */
 const periodSecondsMax = 5;
 
+export const uninspected = "kontiki compose up reads the image's HEALTHCHECK, but it is not known here; set healthcheck.test";
+
+const ofImage = ({ imageFacts }: Scope): Healthcheck | undefined =>
+  imageFacts === 'in-container' ? undefined : imageFacts.healthcheck;
+
+function ownTest({ fields }: Scope): string[] {
+  if (isTrue(at(fields, 'healthcheck', 'disable'))) return ['NONE'];
+  const value = at(fields, 'healthcheck', 'test');
+  return value && isText(value) && value.text
+    ? ['CMD-SHELL', value.text]
+    : itemsOf(value)
+        .map(stringOf)
+        .filter((word, index) => index > 0 || word);
+}
+
+/** Who defines the service's health check. */
+export function healthSource(scope: Scope): 'file' | 'image' | 'none' | 'unknown' {
+  const own = ownTest(scope);
+  const test = own.length > 0 ? own : ofImage(scope)?.test;
+  if (!test) return 'unknown';
+  return commandOf(test) ? (own.length > 0 ? 'file' : 'image') : 'none';
+}
+
 export function healthOf(scope: Scope): Pick<Container, 'readinessProbe'> {
   const check = scope.fields.get('healthcheck');
-  const of = fieldsOf(check);
-  const command = isTrue(of.get('disable')) ? undefined : testOf(of.get('test'));
+  const [of, image, own] = [fieldsOf(check), ofImage(scope), ownTest(scope)];
   tellOthers(scope, check, 'healthcheck', read);
+  if (own.length > 0 && !['CMD', 'CMD-SHELL', 'NONE'].includes(own[0]!))
+    tellOf(scope, check!, 'healthcheck', 'is ignored: the test must start with CMD, CMD-SHELL or NONE');
+  if (check && healthSource(scope) === 'unknown') tellOf(scope, check, 'healthcheck', `is ignored: ${uninspected}`);
+  const command = commandOf(own.length > 0 ? own : (image?.test ?? []));
   if (!command) return {};
-  const interval = secondsOf(of.get('interval')) ?? 30;
+  const seconds = (key: string, ms = 30_000) => secondsOf(of.get(key)) ?? Math.ceil(ms / 1000);
+  const interval = seconds('interval', image?.intervalMs);
   const periodSeconds = Math.min(interval, periodSecondsMax);
-  const retries = numberOf(of.get('retries')) ?? 3;
+  const retries = numberOf(of.get('retries')) || image?.retries || 3;
   return {
     readinessProbe: {
       exec: { command },
       periodSeconds,
-      timeoutSeconds: secondsOf(of.get('timeout')) ?? 30,
+      timeoutSeconds: seconds('timeout', image?.timeoutMs),
       // The probe may fail as long as Compose takes to call it unhealthy.
       failureThreshold: Math.max(1, Math.ceil((retries * interval) / periodSeconds)),
     },
   };
 }
 
-function testOf(value: Value | undefined): string[] | undefined {
-  if (value === undefined) return undefined;
-  const shell = (text: string) => ['/bin/sh', '-c', literal(text)];
-  if (isText(value)) return shell(stringOf(value));
-  const [kind, ...words] = itemsOf(value).map(stringOf);
-  if (kind === 'CMD-SHELL') return shell(words.join(' '));
-  return kind === 'CMD' && words.length > 0 ? words.map(literal) : undefined;
+function commandOf([kind, ...words]: readonly string[]): string[] | undefined {
+  if (words.length === 0) return undefined;
+  // Like Docker it passes further words to the shell as arguments.
+  if (kind === 'CMD-SHELL') return ['/bin/sh', '-c', ...words.map(literal)];
+  return kind === 'CMD' ? words.map(literal) : undefined;
 }
 
 /** Whole ones, at least one. */
 export function secondsOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
-  if (word === undefined) return undefined;
-  return Math.max(1, Math.ceil((/^\d+$/.test(word) ? Number(word) * 1000 : durationMs(word)) / 1000));
+  if (value === undefined || word === undefined) return undefined;
+  if (/^\d+$/.test(word)) return Math.max(1, Number(word));
+  if (!/^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:[wdhms]|[mµun]s))+$/.test(word))
+    throw new ComposeError(value.place, `invalid duration "${word}": expected a value such as 1m30s`);
+  const hours = word.replace(
+    /([\d.]+)([wd])/g,
+    (_, count: string, unit: string) => `${Number(count) * (unit === 'w' ? 168 : 24)}h`,
+  );
+  return Math.max(1, Math.ceil(durationMs(hours) / 1000));
 }

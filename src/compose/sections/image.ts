@@ -1,5 +1,6 @@
 /** `image`, `build` and `pull_policy`. */
 
+import { ownOf } from '../../lib/own.ts';
 import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { wordOf } from '../value.ts';
@@ -12,11 +13,14 @@ export function imageOf(scope: Scope): Pick<Container, 'image' | 'imagePullPolic
   const build = fields.get('build');
   const named = wordOf(fields.get('image'));
   if (named === undefined && !build) throw new ComposeError(place, `the service ${service} has neither an image nor a build`);
-  const image = named ?? `${project.name}-${service}`;
+  const image = named ?? `${project.prefix}-${service}`;
   if (build) {
     const command = `docker compose build ${service}; docker save ${image} | kontiki image import -`;
     tellOf(scope, build, 'build', `Kontiki does not build images: use an image from a registry, or run on each node: ${command}`);
   }
+  const policy = wordOf(fields.get('pull_policy')) ?? 'missing';
+  if (!['always', 'never', 'missing', 'if_not_present'].includes(policy))
+    tellOf(scope, fields.get('pull_policy')!, 'pull_policy', 'is ignored: the image is pulled if the node lacks it');
   // Like Compose it takes what is there; Kubernetes would ask the registry for each `latest`.
-  return { image, imagePullPolicy: policies[wordOf(fields.get('pull_policy')) ?? ''] ?? 'IfNotPresent' };
+  return { image, imagePullPolicy: ownOf(policies, policy) ?? 'IfNotPresent' };
 }

@@ -1,10 +1,12 @@
 /** `networks`, `network_mode`, `links` and `container_name`: who reaches whom, and by which names. */
+import { createHash } from 'node:crypto';
 import type { NetworkPolicy } from '../../machinery/kind-types.ts';
-import { hostName, projectLabel, serviceLabel } from '../names.ts';
+import { isQualifiedName } from '../../machinery/names.ts';
+import { hostName, networkLabelPrefix, projectLabel, serviceLabel } from '../names.ts';
 import type { Project } from '../reading/project.ts';
-import { type Fields, fieldsOf, isText, isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
+import { externalOf, type Fields, fieldsOf, isText, isTrue, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Published } from './ports.ts';
-import { notCarried, type Scope, tellOthers } from './scope.ts';
+import { notCarried, refuse, type Scope, tellOf, tellOthers } from './scope.ts';
 
 function networksOf({ fields }: Fields): string[] {
   if (wordOf(fields.get('network_mode')) === 'none') return [];
@@ -12,23 +14,40 @@ function networksOf({ fields }: Fields): string[] {
   return named.length > 0 ? named : ['default'];
 }
 
+/** A pod has a label for each of its networks, with the name that Docker gives it. So other projects in the namespace can join it. */
+export function networkLabels({ project, service }: Scope): Record<string, string> {
+  const keys = networksOf(project.services.get(service)!).map((network) => {
+    const { isExternal, name = isExternal ? network : `${project.prefix}_${network}` } = externalOf(
+      project.networks.get(network),
+    );
+    const isValid = isQualifiedName(`${networkLabelPrefix}${name}`).length === 0;
+    return `${networkLabelPrefix}${isValid ? name : createHash('sha256').update(name).digest('hex').slice(0, 32)}`;
+  });
+  return Object.fromEntries(keys.map((key) => [key, 'true']));
+}
+
 /** Undefined when all services may reach it, and it them. */
 export function policyOf(scope: Scope, published: readonly Published[]): NetworkPolicy | undefined {
   const { project, service, name } = scope;
   const own = networksOf(project.services.get(service)!);
-  const near = [...project.services].filter(([, other]) => networksOf(other).some((network) => own.includes(network)));
+  const pods = [...project.services].filter(([other]) => !project.hosts.has(other));
+  const near = pods.filter(([, other]) => networksOf(other).some((network) => own.includes(network)));
   const isInternal = own.every((network) => isTrue(fieldsOf(project.networks.get(network)).get('internal')));
-  if (near.length === project.services.size && !isInternal) return undefined;
-  const neighbours = {
-    podSelector: {
-      matchLabels: { [projectLabel]: project.name },
-      matchExpressions: [{ key: serviceLabel, operator: 'In', values: near.map(([other]) => hostName(other)) }],
+  if (near.length === pods.length && !isInternal) return undefined;
+  const neighbours = [
+    // Pods that an earlier release has started have no network labels.
+    {
+      podSelector: {
+        matchLabels: { [projectLabel]: project.name },
+        matchExpressions: [{ key: serviceLabel, operator: 'In', values: near.map(([other]) => hostName(other)) }],
+      },
     },
-  };
+    ...Object.entries(networkLabels(scope)).map(([key, value]) => ({ podSelector: { matchLabels: { [key]: value } } })),
+  ];
   const dns = { ports: (['UDP', 'TCP'] as const).map((protocol) => ({ port: 53, protocol })) };
   const isAlone = near.length === 0;
   const ingress = [
-    ...(isAlone ? [] : [{ from: [neighbours] }]),
+    ...(isAlone ? [] : [{ from: neighbours }]),
     ...(published.length > 0 ? [{ ports: published.map(({ target, protocol }) => ({ port: target, protocol })) }] : []),
   ];
   return {
@@ -39,44 +58,72 @@ export function policyOf(scope: Scope, published: readonly Published[]): Network
       podSelector: { matchLabels: { [projectLabel]: project.name, [serviceLabel]: name } },
       policyTypes: isInternal ? ['Ingress', 'Egress'] : ['Ingress'],
       ingress: ingress as NonNullable<NetworkPolicy['spec']>['ingress'],
-      ...(isInternal && { egress: isAlone ? [] : [{ to: [neighbours] }, dns] }),
+      ...(isInternal && { egress: isAlone ? [] : [{ to: neighbours }, dns] }),
     },
   } as NetworkPolicy;
 }
 
-/** Further names of services: by `aliases`, `container_name` and `links`. */
-export function aliasesOf(scopes: readonly Scope[]): Map<string, string> {
-  const found = new Map<string, string>();
-  const taken = new Set(scopes.map(({ name }) => name));
-  const add = (alias: string, name: string) => {
-    // Other names can be no host names here, and those with a dot are of a domain.
-    if (alias === hostName(alias) && !taken.has(alias)) found.set(alias, name);
-  };
+/** The further names of a service. */
+export interface Aliases {
+  /** Those that get a Service each, so that Ingresses and other namespaces can use them. */
+  services: string[];
+  /** Those that only the cluster's DNS knows. */
+  names: string[];
+}
+
+/** Returns the aliases of each service, by the name of its objects. */
+export function aliasesOf(scopes: readonly Scope[]): Map<string, Aliases> {
+  const found = new Map(scopes.map(({ name }) => [name, new Map<string, { mayBeService: boolean }>()]));
   for (const scope of scopes) {
-    const { fields, name } = scope;
-    const container = wordOf(fields.get('container_name'));
-    if (container !== undefined) add(container, name);
+    const { fields, name, service, project } = scope;
+    const add = (value: Value | undefined, key: string, alias = wordOf(value), of = name) => {
+      if (!value || alias === undefined) return;
+      if (!/^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(alias)) return tellOf(scope, value, key, `${alias} is not a valid DNS name`);
+      const owner = scopes.find((other) => other.name === alias.toLowerCase());
+      if (owner && owner.pod !== scopes.find((other) => other.name === of)?.pod)
+        tellOf(scope, value, key, `${alias} resolves only to the service ${owner.service}`);
+      const own = found.get(of);
+      const mayBeService = key !== 'hostname' && alias === hostName(alias);
+      if (!own?.get(alias.toLowerCase())?.mayBeService) own?.set(alias.toLowerCase(), { mayBeService });
+    };
+    const implicit = [service, ...(fields.has('container_name') ? [] : [`${project.prefix}-${service}-1`])];
+    for (const alias of implicit) found.get(name)!.set(alias.toLowerCase(), { mayBeService: false });
+    for (const key of ['container_name', 'hostname']) add(fields.get(key), key);
     for (const [network, value] of pairsOf(fields.get('networks'))) {
       if (isText(value)) continue;
       tellOthers(scope, value, `networks.${network}`, ['aliases', 'priority']);
-      for (const alias of itemsOf(fieldsOf(value).get('aliases'))) add(stringOf(alias), name);
+      for (const alias of itemsOf(fieldsOf(value).get('aliases'))) add(alias, `networks.${network}.aliases`);
     }
     for (const link of itemsOf(fields.get('links'))) {
-      const [service = '', alias = service] = stringOf(link).split(':');
-      add(alias, hostName(service));
-    }
-    if (scope.service.toLowerCase() !== name) {
-      const text = `is reachable only as ${name}: Service names must be valid DNS labels`;
-      scope.tell({ place: scope.place, of: `services.${scope.service}`, text });
+      const [target = '', alias = target] = stringOf(link).split(':');
+      add(link, 'links', alias, hostName(target));
     }
   }
-  return found;
+  const isShared = (alias: string) => [...found.values()].filter((own) => own.has(alias)).length > 1;
+  return new Map(
+    scopes.map((scope) => {
+      const own = [...found.get(scope.name)!].filter(([alias]) => !found.has(alias));
+      const services = own.filter(([alias, { mayBeService }]) => mayBeService && !isShared(alias)).map(([alias]) => alias);
+      return [scope.name, { services, names: own.map(([alias]) => alias).filter((alias) => !services.includes(alias)) }];
+    }),
+  );
+}
+
+export function checkNetworkMode(scope: Scope): void {
+  const value = scope.fields.get('network_mode');
+  const mode = wordOf(value);
+  if (!value || mode === undefined || scope.project.hosts.has(scope.service)) return;
+  // Its traffic would bypass the VPN that it is meant to use.
+  if (/^(service|container):/.test(mode))
+    refuse(scope, value, 'network_mode', `${mode} is no active service of this project; move both into one Compose file`);
+  else if (!['host', 'none', 'bridge', 'default'].includes(mode)) tellOf(scope, value, 'network_mode');
 }
 
 export function tellNetworks({ networks }: Project, tell: Scope['tell']): void {
   for (const [name, value] of networks) {
     for (const [key, one] of fieldsOf(value)) {
-      if (!['internal', 'name', 'driver', 'external', 'attachable', 'labels'].includes(key) && !key.startsWith('x-'))
+      const isUsual = key === 'driver' && ['bridge', 'overlay'].includes(wordOf(one) ?? 'bridge');
+      if (!isUsual && !['internal', 'name', 'external', 'attachable'].includes(key) && !key.startsWith('x-'))
         tell({ place: one.place, of: `networks.${name}.${key}`, text: notCarried });
     }
   }

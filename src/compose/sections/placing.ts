@@ -1,45 +1,56 @@
-/** The machines on which the pods of a service may run, and the network and names that they see there. */
+/** The nodes on which a pod may run, and the network and names that it sees there. `members` are its services, the network's owner first. */
+import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
+import { type ComposeOptions, isHostName } from '../../machinery/pods/compose-options.ts';
 import type { PodSpec } from '../../machinery/types.ts';
-import { itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
+import { hostEntries } from '../reading/merging.ts';
+import { itemsOf, stringOf, wordOf } from '../value.ts';
 import { secondsOf } from './health.ts';
-import { at, type Scope, tellOf, tellOthers } from './scope.ts';
+import { at, isEarlier, type Scope, tellOf, tellOthers } from './scope.ts';
+import type { Shape } from './workload.ts';
 
 const constraint = /^node\.(?:hostname|labels\.(\S+?))\s*==\s*(\S+)$/;
 
-export function nodeSelectorOf(scope: Scope): Pick<PodSpec, 'nodeSelector'> {
-  const { fields } = scope;
+export function nodeSelectorOf(members: readonly Scope[]): Pick<PodSpec, 'nodeSelector'> {
   const selector: Record<string, string> = {};
-  for (const item of itemsOf(at(fields, 'deploy', 'placement', 'constraints'))) {
-    const [, label = 'kubernetes.io/hostname', value] = constraint.exec(stringOf(item)) ?? [];
-    if (value === undefined) tellOf(scope, item, 'deploy.placement.constraints');
-    else selector[label] = value;
+  for (const scope of members) {
+    const { fields } = scope;
+    for (const item of itemsOf(at(fields, 'deploy', 'placement', 'constraints'))) {
+      const [, label = 'kubernetes.io/hostname', value] = constraint.exec(stringOf(item)) ?? [];
+      if (value === undefined) tellOf(scope, item, 'deploy.placement.constraints');
+      else selector[label] = value;
+    }
+    tellOthers(scope, at(fields, 'deploy', 'placement'), 'deploy.placement', ['constraints']);
+    const platform = wordOf(fields.get('platform'));
+    const architecture = /^linux\/(amd64|arm64)/.exec(platform ?? '')?.[1];
+    if (architecture) selector['kubernetes.io/arch'] = architecture;
+    else if (platform) tellOf(scope, fields.get('platform')!, 'platform', 'is ignored: expected linux/amd64 or linux/arm64');
   }
-  tellOthers(scope, at(fields, 'deploy', 'placement'), 'deploy.placement', ['constraints']);
-  const platform = /^linux\/(amd64|arm64)/.exec(wordOf(fields.get('platform')) ?? '')?.[1];
-  if (platform) selector['kubernetes.io/arch'] = platform;
   return Object.keys(selector).length > 0 ? { nodeSelector: selector } : {};
 }
 
-export function surroundingsOf(scope: Scope): Partial<PodSpec> {
-  const { fields } = scope;
-  const texts = (key: string) => itemsOf(fields.get(key)).map(stringOf);
+export function surroundingsOf(members: readonly Scope[], shape: Shape): Partial<PodSpec> {
+  const [host, ...guests] = members as [Scope, ...Scope[]];
+  const texts = (key: string) => [...new Set(members.flatMap(({ fields }) => itemsOf(fields.get(key)).map(stringOf)))];
   const [searches, options] = [texts('dns_search'), texts('dns_opt')];
-  const servers = fields.get('dns');
-  // Like Compose's own, the cluster's DNS must be asked first, since only it knows the other services.
-  if (servers) tellOf(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
-  const hostAliases = [...pairsOf(fields.get('extra_hosts'), /[:=]/)].flatMap(([host, value]) => {
-    const ip = stringOf(value).replace(/^\[|\]$/g, '');
-    if (ip === 'host-gateway') tellOf(scope, value, 'extra_hosts', `is ignored for ${host}: host-gateway is not supported`);
-    return ip === 'host-gateway' ? [] : [{ ip, hostnames: [host] }];
-  });
-  const hostname = wordOf(fields.get('hostname'));
-  const grace = secondsOf(fields.get('stop_grace_period'));
-  const isOnHost = wordOf(fields.get('network_mode')) === 'host';
+  for (const scope of members) {
+    const servers = scope.fields.get('dns');
+    // Like Compose's own, the cluster's DNS must be asked first, since only it knows the other services.
+    if (servers) tellOf(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
+  }
+  for (const scope of guests) {
+    for (const key of ['hostname', 'networks']) {
+      const value = scope.fields.get(key);
+      if (value) tellOf(scope, value, key, `is that of ${host.service}, whose network it uses`);
+    }
+  }
+  const hostAliases = members.flatMap(extraHostsOf).filter(({ ip }) => ip !== nodeAddress);
+  const graces = members.flatMap(({ fields }) => secondsOf(fields.get('stop_grace_period')) ?? []);
+  const isOnHost = wordOf(host.fields.get('network_mode')) === 'host';
   return {
-    ...(hostname && /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(hostname) && { hostname }),
+    ...hostnameOf(host, shape, isOnHost),
     ...(isOnHost && { hostNetwork: true, dnsPolicy: 'ClusterFirstWithHostNet' }),
     ...(hostAliases.length > 0 && { hostAliases }),
-    ...(grace !== undefined && { terminationGracePeriodSeconds: grace }),
+    ...(graces.length > 0 && { terminationGracePeriodSeconds: Math.max(...graces) }),
     ...(searches.length + options.length > 0 && {
       dnsConfig: {
         ...(searches.length > 0 && { searches }),
@@ -47,6 +58,49 @@ export function surroundingsOf(scope: Scope): Partial<PodSpec> {
       },
     }),
   };
+}
+
+const isPlainHostname = (name: string) => isHostName(name) && isDns1123Subdomain(name).length === 0;
+
+function hostnameOf(scope: Scope, { kind }: Shape, isOnHost: boolean): Pick<PodSpec, 'hostname' | 'hostnameOverride'> {
+  const value = scope.fields.get('hostname');
+  const hostname = wordOf(value);
+  if (!value || hostname === undefined) return {};
+  if (isOnHost) tellOf(scope, value, 'hostname', "is ignored: on the host network, a pod has the node's name");
+  else if (!isHostName(hostname)) tellOf(scope, value, 'hostname', 'is ignored: not a valid host name');
+  const isLabel = isDns1123Label(hostname).length === 0;
+  if (isOnHost || isEarlier(scope)) return isLabel ? { hostname } : {};
+  // A StatefulSet's controller overwrites `hostname`.
+  if (isLabel && kind !== 'StatefulSet') return { hostname };
+  return isPlainHostname(hostname) ? { hostnameOverride: hostname } : {};
+}
+
+/** The names that a pod's spec has no field for. */
+export function nameOptions(scope: Scope): Pick<ComposeOptions, 'hostname' | 'nodeAliases'> {
+  const hostname = wordOf(scope.fields.get('hostname'));
+  return {
+    hostname: isHostName(hostname) && !isPlainHostname(hostname) ? hostname : undefined,
+    nodeAliases: extraHostsOf(scope).find(({ ip }) => ip === nodeAddress)?.hostnames,
+  };
+}
+
+const nodeAddress = 'host-gateway';
+
+/** The API wants one entry for each address. */
+function extraHostsOf(scope: Scope): { ip: string; hostnames: string[] }[] {
+  const found = new Map<string, Set<string>>();
+  for (const item of hostEntries(scope.fields.get('extra_hosts'))) {
+    const text = stringOf(item);
+    const split = text.indexOf(text.includes('=') ? '=' : ':');
+    const host = text.slice(0, split).toLowerCase();
+    for (const address of text.slice(split + 1).split(',')) {
+      const ip = address.replace(/^\[|\]$/g, '');
+      const isValid = split > 0 && (ip === nodeAddress ? isHostName(host) : isDns1123Subdomain(host).length === 0);
+      if (isValid) found.set(ip, (found.get(ip) ?? new Set<string>()).add(host));
+      else tellOf(scope, item, 'extra_hosts', 'is ignored: expected HOST=ADDRESS, with only a-z, 0-9, - and . in HOST');
+    }
+  }
+  return [...found].map(([ip, hosts]) => ({ ip, hostnames: [...hosts] }));
 }
 
 function optionOf(text: string): { name: string; value?: string } {

@@ -3,39 +3,50 @@
 import type { Service } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { fieldsOf, isFields, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { type Scope, tellOf, tellOthers } from './scope.ts';
+import { refuse, type Scope, tellOf, tellOthers } from './scope.ts';
 
 export interface Published {
   /** Undefined: any free port. */
   port: number | undefined;
   target: number;
   protocol: 'TCP' | 'UDP' | 'SCTP';
+  /** Bound to loopback, so only for `kubectl port-forward`. */
+  isLocal: boolean;
 }
 
-const short = /^(?:(?:\[?([0-9a-f.:]+?)\]?:)?(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp))?$/i;
+const short = /^(?:(?:\[?([0-9a-f.:]*?)\]?:)?(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp)?)?$/i;
 const portsMax = 1_000;
 
 export function publishedPorts(scope: Scope): Published[] {
-  const found = itemsOf(scope.fields.get('ports')).flatMap((item) => portsOf(scope, item));
-  return [...new Map(found.map((port) => [`${port.port}:${port.target}/${port.protocol}`, port])).values()];
+  const found = new Map<string, Published>();
+  for (const item of itemsOf(scope.fields.get('ports'))) {
+    for (const one of portsOf(scope, item)) {
+      const key = `${one.isLocal} ${one.port ?? `to ${one.target}`}/${one.protocol}`;
+      const { target } = found.get(key) ?? one;
+      if (target === one.target) found.set(key, one);
+      else if (!one.isLocal) refuse(scope, item, 'ports', `the port ${one.port} already leads to ${target}`);
+    }
+  }
+  return [...found.values()];
 }
 
 function portsOf(scope: Scope, item: Value): Published[] {
   const { address, published, target, protocol } = isFields(item) ? long(scope, item) : shortParts(item);
-  if (address !== undefined && /^(127\.|::1$|localhost$)/.test(address)) {
-    const cure = `kubectl port-forward service/${scope.name} ${published ?? target}:${target}`;
-    tellOf(scope, item, 'ports', `is bound to loopback, so it is not published; to reach it: ${cure}`);
-    return [];
-  }
-  if (address !== undefined && !['0.0.0.0', '::', ''].includes(address))
+  const isLocal = /^(127\.|::1$|localhost$)/.test(address ?? '');
+  const [targets, outside] = [rangeOf(item, target), !published || published === '0' ? undefined : rangeOf(item, published)];
+  if (isLocal) {
+    const pairs = targets.map((port, index) => `${outside?.[index] ?? port}:${port}`).join(' ');
+    const cure = protocol.toLowerCase() === 'tcp' ? `; to reach it: kubectl port-forward service/${scope.name} ${pairs}` : '';
+    tellOf(scope, item, 'ports', `is bound to loopback, so it is not published${cure}`);
+  } else if (address !== undefined && !['0.0.0.0', '::', ''].includes(address))
     tellOf(scope, item, 'ports', `is published on all nodes, not only on ${address}`);
-  const [targets, outside] = [rangeOf(item, target), published === undefined ? undefined : rangeOf(item, published)];
   if (outside && outside.length !== targets.length && targets.length > 1)
     throw new ComposeError(item.place, 'the published and target port ranges must have the same length');
   return targets.map((port, index) => ({
     port: outside?.[index],
     target: port,
     protocol: protocol.toUpperCase() as Published['protocol'],
+    isLocal,
   }));
 }
 
@@ -73,13 +84,19 @@ function rangeOf(item: Value, text: string): number[] {
 
 type ServiceSpec = NonNullable<Service['spec']>;
 
+/** `kubectl port-forward service/NAME` needs the ports in the Service. */
+export function forwardedPorts(all: readonly Published[]): Pick<ServiceSpec, 'ports'> {
+  const targets = new Set(all.filter(({ isLocal, protocol }) => isLocal && protocol === 'TCP').map(({ target }) => target));
+  return targets.size > 0 ? { ports: [...targets].map((port) => ({ name: `tcp-${port}`, port, protocol: 'TCP' })) } : {};
+}
+
 /**
  * The specs of the services that publish these ports: those that the file names are ports of the machines, the others are chosen by the cluster.
  */
 export function publishing(ports: readonly Published[]): Record<string, Pick<ServiceSpec, 'type' | 'ports'>> {
   const of = (isNamed: boolean) =>
     ports
-      .filter(({ port }) => (port !== undefined) === isNamed)
+      .filter(({ port, isLocal }) => !isLocal && (port !== undefined) === isNamed)
       .map(({ port, target, protocol }) => ({
         name: `${protocol.toLowerCase()}-${port ?? target}`,
         port: port ?? target,

@@ -8,6 +8,7 @@ export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
   const below = (...path: string[]) => at(fields, 'deploy', 'resources', ...path);
   const limits = amounts(below('limits', 'cpus') ?? fields.get('cpus'), below('limits', 'memory') ?? fields.get('mem_limit'));
   const wanted = amounts(below('reservations', 'cpus'), below('reservations', 'memory') ?? fields.get('mem_reservation'));
+  tellOthers(scope, below(), 'deploy.resources', ['limits', 'reservations']);
   tellOthers(scope, below('limits'), 'deploy.resources.limits', ['cpus', 'memory']);
   tellOthers(scope, below('reservations'), 'deploy.resources.reservations', ['cpus', 'memory', 'devices']);
   const devices = below('reservations', 'devices');

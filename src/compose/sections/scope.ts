@@ -1,35 +1,50 @@
 /** What each section is given of a service, and tells. */
+import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
 import type { Place } from '../place.ts';
 import type { Project } from '../reading/project.ts';
 import type { Sources, Tell } from '../sources.ts';
 import { fieldsOf, type Value } from '../value.ts';
 
 /**
- * What is known of the `VOLUME`s of a service's image. Unless `isComplete`, the service gets a PVC in any case, and the agent mounts what it finds.
- * `in-container`: no anonymous volumes at all, exactly as earlier releases converted the service, so that its running containers are not replaced.
+ * What is known of a service's image. `paths` are its `VOLUME`s; unless `isComplete`, the service gets a PVC in any case, and the agent mounts
+ * what it finds. `in-container`: the pod is as earlier releases converted it, without anonymous volumes, so that it is not replaced.
  */
-export type ImageVolumes = { paths: readonly string[]; isComplete: boolean } | 'in-container';
+export type ImageFacts =
+  | { paths: readonly string[]; isComplete: boolean; healthcheck?: Healthcheck | undefined }
+  | 'in-container';
 
 export interface Scope {
   /** The service's name in the file. */
   service: string;
   /** The name of its objects. */
   name: string;
+  /** The name of the workload that runs it: its own, or that of the service whose network it joins. */
+  pod: string;
   place: Place;
   fields: ReadonlyMap<string, Value>;
   project: Project;
   sources: Sources;
   /** The size of volumes whose file names no size. */
   volumeSize: string;
-  imageVolumes: ImageVolumes;
+  imageFacts: ImageFacts;
+  /** Undefined: that is no active service. */
+  scopeOf(service: string): Scope | undefined;
   tell: Tell;
 }
 
+export const isEarlier = ({ imageFacts }: Scope): boolean => imageFacts === 'in-container';
+
 export const notCarried = 'is ignored';
+export const pinHint = 'with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]';
 
 /** `key` is relative to the service, such as `deploy.mode`. */
 export function tellOf({ service, tell }: Pick<Scope, 'service' | 'tell'>, value: Value, key: string, text = notCarried): void {
   tell({ place: value.place, of: `services.${service}.${key}`, text });
+}
+
+/** Names a setting that cannot be ignored. The conversion goes on, and fails at its end. */
+export function refuse({ service, tell }: Scope, value: Value, key: string, text: string): void {
+  tell({ place: value.place, of: `services.${service}.${key}`, text, isError: true });
 }
 
 /** Names all keys below `key` that nobody reads. */

@@ -1,14 +1,16 @@
-/** The user of a container and what it may do: `user`, `cap_add`, `privileged`, `read_only`, `security_opt` and others. */
+/** The user of a container and what it may do: `user`, `cap_add`, `privileged`, `read_only`, `security_opt`, `sysctls`, `init` and others. */
+import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import type { Container, PodSpec } from '../../machinery/types.ts';
 import { isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { pairValue } from './environment.ts';
+import { isEarlier, refuse, type Scope, tellOf } from './scope.ts';
 
 export function containerSecurity(scope: Scope): Pick<Container, 'securityContext'> {
   const { fields } = scope;
   const names = (key: string) => itemsOf(fields.get(key)).map((item) => stringOf(item).toUpperCase().replace(/^CAP_/, ''));
   const [add, drop] = [names('cap_add'), names('cap_drop')];
   const context: NonNullable<Container['securityContext']> = {
-    ...userOf(scope),
+    ...userOf(scope).ids,
     ...(add.length + drop.length > 0 && { capabilities: { ...(add.length > 0 && { add }), ...(drop.length > 0 && { drop }) } }),
     ...(isTrue(fields.get('privileged')) && { privileged: true }),
     ...(isTrue(fields.get('read_only')) && { readOnlyRootFilesystem: true }),
@@ -16,8 +18,11 @@ export function containerSecurity(scope: Scope): Pick<Container, 'securityContex
   for (const item of itemsOf(fields.get('security_opt'))) {
     const [, name, value = 'true'] = /^([^:=]+)(?:[:=](.*))?$/.exec(stringOf(item)) ?? [];
     if (name === 'no-new-privileges') {
-      // The API refuses this for privileged containers, where it has no effect.
-      if (!context.privileged) context.allowPrivilegeEscalation = value !== 'true';
+      const isSet = /^(1|t|true)$/i.test(value);
+      // The API refuses this combination.
+      if (isSet && (context.privileged || add.includes('SYS_ADMIN')))
+        tellOf(scope, item, 'security_opt', 'is ignored together with privileged or SYS_ADMIN');
+      else if (!context.privileged) context.allowPrivilegeEscalation = !isSet;
     } else if (name === 'seccomp' && value === 'unconfined') context.seccompProfile = { type: 'Unconfined' };
     else if (name === 'apparmor' && value === 'unconfined') context.appArmorProfile = { type: 'Unconfined' };
     else tellOf(scope, item, 'security_opt');
@@ -25,39 +30,68 @@ export function containerSecurity(scope: Scope): Pick<Container, 'securityContex
   return Object.keys(context).length > 0 ? { securityContext: context } : {};
 }
 
-function userOf(scope: Scope): { runAsUser?: number; runAsGroup?: number } {
-  const value = scope.fields.get('user');
-  const word = wordOf(value);
-  if (value === undefined || word === undefined) return {};
-  const [user, group] = word.split(':').map((part) => (part === 'root' ? '0' : part));
-  if ([user, group].some((part) => part !== undefined && !/^\d+$/.test(part))) {
-    tellOf(scope, value, 'user', 'is ignored: use a numeric ID, because names can be resolved only inside the image');
-    return {};
-  }
-  return { runAsUser: Number(user), ...(group !== undefined && { runAsGroup: Number(group) }) };
+const isNumber = (text: string) => /^\d+$/.test(text);
+
+/** Numbers go into the spec. Names are left to the agent, which can read the image's /etc/passwd. */
+function userOf({ fields }: Scope): { ids: { runAsUser?: number; runAsGroup?: number }; named?: string } {
+  const word = wordOf(fields.get('user'));
+  if (word === undefined) return { ids: {} };
+  // `${UID}:${GID}` with unset variables means root in Docker.
+  const [user = '', group = ''] = word.split(':').map((part) => (part === 'root' ? '0' : part));
+  const groupId = isNumber(group) ? { runAsGroup: Number(group) } : {};
+  if (group && !isNumber(group)) return { ids: {}, named: `${user || 0}:${group}` };
+  return isNumber(user || '0') ? { ids: { runAsUser: Number(user), ...groupId } } : { ids: groupId, named: user };
 }
 
-export function podSecurity(scope: Scope): Pick<PodSpec, 'securityContext' | 'hostPID' | 'hostIPC'> {
-  const { fields } = scope;
-  const groups = itemsOf(fields.get('group_add')).filter((item) => {
-    const isNumber = /^\d+$/.test(stringOf(item));
-    if (!isNumber)
-      tellOf(scope, item, 'group_add', 'is ignored: use a numeric ID, because names can be resolved only inside the image');
-    return isNumber;
+const groupsOf = ({ fields }: Scope) => itemsOf(fields.get('group_add')).map(stringOf);
+
+/** Numeric groups are options too if the pod is shared: those of the spec would apply to all containers. */
+export function identityOptions(scope: Scope, sharesPod: boolean): Pick<ComposeOptions, 'user' | 'groups'> {
+  return { user: userOf(scope).named, groups: groupsOf(scope).filter((group) => sharesPod || !isNumber(group)) };
+}
+
+/** The sysctls that have a value for each network or IPC namespace. Docker refuses all others too. */
+const [ofNetwork, ofIpc] = [/^net[./]/, /^(kernel[./](shm|msg|sem$)|fs[./]mqueue[./])/];
+
+/** `members`: the services of one pod, with the owner of its network first. */
+export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
+  const host = members[0]!;
+  const groups = members.length > 1 ? [] : groupsOf(host).filter(isNumber).map(Number);
+  /** A setting of the whole pod applies only if all its services want it. */
+  const isForAll = (key: string, wants: (scope: Scope) => boolean) => {
+    const wanting = members.filter(wants);
+    if (wanting.length === members.length) return true;
+    for (const scope of wanting)
+      tellOf(scope, scope.fields.get(key)!, key, `is ignored unless all services in the pod ${host.pod} set it`);
+    return false;
+  };
+  const [hostPID, hostIPC] = ['pid', 'ipc'].map((key) => {
+    for (const scope of members) {
+      const value = scope.fields.get(key);
+      if (value && !['host', 'private', 'shareable', ''].includes(stringOf(value))) tellOf(scope, value, key);
+    }
+    return isForAll(key, ({ fields }) => wordOf(fields.get(key)) === 'host');
   });
-  const sysctls = [...pairsOf(fields.get('sysctls'))].map(([name, value]) => ({ name, value: stringOf(value) }));
-  for (const key of ['pid', 'ipc']) {
-    const value = fields.get(key);
-    if (value && !['host', 'private', 'shareable'].includes(stringOf(value))) tellOf(scope, value, key);
+  // The pod's pause process is then PID 1: it reaps orphans, and the program gets signals as any other process does.
+  const hasInit = isForAll('init', ({ fields }) => isTrue(fields.get('init'))) && !hostPID && !isEarlier(host);
+  const isOnHost = wordOf(host.fields.get('network_mode')) === 'host';
+  const sysctls = new Map<string, string>();
+  for (const scope of members) {
+    for (const [name, value] of pairsOf(scope.fields.get('sysctls'))) {
+      const isOwn = ofNetwork.test(name) ? !isOnHost : ofIpc.test(name) && !hostIPC;
+      if (isOwn) sysctls.set(name, pairValue(scope, `sysctls.${name}`, value) ?? '');
+      else refuse(scope, value, `sysctls.${name}`, 'would apply to the whole node; set it there, in /etc/sysctl.d');
+    }
   }
   return {
-    ...(groups.length + sysctls.length > 0 && {
+    ...(groups.length + sysctls.size > 0 && {
       securityContext: {
-        ...(groups.length > 0 && { supplementalGroups: groups.map((item) => Number(stringOf(item))) }),
-        ...(sysctls.length > 0 && { sysctls }),
+        ...(groups.length > 0 && { supplementalGroups: groups }),
+        ...(sysctls.size > 0 && { sysctls: [...sysctls].map(([name, value]) => ({ name, value })) }),
       },
     }),
-    ...(wordOf(fields.get('pid')) === 'host' && { hostPID: true }),
-    ...(wordOf(fields.get('ipc')) === 'host' && { hostIPC: true }),
+    ...(hostPID && { hostPID }),
+    ...(hostIPC && { hostIPC }),
+    ...(hasInit && { shareProcessNamespace: true }),
   };
 }

@@ -1,13 +1,15 @@
 /** `volumes`, `tmpfs` and `shm_size`. */
-import { resolve } from 'node:path';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import type { FileOwner, HostFile } from '../../machinery/pods/compose-options.ts';
 import type { ConfigMap, Secret, Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
-import { bytesOf, fieldsOf, isFields, isTrue, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { bytesOf, fieldsOf, isFalse, isFields, isTrue, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Unnamed } from './anonymous-volumes.ts';
-import { copiedFile, type Mount } from './content.ts';
-import { notCarried, type Scope, tellOf, tellOthers } from './scope.ts';
+import { contentsOf, copy, type Mount, type Mounted } from './content.ts';
+import { hostPathOf } from './environment.ts';
+import { memoryVolume, namedVolume } from './named-volumes.ts';
+import { at, isEarlier, pinHint, refuse, type Scope, tellOf, tellOthers } from './scope.ts';
 
 export interface Volumes {
   mounts: Mount[];
@@ -16,6 +18,7 @@ export interface Volumes {
   /** It writes to what outlives its pods, so two of them should not run at the same time. */
   keepsData: boolean;
   unnamed: Unnamed[];
+  options: { populated: string[]; owners: FileOwner[]; hostFiles: HostFile[] };
 }
 
 interface Wanted {
@@ -23,74 +26,148 @@ interface Wanted {
   source: string | undefined;
   target: string;
   readOnly: boolean;
+  noCopy: boolean;
+  propagation: string | undefined;
   subPath?: string | undefined;
   bytes?: number | undefined;
-  noCopy?: boolean;
+  mustExist?: boolean;
 }
 
+/** Everything that a service mounts, except its anonymous volumes. */
 export function volumesOf(scope: Scope): Volumes {
-  const found: Volumes = { mounts: [], volumes: [], objects: [], keepsData: false, unnamed: [] };
-  const add = (volume: Volume, mount: Omit<Mount, 'name'>) => {
-    if (!found.volumes.some(({ name }) => name === volume.name)) found.volumes.push(volume);
-    found.mounts.push({ name: volume.name, ...mount });
-  };
   const { fields, name } = scope;
+  const options = { populated: [], owners: [], hostFiles: [] };
+  const found: Volumes = { mounts: [], volumes: [], objects: [], keepsData: false, unnamed: [], options };
   itemsOf(fields.get('volumes')).forEach((item, index) => {
     const wanted = isFields(item) ? longForm(scope, item) : shortForm(item);
-    const { type, source, target, readOnly, subPath, bytes, noCopy = false } = wanted;
+    const { type, source, target, readOnly, subPath, bytes, noCopy } = wanted;
     const mount = { mountPath: target, ...(readOnly && { readOnly }), ...(subPath && { subPath }) };
     const volumeName = objectName(name, 'volume', String(index + 1));
-    if (type === 'tmpfs') add(memory(volumeName, bytes), mount);
-    else if (type === 'image') add({ name: volumeName, image: { reference: source ?? '' } }, mount);
-    else if (type === 'bind') {
-      const path = resolve(item.place.folder, (source ?? '').replace(/^~(?=\/|$)/, scope.sources.environment.HOME ?? '~'));
-      const copied = copiedFile(scope, path, target, index + 1);
-      if (copied) {
-        add(copied.volume, copied.mount);
-        if (copied.object) found.objects.push(copied.object);
-        tellOf(scope, item, 'volumes', `${path} is copied into the cluster, and is read-only there`);
-        return;
-      }
-      found.keepsData ||= !readOnly;
-      add(hostPath(scope, item, volumeName, path), mount);
-    } else if (type !== 'volume') tellOf(scope, item, 'volumes', notCarried);
+    if (type === 'tmpfs') add(found, memoryVolume(volumeName, bytes), mount);
+    else if (type === 'image') add(found, { name: volumeName, image: { reference: source ?? '' } }, mount);
+    else if (type === 'bind') addBind(found, scope, item, wanted, index + 1);
+    else if (type !== 'volume')
+      refuse(scope, item, 'volumes', `the type ${type} is not supported: use volume, bind, tmpfs or image`);
     else if (source === undefined) {
       found.unnamed.push({ item, target, readOnly, noCopy });
-      if (scope.imageVolumes === 'in-container' && isTrue(fields.get('read_only')))
-        add({ name: volumeName, emptyDir: {} }, mount);
+      if (isEarlier(scope) && isTrue(fields.get('read_only'))) add(found, { name: volumeName, emptyDir: {} }, mount);
     } else {
       found.keepsData ||= !readOnly;
       const { volume, claim } = namedVolume(scope, item, source);
       if (claim) found.objects.push(claim);
-      add(volume, mount);
+      if (!noCopy && !subPath && (volume.persistentVolumeClaim || volume.hostPath)) found.options.populated.push(target);
+      add(found, volume, mount);
     }
   });
   itemsOf(fields.get('tmpfs')).forEach((item, index) => {
-    const [mountPath = '', options = ''] = stringOf(item).split(':');
-    const size = /(?:^|,)size=([^,]+)/.exec(options)?.[1];
-    add(memory(objectName(name, 'tmpfs', String(index + 1)), bytesOf({ place: item.place, text: size })), { mountPath });
+    const [mountPath = '', written = ''] = stringOf(item).split(':');
+    const size = /(?:^|,)size=([^,]+)/.exec(written)?.[1];
+    const others = written.split(',').filter((option) => !/^(size=.*|rw|exec|mode=0?1777|)$/.test(option));
+    if (others.length > 0) tellOf(scope, item, 'tmpfs', `the options ${others.join(', ')} are ignored`);
+    const bytes = bytesOf({ place: item.place, text: size });
+    add(found, memoryVolume(objectName(name, 'tmpfs', String(index + 1)), bytes), { mountPath });
   });
   const shared = bytesOf(fields.get('shm_size'));
-  if (shared !== undefined) add(memory(objectName(name, 'shm'), shared), { mountPath: '/dev/shm' });
+  if (shared !== undefined) add(found, memoryVolume(objectName(name, 'shm'), shared), { mountPath: '/dev/shm' });
+  for (const content of contentsOf(scope)) addCopy(found, content);
   return found;
 }
 
-const memory = (name: string, bytes: number | undefined): Volume => ({
-  name,
-  emptyDir: { medium: 'Memory', ...(bytes && { sizeLimit: String(bytes) }) },
-});
+function add(found: Volumes, volume: Volume, mount: Omit<Mount, 'name'>): void {
+  if (!found.volumes.some(({ name }) => name === volume.name)) found.volumes.push(volume);
+  found.mounts.push({ name: volume.name, ...mount });
+}
+
+function addCopy(found: Volumes, { volume, mount, object, owner }: Mounted): void {
+  add(found, volume, mount);
+  if (object) found.objects.push(object);
+  if (owner) found.options.owners.push(owner);
+}
+
+/** Files there change by themselves, so a copy would be wrong. */
+const live = /^\/(proc|sys|dev|run|var\/run|var\/log)\//;
+
+function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, number: number): void {
+  const { source, target, readOnly, mustExist } = wanted;
+  if (source === undefined) throw new ComposeError(item.place, 'a bind mount requires a source');
+  const path = hostPathOf(scope, item, source);
+  const { kind = 'folder', bytes, mode = 0o644, uid = 0, gid = 0 } = scope.sources.find(path) ?? {};
+  const text = bytes && !bytes.includes(0) && !live.test(path) ? bytes : undefined;
+  const copyName = objectName(scope.name, 'file', String(number));
+  const file = { name: copyName, volumeName: copyName, mountPath: target, bytes: text, mode, uid: 0, gid: 0 };
+  if (text?.length && (readOnly || isEarlier(scope))) {
+    // The owner matters only where others may do less.
+    const owner = ((mode >> 6) | (mode >> 3)) & ~mode & 0o5 ? { uid, gid } : {};
+    if (isEarlier(scope)) addCopy(found, copy({ ...file, kind: 'configs', mode: mode & 0o100 ? 0o555 : 0o444 }));
+    else addCopy(found, copy({ ...file, ...owner, kind: mode & 0o004 ? 'configs' : 'secrets' }));
+    tellOf(scope, item, 'volumes', `${path} is copied into the cluster; run up again after you change it`);
+    return;
+  }
+  const name = objectName(scope.name, 'volume', String(number));
+  const isOfDocker = path.endsWith('/docker.sock');
+  const isProvided = text !== undefined && !readOnly && !isEarlier(scope);
+  if (isProvided) {
+    const { volume, object } = copy({ ...file, kind: 'secrets', mode: 0o400 });
+    found.volumes.push(volume);
+    found.objects.push(object!);
+    found.options.hostFiles.push({ volume: name, from: copyName, mode, uid, gid });
+  }
+  const provided = isProvided ? '; a node that lacks it gets a copy. If the container only reads it, add :ro' : '';
+  const note = isOfDocker
+    ? 'Kontiki does not use Docker: clients of the Docker socket will not see these containers'
+    : `mounts ${path} from the node that runs the pod (hostPath); ${pinHint}${provided}`;
+  tellOf(scope, item, 'volumes', note);
+  const types = isEarlier(scope)
+    ? { folder: 'DirectoryOrCreate' }
+    : { folder: mustExist ? 'Directory' : 'DirectoryOrCreate', file: 'File' };
+  const type = kind === 'other' || isOfDocker ? undefined : types[kind];
+  found.keepsData ||= !readOnly;
+  const mount = { mountPath: target, ...(readOnly && { readOnly }), ...propagationOf(scope, item, wanted) };
+  add(found, { name, hostPath: { path, ...(type && { type }) } }, mount);
+}
+
+function propagationOf(scope: Scope, item: Value, { propagation = 'rprivate' }: Wanted): Pick<Mount, 'mountPropagation'> {
+  if (propagation.endsWith('private') || isEarlier(scope)) return {};
+  if (!propagation.endsWith('shared')) return { mountPropagation: 'HostToContainer' };
+  if (isTrue(scope.fields.get('privileged'))) return { mountPropagation: 'Bidirectional' };
+  tellOf(
+    scope,
+    item,
+    'volumes',
+    `${propagation} works as rslave: the container's mounts reach the node only with privileged: true`,
+  );
+  return { mountPropagation: 'HostToContainer' };
+}
 
 function shortForm(item: Value): Wanted {
   const parts = stringOf(item).split(':');
-  const [source, target, options = ''] = parts.length === 1 ? [undefined, parts[0]] : parts;
+  const [source, target, written = ''] = parts.length === 1 ? [undefined, parts[0]] : parts;
+  if (source === '' || parts.length > 3)
+    throw new ComposeError(item.place, `invalid volume "${stringOf(item)}": expected [SOURCE:]TARGET[:OPTIONS]`);
   if (!target?.startsWith('/')) throw new ComposeError(item.place, `"${stringOf(item)}": the container path must be absolute`);
-  const type = source !== undefined && /^[./~]/.test(source) ? 'bind' : 'volume';
-  return { type, source, target, readOnly: options.split(',').includes('ro') };
+  const options = written.split(',');
+  return {
+    type: source !== undefined && /^[./~]/.test(source) ? 'bind' : 'volume',
+    source,
+    target,
+    readOnly: options.findLast((option) => option === 'ro' || option === 'rw') === 'ro',
+    noCopy: options.includes('nocopy'),
+    propagation: options.findLast((option) => /^r?(private|shared|slave)$/.test(option)),
+  };
 }
+
+/** `selinux` changes nothing, since containers have no label unless they ask for one. */
+const longKeys = {
+  volume: ['subpath', 'nocopy'],
+  bind: ['propagation', 'create_host_path', 'selinux'],
+  tmpfs: ['size'],
+  image: ['subpath'],
+};
 
 function longForm(scope: Scope, item: Value): Wanted {
   const of = fieldsOf(item);
-  tellOthers(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'volume', 'bind', 'tmpfs', 'consistency']);
+  tellOthers(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'consistency', ...Object.keys(longKeys)]);
+  for (const [key, read] of Object.entries(longKeys)) tellOthers(scope, of.get(key), `volumes.${key}`, read);
   const target = wordOf(of.get('target'));
   if (target === undefined) throw new ComposeError(item.place, 'a volume requires a target');
   return {
@@ -98,57 +175,10 @@ function longForm(scope: Scope, item: Value): Wanted {
     source: wordOf(of.get('source')),
     target,
     readOnly: isTrue(of.get('read_only')),
-    subPath: wordOf(fieldsOf(of.get('volume')).get('subpath')),
-    noCopy: isTrue(fieldsOf(of.get('volume')).get('nocopy')),
-    bytes: bytesOf(fieldsOf(of.get('tmpfs')).get('size')),
-  };
-}
-
-function hostPath(scope: Scope, item: Value, name: string, path: string): Volume {
-  const kind = scope.sources.find(path)?.kind ?? 'folder';
-  const isOfDocker = path.endsWith('/docker.sock');
-  const text = isOfDocker
-    ? 'Kontiki does not use Docker: clients of the Docker socket will not see these containers'
-    : `mounts ${path} from the node that runs the pod (hostPath); with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]`;
-  tellOf(scope, item, 'volumes', text);
-  return { name, hostPath: { path, ...(kind === 'folder' && !isOfDocker && { type: 'DirectoryOrCreate' }) } };
-}
-
-/** Declared below the `volumes` of the whole file. */
-function namedVolume(scope: Scope, item: Value, source: string): { volume: Volume; claim?: PersistentVolumeClaim } {
-  const { project, volumeSize, tell } = scope;
-  if (!project.volumes.has(source)) throw new ComposeError(item.place, `the volume ${source} is not declared`);
-  const declared = project.volumes.get(source);
-  const of = fieldsOf(declared);
-  const options = fieldsOf(of.get('driver_opts'));
-  const [type, device] = [wordOf(options.get('type')), wordOf(options.get('device'))];
-  const name = objectName(wordOf(of.get('name')) ?? source);
-  const mountOptions = (wordOf(options.get('o')) ?? '').split(',');
-  if (type === 'nfs' || type === 'nfs4') {
-    const server = mountOptions.find((option) => option.startsWith('addr='))?.slice('addr='.length) ?? '';
-    return { volume: { name, nfs: { server, path: (device ?? '').replace(/^:/, '') } } };
-  }
-  if (type === 'tmpfs') return { volume: memory(name, undefined) };
-  if (device !== undefined && mountOptions.includes('bind'))
-    return { volume: hostPath(scope, item, name, resolve(item.place.folder, device)) };
-  const volume = { name, persistentVolumeClaim: { claimName: name } };
-  const place = declared?.place ?? item.place;
-  if (isTrue(of.get('external'))) {
-    tell({ place, of: `volumes.${source}`, text: `requires an existing PersistentVolumeClaim ${name} in the namespace` });
-    return { volume };
-  }
-  const driver = wordOf(of.get('driver'));
-  if (driver !== undefined && driver !== 'local') tell({ place, of: `volumes.${source}.driver`, text: notCarried });
-  const storage = wordOf(options.get('size')) === undefined ? volumeSize : String(bytesOf(options.get('size')));
-  const text = `becomes a PVC of ${storage} that starts empty, even if the image has files at the mount path`;
-  tell({ place, of: `volumes.${source}`, text });
-  return {
-    volume,
-    claim: {
-      apiVersion: 'v1',
-      kind: 'PersistentVolumeClaim',
-      metadata: { name },
-      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } },
-    },
+    subPath: wordOf(at(of, 'volume', 'subpath') ?? at(of, 'image', 'subpath')),
+    noCopy: isTrue(at(of, 'volume', 'nocopy')),
+    propagation: wordOf(at(of, 'bind', 'propagation')),
+    mustExist: isFalse(at(of, 'bind', 'create_host_path')),
+    bytes: bytesOf(at(of, 'tmpfs', 'size')),
   };
 }

@@ -1,11 +1,9 @@
-/** The kind of a service, how many pods it has and what happens when they end: `deploy`, `scale` and `restart`. */
+/** The workload of a pod: its kind, its replicas and how they are replaced. */
 import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
 import { projectLabel, serviceLabel } from '../names.ts';
-import { numberOf, pairsOf, wordOf } from '../value.ts';
-import { awaitedStateOf, withDependencies } from './dependencies.ts';
-import { at, type Scope, tellOf, tellOthers } from './scope.ts';
-
-const read = ['mode', 'replicas', 'resources', 'placement', 'restart_policy', 'labels', 'update_config', 'endpoint_mode'];
+import { wordOf } from '../value.ts';
+import { isGlobal, isJob, replicasOf, restartsMaxOf } from './restart.ts';
+import { at, isEarlier, type Scope, tellOf, tellOthers } from './scope.ts';
 
 export interface Shape {
   kind: 'Deployment' | 'StatefulSet' | 'DaemonSet' | 'Job';
@@ -13,12 +11,19 @@ export interface Shape {
 }
 
 export function shapeOf(scope: Scope, has: { namedClaim: boolean; anonymousVolumes: boolean }): Shape {
-  const { fields } = scope;
-  if (restartOf(scope) === 'once') return { kind: 'Job', replicas: 1 };
-  if (wordOf(at(fields, 'deploy', 'mode')) === 'global') return { kind: 'DaemonSet', replicas: 1 };
-  const replicas = numberOf(at(fields, 'deploy', 'replicas') ?? fields.get('scale')) ?? 1;
+  if (isJob(scope)) return { kind: 'Job', replicas: 1 };
+  if (isGlobal(scope)) return { kind: 'DaemonSet', replicas: 1 };
+  const replicas = replicasOf(scope);
   // Only a StatefulSet gives each replica a PVC of its own.
   return { kind: has.namedClaim || (has.anonymousVolumes && replicas > 1) ? 'StatefulSet' : 'Deployment', replicas };
+}
+
+export function tellDeploy(scope: Scope): void {
+  const below = (...path: string[]) => at(scope.fields, 'deploy', ...path);
+  tellOthers(scope, below(), 'deploy', ['mode', 'replicas', 'resources', 'placement', 'restart_policy', 'update_config']);
+  tellOthers(scope, below('restart_policy'), 'deploy.restart_policy', ['condition', 'max_attempts']);
+  tellOthers(scope, below('update_config'), 'deploy.update_config', ['order']);
+  if (!['replicated', 'global'].includes(wordOf(below('mode')) ?? 'global')) tellOf(scope, below('mode')!, 'deploy.mode');
 }
 
 export interface Storage {
@@ -26,21 +31,19 @@ export interface Storage {
   claimTemplate: object | undefined;
 }
 
-export function workloadOf(scope: Scope, { kind, replicas }: Shape, plain: PodTemplateSpec, storage: Storage): KubeObject {
+export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: PodTemplateSpec, storage: Storage): KubeObject {
   const { fields, name, project } = scope;
-  const deploy = fields.get('deploy');
-  tellOthers(scope, deploy, 'deploy', read);
-  const template = withDependencies(scope, plain);
   const matchLabels = { [projectLabel]: project.name, [serviceLabel]: name };
   const metadata: KubeObject['metadata'] = { name };
   if (kind === 'Job') {
-    const isLast = wordOf(fields.get('restart')) === 'no' && !fields.has('depends_on');
-    const spec = { ...template.spec!, restartPolicy: isLast ? 'Never' : 'OnFailure' };
+    const wasNever = wordOf(fields.get('restart')) === 'no' && !fields.has('depends_on');
+    const backoffLimit = isEarlier(scope) ? (wasNever ? 0 : undefined) : restartsMaxOf(scope);
+    const spec = { ...template.spec!, restartPolicy: backoffLimit === 0 ? 'Never' : 'OnFailure' };
     return {
       apiVersion: 'batch/v1',
       kind: 'Job',
       metadata,
-      spec: { ...(isLast && { backoffLimit: 0 }), template: { ...template, spec } },
+      spec: { ...(backoffLimit !== undefined && { backoffLimit }), template: { ...template, spec } },
     } as KubeObject;
   }
   // Nothing in the template shows that a Secret has changed.
@@ -62,18 +65,4 @@ export function workloadOf(scope: Scope, { kind, replicas }: Shape, plain: PodTe
     metadata,
     spec: { replicas, ...(strategy && { strategy }), ...common },
   } as KubeObject;
-}
-
-/** `once`: it does its work and ends. */
-function restartOf(scope: Scope): 'once' | 'always' {
-  const { fields, project, service } = scope;
-  const policy = at(fields, 'deploy', 'restart_policy', 'condition') ?? fields.get('restart');
-  const word = wordOf(policy);
-  const isAwaited = [...project.services.values()].some(
-    (other) => awaitedStateOf(pairsOf(other.fields.get('depends_on')).get(service)) === 'completed',
-  );
-  if (isAwaited || word === 'no' || word === 'none' || word === 'false') return 'once';
-  if (policy && word?.startsWith('on-failure'))
-    tellOf(scope, policy, 'restart', 'the container is also restarted after a successful exit');
-  return 'always';
 }

@@ -15,11 +15,6 @@ export const anonymousVolumesAnnotation = 'kontiki.io/anonymous-volumes';
 /** The pod annotation that lists the subdirectories which start empty (`nocopy`), separated by commas. */
 export const noCopyAnnotation = 'kontiki.io/anonymous-volumes-nocopy';
 
-/** A pod with this annotation never starts a container. The agent pulls the image and reports its `VOLUME`s in the container's status. */
-export const inspectImageAnnotation = 'kontiki.io/inspect-image';
-/** The waiting reason of that report. Its message is a JSON array of the paths. */
-export const imageInspectedReason = 'ImageInspected';
-
 /** `data/`, `/data/` and `//data` all become `/data`. */
 export const cleanPath = (path: string): string => posix.resolve('/', path);
 

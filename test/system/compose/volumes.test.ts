@@ -161,7 +161,7 @@ test('an image that cannot be read gets a volume, and does not replace one that 
 test('a container of an earlier release, which has the data in its own layer, is not replaced', async () => {
   const { file, write, run, ok, shell, running, claims } = await project('earlier');
   write({ db: { image: 'db:1' }, web: { image: 'plain:1' } });
-  const earlier = convert({ files: [file], volumeSize: '16Mi', imageVolumesOf: () => 'in-container' }, sourcesHere);
+  const earlier = convert({ files: [file], volumeSize: '16Mi', imageFactsOf: () => 'in-container' }, sourcesHere);
   const apply = ['apply', '-n', 'earlier', '--server-side', '--field-manager=kontiki-compose', '-f', '-'];
   assert.is((await lab.kubectl(apply, { input: manifestsText(earlier) })).code, 0);
   await shell('db', 'echo kept > /var/db/mine');

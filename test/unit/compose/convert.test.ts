@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Job, NetworkPolicy, PersistentVolumeClaim, StatefulSet } from '../../../src/machinery/kind-types.ts';
 import type { ConfigMap, Deployment, Secret, Service } from '../../../src/machinery/types.ts';
-import { converted, type Given, namesOf, notesOf, objectOf } from './project-of.ts';
+import { converted, type Given, namesOf, notesOf, objectOf, optionsOf } from './project-of.ts';
 
 const serviceOf = (lines: string, given?: Given) => {
   const indented = lines
@@ -86,9 +86,9 @@ test('a volume on a file server needs no claim', () => {
   assert.equal(volumes, [{ name: 'm', nfs: { server: '10.0.0.1', path: '/films' } }]);
 });
 
-test('a file of the project travels with it, a folder is that of the machine', () => {
+test('a read-only file of the project travels with it, a folder is that of the machine', () => {
   const { found, pod, container, notes } = webOf(
-    'volumes: ["./a.conf:/a.conf", "./data:/data", "./b.db:/b.db:ro"]\ntmpfs: /run:size=64m',
+    'volumes: ["./a.conf:/a.conf:ro", "./data:/data", "./b.db:/b.db:ro"]\ntmpfs: /run:size=64m',
     {
       files: { 'a.conf': 'x', data: { kind: 'folder' }, 'b.db': '' },
     },
@@ -96,7 +96,7 @@ test('a file of the project travels with it, a folder is that of the machine', (
   assert.equal(objectOf<ConfigMap>(found, 'ConfigMap/web-file-1').data, { content: 'x' });
   assert.equal(pod.volumes?.slice(1), [
     { name: 'web-volume-2', hostPath: { path: '/shop/data', type: 'DirectoryOrCreate' } },
-    { name: 'web-volume-3', hostPath: { path: '/shop/b.db' } },
+    { name: 'web-volume-3', hostPath: { path: '/shop/b.db', type: 'File' } },
     { name: 'web-tmpfs-1', emptyDir: { medium: 'Memory', sizeLimit: '67108864' } },
   ]);
   assert.equal(
@@ -109,7 +109,7 @@ test('a file of the project travels with it, a folder is that of the machine', (
 
 test('new content of a file makes new pods', () => {
   const of = (text: string) => {
-    const { found } = webOf('volumes: ["./a.conf:/a.conf"]', { files: { 'a.conf': text } });
+    const { found } = webOf('volumes: ["./a.conf:/a.conf:ro"]', { files: { 'a.conf': text } });
     return objectOf<Deployment>(found, 'Deployment/web').spec?.template.metadata?.annotations;
   };
   assert.equal(of('a'), of('a'));
@@ -136,7 +136,8 @@ configs: {site: {content: "a=\${TOKEN}"}}`,
     ['/site', '/run/secrets/key', '/t'],
   );
   assert.is(volumes?.[2]?.secret?.items?.[0]?.mode, 0o400);
-  assert.equal(notesOf(found), ['4 services.web.secrets.uid']);
+  assert.equal(optionsOf(found, 'Deployment/web').owners, [{ volume: 'secret-token', uid: 5, gid: 0 }]);
+  assert.equal(found.notes, []);
   const { annotations } = objectOf<Deployment>(found, 'Deployment/web').metadata;
   assert.equal(annotations, { 'kontiki.io/restart-on-change': 'true' });
 });
@@ -182,7 +183,7 @@ test('a service that others wait for to end is a Job', () => {
   web:
     image: a
     depends_on: {migrate: {condition: service_completed_successfully}}`);
-  assert.is(objectOf<Job>(found, 'Job/migrate').spec?.template.spec?.restartPolicy, 'OnFailure');
+  assert.is(objectOf<Job>(found, 'Job/migrate').spec?.template.spec?.restartPolicy, 'Never');
   assert.equal(found.notes, []);
 });
 
@@ -239,17 +240,18 @@ networks: {front: {}, back: {internal: true}}`);
   assert.not(namesOf(found).includes('NetworkPolicy/app'));
 });
 
-test('further names of a service lead to it, and those that cannot are told', () => {
+test('further names of a service lead to it', () => {
   const found = converted(`services:
   my_db: {image: a, container_name: shop-db, networks: {default: {aliases: [sql]}}}
   web: {image: a, links: ["my_db:store"]}`);
   for (const name of ['my-db', 'shop-db', 'sql', 'store'])
     assert.is(objectOf<Service>(found, `Service/${name}`).spec?.selector?.['kontiki.io/compose-service'], 'my-db');
-  assert.equal(notesOf(found), ['2 services.my_db']);
+  assert.equal(objectOf<Service>(found, 'Service/my-db').metadata.annotations, { 'kontiki.io/dns-aliases': 'my_db' });
+  assert.equal(found.notes, []);
 });
 
 test('what a container may do', () => {
-  const { container, pod, notes } = webOf(`user: "1000:root"
+  const { found, container, pod, notes } = webOf(`user: "1000:root"
 cap_add: [CAP_NET_ADMIN]
 read_only: true
 security_opt: ["no-new-privileges:true", "label:disable"]
@@ -263,33 +265,35 @@ sysctls: {net.core.somaxconn: 1024}`);
     allowPrivilegeEscalation: false,
   });
   assert.equal(pod.securityContext, { supplementalGroups: [20], sysctls: [{ name: 'net.core.somaxconn', value: '1024' }] });
-  assert.equal(notes, ['7 services.web.security_opt', '8 services.web.group_add']);
-  assert.equal(webOf('user: postgres').notes, ['4 services.web.user']);
+  assert.equal(notes, ['7 services.web.security_opt']);
+  assert.equal(optionsOf(found, 'Deployment/web').groups, ['video']);
+  assert.is(optionsOf(webOf('user: postgres').found, 'Deployment/web').user, 'postgres');
 });
 
 test('the network and names that a container sees', () => {
-  const { pod, notes } = webOf(
+  const { found, pod, notes } = webOf(
     'network_mode: host\nextra_hosts: ["a:10.0.0.1", "host.docker.internal:host-gateway"]\nhostname: me\ndns: 10.0.0.53',
   );
   assert.is(pod.hostNetwork, true);
   assert.is(pod.hostname, 'me');
   assert.equal(pod.hostAliases, [{ ip: '10.0.0.1', hostnames: ['a'] }]);
-  assert.equal(notes, ['5 services.web.extra_hosts', '7 services.web.dns']);
+  assert.equal(optionsOf(found, 'Deployment/web').nodeAliases, ['host.docker.internal']);
+  assert.equal(notes, ['6 services.web.hostname', '7 services.web.dns']);
 });
 
 test('what is not carried over is named with its line', () => {
-  const { notes } = webOf(`devices: ["/dev/ttyUSB0"]
+  const { notes } = webOf(`devices: ["nvidia.com/gpu=all"]
 ulimits: {nofile: 10}
 labels: [traefik.enable=true]
-restart: on-failure
-network_mode: "service:vpn"
+logging: {driver: syslog}
+network_mode: slirp4netns
 deploy: {rollback_config: {}}
 x-more: 1`);
   assert.equal(notes, [
     '4 services.web.devices',
     '5 services.web.ulimits',
     '6 services.web.labels',
-    '7 services.web.restart',
+    '7 services.web.logging',
     '8 services.web.network_mode',
     '9 services.web.deploy.rollback_config',
   ]);
@@ -299,7 +303,7 @@ test('an image that must be built has the name that Compose gives it', () => {
   const found = converted('name: My_Shop\nservices:\n  my_web:\n    build: .');
   const { containers } = objectOf<Deployment>(found, 'Deployment/my-web').spec!.template.spec!;
   assert.is(containers[0]?.image, 'my_shop-my_web');
-  assert.equal(notesOf(found), ['3 services.my_web', '4 services.my_web.build']);
+  assert.equal(notesOf(found), ['4 services.my_web.build']);
   assert.throws(() => converted('services:\n  web:\n    ports: []'), /compose.yaml:2: the service web has neither/);
 });
 

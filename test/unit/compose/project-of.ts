@@ -1,7 +1,8 @@
 /** Converts Compose files that exist only in a test. */
 import { type Converted, convert, type Wish } from '../../../src/compose/convert.ts';
 import type { FoundFile } from '../../../src/compose/sources.ts';
-import type { KubeObject } from '../../../src/machinery/types.ts';
+import { type ComposeOptions, composeOptionsOf } from '../../../src/machinery/pods/compose-options.ts';
+import type { Deployment, KubeObject, Pod } from '../../../src/machinery/types.ts';
 
 export interface Given extends Partial<Omit<Wish, 'files'>> {
   /** The files, by their paths below /shop, the folder of the project. */
@@ -32,6 +33,12 @@ export function objectOf<T extends KubeObject>({ objects }: Converted, key: stri
   if (!found) throw new Error(`no ${key} among ${namesOf({ objects }).join(', ')}`);
   return found as T;
 }
+
+/** The pod template of the workload `Kind/name`. */
+export const podOf = (found: Converted, key: string): Pod => objectOf<Deployment>(found, key).spec!.template as Pod;
+
+export const optionsOf = (found: Converted, key: string, container = key.split('/')[1]!): ComposeOptions =>
+  composeOptionsOf(podOf(found, key), container);
 
 export const namesOf = ({ objects }: Pick<Converted, 'objects'>): string[] =>
   objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`);

@@ -9,10 +9,11 @@ import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { removeScratch } from '../../../lib/removal.ts';
+import { composeOptionsOf } from '../../../machinery/pods/compose-options.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { isAgentError, isExecutorAway } from '../../errors.ts';
+import { AgentError, isAgentError, isExecutorAway } from '../../errors.ts';
 import { findingOf } from '../../findings.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
 import { lockedFlagsAt, unmountBelow } from '../../host/mounts.ts';
@@ -53,7 +54,8 @@ import type { PodRuntime, SandboxRequest, StartedContainer } from '../../runtime
 import type { PodVolumes } from '../../volumes/pod-volumes.ts';
 import type { CpuManager } from '../admission/cpu-manager.ts';
 import { kernelHostnameOf, podMounts } from '../pod-files.ts';
-import { answerInspection, withAnonymousVolumes } from './anonymous-volumes.ts';
+import { awaitDependencies, chownFiles, deviceEdits } from './compose-options.ts';
+import { type AnonymousVolumesContext, answerInspection, populateNamedVolumes, withAnonymousVolumes } from './compose-volumes.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { mountImageVolumes } from './image-volumes.ts';
@@ -125,6 +127,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
   const { events, clock, runtime } = parts;
   const fieldPath = fieldPathOf(pod, container.name);
   const wanted = { reference: container.image ?? '', policy: container.imagePullPolicy, fieldPath };
+  awaitDependencies(composeOptionsOf(pod, container.name), container.name, record, clock.wallMs());
   const image = await context.puller.ensure(pod, wanted, signal);
   answerInspection(pod, image, clock.wallMs());
   const mapping = mappingOf(pod, record, context.paths);
@@ -165,7 +168,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
     wantedImage: container.image ?? '',
     state: 'creating',
     startedAtMs: clock.wallMs(),
-    stopSignal: image.config.stopSignal || 'SIGTERM',
+    stopSignal: composeOptionsOf(pod, container.name).stopSignal || image.config.stopSignal || 'SIGTERM',
     resources: container.resources ?? {},
     ...(spec.root.path ? { user: spec.process.user } : {}),
     ...(container.lifecycle?.postStart ? { inPostStart: true } : {}),
@@ -254,7 +257,8 @@ async function describe(
   const podSecurity = pod.spec?.securityContext ?? {};
   const mapping = mappingOf(pod, record, paths);
   const rootfs = await parts.images.mountRoot(id, image, mapping ? { mapping } : {});
-  const edits = await editsOf(context, container);
+  const compose = composeOptionsOf(pod, container.name);
+  const edits = [...(await editsOf(context, container)), ...(await deviceEdits(pod, compose))];
   const netDevices = edits.flatMap(({ netDevices = [] }) => netDevices);
   await parts.network.lend(pod, paths.netns, netDevices);
   const environment = containerEnvironment({
@@ -273,7 +277,8 @@ async function describe(
     events.record(pod, 'Warning', 'InvalidEnvironmentVariableNames', message);
   }
   const request = {
-    imageUser: image.config.user,
+    imageUser: compose.user ?? image.config.user,
+    groupNames: compose.groups ?? [],
     image: container.image ?? '',
     container: container.name,
     podLabel: podLabel(pod),
@@ -285,6 +290,8 @@ async function describe(
     fsGroup: podSecurity.fsGroup,
   };
   const files = rootfs === undefined ? undefined : await userFilesIn(rootfs);
+  if (!files && compose.user?.includes(':'))
+    throw new AgentError('ContainerConfig', `a CRI runtime cannot look up the group of ${compose.user}; use its numeric ID`);
   const user = files ? resolveUser({ ...request, ...files }) : userByNumbers(request);
   const args = containerCommand(container, image.config, variables);
   const bundle = paths.bundle(container.name, attempt);
@@ -295,19 +302,19 @@ async function describe(
   // The container's user may be anyone and must be able to write here, whatever the umask.
   await chmod(terminationLog, 0o666);
   if (mapping) await chown(terminationLog, mapping.firstId, mapping.firstId);
-  const mounting = await withAnonymousVolumes(
-    {
-      pod,
-      image,
-      rootfs,
-      firstId: mapping?.firstId ?? 0,
-      directoryOf: (volume) => context.volumes.folderOf(volume),
-      executor: parts.executor,
-      warn: (reason, message) => events.record(pod, 'Warning', reason, message, fieldPathOf(pod, container.name)),
-      signal: context.signal,
-    },
-    container,
-  );
+  const seeding: AnonymousVolumesContext = {
+    pod,
+    image,
+    rootfs,
+    firstId: mapping?.firstId ?? 0,
+    directoryOf: (volume) => context.volumes.filesOf(pod, volume),
+    executor: parts.executor,
+    warn: (reason, message) => events.record(pod, 'Warning', reason, message, fieldPathOf(pod, container.name)),
+    signal: context.signal,
+  };
+  const mounting = await withAnonymousVolumes(seeding, container);
+  await populateNamedVolumes(seeding, container);
+  await chownFiles(pod, compose, (volume) => context.volumes.folderOf(volume));
   const own = await context.volumes.containerMounts(pod, mounting, variables, paths.subPathsOf(container.name, attempt));
   const taken = new Set(own.map(({ destination }) => destination));
   const terminationPath = container.terminationMessagePath ?? defaultTerminationPath;

@@ -1,14 +1,16 @@
-# Fills a new anonymous volume with the image's files, keeping owners, modes, times and hard links. An existing one is never touched.
+# Fills a new volume with the image's files, keeping owners, modes, times and hard links. An existing one is never touched.
 # The copy gets its name only when it is complete and on disk, so a crash cannot leave a half-filled volume.
 # Pods can replace any directory in the pod volume with a symbolic link meanwhile. So the pod volume is this program's root, and absolute
 # paths cannot leave it. The working directory stays outside, in the image: relative paths are the image's.
 use strict;
 use Fcntl qw(:DEFAULT :flock :mode);
 
+# $name is the subdirectory of an anonymous volume, or empty for a whole volume.
 # $source is empty if the image has nothing there. $first_id is the host's ID of the pod's user 0.
 my ($volume, $name, $image, $source, $first_id, $fchownat, $syncfs) = @ARGV;
 my ($AT_FDCWD, $AT_SYMLINK_NOFOLLOW) = (-100, 0x100);
-my $unfinished = '/.unfinished';
+my $unfinished = $name eq '' ? '/.kontiki-unfinished' : '/.unfinished';
+my $complete = '/.kontiki-complete';
 my %first_link;
 
 sub entries {
@@ -17,7 +19,7 @@ sub entries {
   return grep { $_ ne '.' and $_ ne '..' } readdir $directory;
 }
 
-# Only for $unfinished, which no container has ever mounted.
+# Only for $unfinished and $complete, which hold nothing but the image's files.
 sub discard {
   my ($path) = @_;
   lstat $path or return;
@@ -41,7 +43,7 @@ sub copy_content {
 
 sub copy {
   my ($from, $to) = @_;
-  my ($device, $inode, $mode, $links, $user, $group, undef, undef, $accessed, $modified) = lstat $from or die "$from: $!\n";
+  my ($device, $inode, $mode, $links) = lstat $from or die "$from: $!\n";
   if (S_ISDIR($mode)) {
     mkdir $to, 0700 or die "$from: $!\n";
     copy("$from/$_", "$to/$_") for entries($from);
@@ -55,6 +57,12 @@ sub copy {
     $first_link{"$device:$inode"} = $to if $links > 1;
     copy_content($from, $to);
   }
+  copy_attributes($from, $to);
+}
+
+sub copy_attributes {
+  my ($from, $to) = @_;
+  my (undef, undef, $mode, undef, $user, $group, undef, undef, $accessed, $modified) = lstat $from or die "$from: $!\n";
   my @owner = map { $_ >= $first_id ? $_ - $first_id : $_ } $user, $group;
   syscall($fchownat, $AT_FDCWD, $to, @owner, $AT_SYMLINK_NOFOLLOW) == 0 or die "$from: $!\n";
   return if S_ISLNK($mode);
@@ -66,6 +74,25 @@ chdir $image and chroot $volume or die "$!\n";
 # The copy of a previous agent may still be running.
 sysopen my $root, '/', O_RDONLY or die "$!\n";
 flock $root, LOCK_EX or die "$!\n";
+
+# A volume's root cannot be renamed. So the complete copy is moved there entry by entry, which the next run resumes after a crash.
+if ($name eq '') {
+  my $has_source = $source ne '' && lstat($source) && -d _;
+  unless (lstat $complete and -d _) {
+    exit 0 if grep { $_ ne 'lost+found' and "/$_" ne $unfinished } entries('/');
+    discard($unfinished);
+    exit 0 unless $has_source;
+    copy($source, $unfinished);
+    syscall($syncfs, fileno $root) == 0 and rename $unfinished, $complete or die "$!\n";
+  }
+  lstat "/$_" or rename "$complete/$_", "/$_" or die "$_: $!\n" for entries($complete);
+  copy_attributes($source, '/') if $has_source;
+  discard($complete);
+  utime((lstat $source)[8, 9], '/') if $has_source;
+  syscall($syncfs, fileno $root) == 0 or die "$!\n";
+  exit 0;
+}
+
 exit 0 if lstat "/$name";
 $! == 2 or die "$!\n";
 discard($unfinished);

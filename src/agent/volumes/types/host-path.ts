@@ -3,6 +3,7 @@ import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { AgentError } from '../../errors.ts';
 import type { KubeletFolder } from '../csi/kubelet-folder.ts';
+import { provideHostFile } from '../host-file.ts';
 import type { VolumeType } from '../volume-type.ts';
 
 export interface HostPathVolumesOptions {
@@ -12,10 +13,11 @@ export interface HostPathVolumesOptions {
 
 export function hostPathVolumes({ kubeletFolder }: HostPathVolumesOptions): VolumeType {
   return {
-    async setUp({ volume }) {
+    async setUp({ volume, pod, dir }) {
       const { path, type = '' } = volume.hostPath!;
       const place = kubeletFolder.onMachine(path);
       if (place !== path) await kubeletFolder.prepare();
+      if (type === 'File') await provideHostFile({ volume, pod, dir }, place);
       await checkHostPath(place, type);
     },
     source: async ({ volume }) => kubeletFolder.onMachine(volume.hostPath!.path),

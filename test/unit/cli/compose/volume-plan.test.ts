@@ -3,12 +3,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { resultOf } from '../../../../src/cli/compose/image-inspection.ts';
 import { decide, type ServiceFacts } from '../../../../src/cli/compose/volume-plan.ts';
-import type { ImageVolumes } from '../../../../src/compose/sections/scope.ts';
+import type { ImageFacts } from '../../../../src/compose/sections/scope.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { converted } from '../../compose/project-of.ts';
 
-const workload = (fields: string, volumes: ImageVolumes = { paths: [], isComplete: true }) =>
-  converted(`services: {db: {${fields}}}\nvolumes: {data: {}}`, { imageVolumesOf: () => volumes }).objects.at(-1)!;
+const workload = (fields: string, volumes: ImageFacts = { paths: [], isComplete: true }) =>
+  converted(`services: {db: {${fields}}}\nvolumes: {data: {}}`, { imageFactsOf: () => volumes }).objects.at(-1)!;
 const outcome = (facts: ServiceFacts) => {
   const decision = decide(facts);
   return 'refusal' in decision ? 'refused' : [decision.volumes, decision.warning ? 'warned' : 'silent'];
@@ -59,9 +59,22 @@ test('a service of an earlier release whose data is in named volumes changes as 
   assert.equal(of('image: a, restart: "no"', true, false), ['in-container', 'silent']);
 });
 
+test('an unchanged container of an earlier release is never replaced', () => {
+  const facts = { wanted: workload('image: a'), present: workload('image: a', 'in-container'), inspection: { paths: [] } };
+  assert.equal(outcome({ ...facts, earlier: { isUnchanged: true, isRunning: true } }), ['in-container', 'warned']);
+});
+
+test('a corrected reading of the file does not move the data of an earlier release out of sight', () => {
+  const present = workload('image: a, volumes: ["/srv/data:/db"]', 'in-container');
+  const facts = { wanted: workload('image: a, volumes: ["/srv/shop/data:/db"]'), present, inspection: { paths: [] } };
+  for (const isRunning of [true, false]) assert.is(outcome({ ...facts, earlier: { isUnchanged: false, isRunning } }), 'refused');
+});
+
 test('only the report of a node counts as an answer', () => {
   const of = (state: object) => resultOf({ status: { containerStatuses: [{ state }] } } as Pod, 0);
   assert.equal(of({ waiting: { reason: 'ImageInspected', message: '["/db"]' } }), { paths: ['/db'] });
+  const report = { paths: [], healthcheck: { test: ['CMD', 'a'] } };
+  assert.equal(of({ waiting: { reason: 'ImageInspected', message: JSON.stringify(report) } }), report);
   assert.is(of({ waiting: { reason: 'ContainerCreating' } }), undefined);
   for (const state of [{ waiting: { reason: 'ErrImagePull' } }, { terminated: { reason: 'StartError' } }])
     assert.ok('failure' in of(state)!);

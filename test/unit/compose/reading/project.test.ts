@@ -81,10 +81,7 @@ test('included files bring their services and variables', () => {
   const files = { 'db/compose.yaml': 'services: {db: {image: "db:$TAG"}}', 'db/.env': 'TAG=5' };
   const found = converted('include: [db/compose.yaml]\nservices: {web: {image: a}}', { files });
   assert.is(containerOf(found, 'db').image, 'db:5');
-  assert.throws(
-    () => converted('include: [db/compose.yaml]\nservices: {db: {image: a}}', { files }),
-    /also defines the service db/,
-  );
+  assert.is(containerOf(converted('include: [db/compose.yaml]\nservices: {db: {image: a}}', { files }), 'db').image, 'a');
   assert.throws(() => converted('include: [compose.yaml]\nservices: {}'), /include cycle/);
 });
 

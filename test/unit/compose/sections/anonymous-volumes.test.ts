@@ -6,7 +6,7 @@ import { converted, type Given } from '../project-of.ts';
 
 function serviceOf(fields: string, paths: string[] = [], given: Given = {}) {
   const file = `services: {db: {image: a, ${fields}}}\nvolumes: {data: {}}`;
-  const { objects, notes } = converted(file, { imageVolumesOf: () => ({ paths, isComplete: true }), ...given });
+  const { objects, notes } = converted(file, { imageFactsOf: () => ({ paths, isComplete: true }), ...given });
   const { kind, spec } = objects.at(-1) as StatefulSet;
   const pod = spec!.template.spec!;
   const mounts = (pod.containers[0]?.volumeMounts ?? []).filter(({ name }) => name.startsWith('anonymous-'));

@@ -1,8 +1,8 @@
 /**
- * The agent's part of Compose's anonymous volumes (src/machinery/pods/anonymous-volumes.ts). For all other pods an image's `VOLUME` has no
- * effect: as with containerd, what a container writes there is gone when it ends.
+ * The agent's part of Compose's volumes: it mounts anonymous ones (src/machinery/pods/anonymous-volumes.ts), and fills new ones from the image.
+ * For all other pods an image's `VOLUME` has no effect: as with containerd, what a container writes there is gone when it ends.
  */
-import { lstat } from 'node:fs/promises';
+import { lstat, opendir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ignoring } from '../../../lib/errors.ts';
@@ -10,12 +10,17 @@ import {
   anonymousMount,
   anonymousVolumesAnnotation,
   composeServiceLabel,
-  imageInspectedReason,
-  inspectImageAnnotation,
   noCopyAnnotation,
   uncoveredPaths,
   type VolumeMount,
 } from '../../../machinery/pods/anonymous-volumes.ts';
+import { composeOptionsOf } from '../../../machinery/pods/compose-options.ts';
+import {
+  fullReportAnnotation,
+  type ImageReport,
+  imageInspectedReason,
+  inspectImageAnnotation,
+} from '../../../machinery/pods/image-inspection.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 import { AgentError } from '../../errors.ts';
 import { callNumbers } from '../../host/system-calls.ts';
@@ -32,7 +37,7 @@ export interface AnonymousVolumesContext {
   /** The host's ID of the pod's user 0. */
   firstId: number;
   /** The directory of a pod volume. */
-  directoryOf(volume: string): string;
+  directoryOf(volume: string): Promise<string>;
   executor: Executor;
   /** Records a Warning Event about the container. */
   warn(reason: string, message: string): void;
@@ -46,10 +51,12 @@ const seedTimeoutMs = 30 * 60_000;
 const inspectAgainMs = 10 * 60_000;
 const unreadable = "the node cannot read the VOLUME list in the image's configuration";
 
-/** Throws ContainerWaiting, with the image's `VOLUME`s, for a pod that exists only to ask for them. */
-export function answerInspection(pod: Pod, { config: { volumes } }: Image, nowMs: number): void {
+/** Throws ContainerWaiting, with the report on the image, for a pod that exists only to ask for it. */
+export function answerInspection(pod: Pod, { config: { volumes, healthcheck } }: Image, nowMs: number): void {
   if (pod.metadata.annotations?.[inspectImageAnnotation] !== 'true') return;
-  const [reason, message] = volumes ? [imageInspectedReason, JSON.stringify(volumes)] : ['ImageInspectError', unreadable];
+  const report: ImageReport = { paths: volumes ?? [], healthcheck };
+  const text = JSON.stringify(pod.metadata.annotations[fullReportAnnotation] === 'true' ? report : report.paths);
+  const [reason, message] = volumes ? [imageInspectedReason, text] : ['ImageInspectError', unreadable];
   throw new ContainerWaiting(reason, message, nowMs + inspectAgainMs);
 }
 
@@ -60,9 +67,12 @@ export function answerInspection(pod: Pod, { config: { volumes } }: Image, nowMs
 export async function withAnonymousVolumes(context: AnonymousVolumesContext, container: Container): Promise<Container> {
   const { pod, image, warn } = context;
   const { labels = {}, annotations = {} } = pod.metadata;
-  if (labels[composeServiceLabel] !== container.name) return container;
+  if (labels[composeServiceLabel] === undefined) return container;
+  const isMain = labels[composeServiceLabel] === container.name;
+  const holderName = isMain ? annotations[anonymousVolumesAnnotation] : composeOptionsOf(pod, container.name).anonymousVolumes;
+  if (!isMain && holderName === undefined) return container;
   const volumes = pod.spec?.volumes ?? [];
-  const holder = volumes.find(({ name }) => name === annotations[anonymousVolumesAnnotation]);
+  const holder = volumes.find(({ name }) => name === holderName);
   const declared = container.volumeMounts ?? [];
   if (!image.config.volumes)
     warn('ImageVolumeNotKept', `${unreadable}; data in those paths may be lost when the container exits`);
@@ -82,10 +92,36 @@ export async function withAnonymousVolumes(context: AnonymousVolumesContext, con
   return { ...container, volumeMounts };
 }
 
+/** Copies the image's files into the container's named volumes that are empty, as Docker does. AgentError 'ContainerConfig'. */
+export async function populateNamedVolumes(context: AnonymousVolumesContext, { name, volumeMounts = [] }: Container) {
+  const { pod } = context;
+  const { populated = [] } = composeOptionsOf(pod, name);
+  for (const mount of volumeMounts) {
+    if (!populated.includes(mount.mountPath) || mount.subPath || mount.subPathExpr) continue;
+    const { persistentVolumeClaim: claim, hostPath } = pod.spec?.volumes?.find((volume) => volume.name === mount.name) ?? {};
+    // Admission has seen no more than read access to the others.
+    if (claim ? !claim.readOnly : hostPath && !mount.readOnly) await seed(context, mount);
+  }
+}
+
+/** The directories of volume-seed.pl, and what a new file system has. */
+const [unfinished, complete] = ['.kontiki-unfinished', '.kontiki-complete'];
+const ignored = [unfinished, 'lost+found'];
+
+/** Spares most starts the program, which decides under its lock. */
+async function isInUse(volume: string): Promise<boolean> {
+  for await (const { name } of await opendir(volume)) {
+    // A copy that is being moved into place is not in use yet.
+    if (!ignored.includes(name)) return !(await lstat(join(volume, complete)).catch(ignoring('ENOENT')));
+  }
+  return false;
+}
+
+/** Fills the subdirectory of an anonymous volume or, without `subPath`, a whole volume. */
 async function seed(context: AnonymousVolumesContext, { name, mountPath, subPath = '' }: VolumeMount): Promise<void> {
   const { rootfs, executor, signal } = context;
-  const volume = context.directoryOf(name);
-  if (await lstat(join(volume, subPath)).catch(ignoring('ENOENT'))) return;
+  const volume = await context.directoryOf(name);
+  if (subPath ? await lstat(join(volume, subPath)).catch(ignoring('ENOENT')) : await isInUse(volume)) return;
   if (rootfs === undefined) {
     return context.warn('VolumeNotPopulated', `${mountPath} starts empty: a CRI runtime gives no access to the image's files`);
   }

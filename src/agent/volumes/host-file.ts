@@ -1,0 +1,55 @@
+/**
+ * A file that a Compose service mounts for writing. The node that ran `kontiki compose up` has the original. Another node creates it from a
+ * Secret, and follows that Secret until somebody else writes to the file.
+ */
+import { createHash } from 'node:crypto';
+import { lstat, mkdir, open, readFile, rename } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { ignoring } from '../../lib/errors.ts';
+import { composeOptionsOf, contentKey, type HostFile } from '../../machinery/pods/compose-options.ts';
+import type { VolumePlace } from './volume-type.ts';
+
+/** A Secret holds no more, so a larger file is not one that was created here. */
+const bytesMax = 1 << 20;
+
+const hashOf = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
+
+/** `path` is that of the hostPath volume. Does nothing unless a container may write that file anyway. */
+export async function provideHostFile({ pod, volume, dir }: Omit<VolumePlace, 'isMounted'>, path: string): Promise<void> {
+  for (const { name, volumeMounts = [] } of pod.spec?.containers ?? []) {
+    const wanted = composeOptionsOf(pod, name).hostFiles?.find((file) => file.volume === volume.name);
+    const isWritable = volumeMounts.some((mount) => mount.name === volume.name && !mount.readOnly && !mount.subPath);
+    const source = pod.spec?.volumes?.find((one) => one.name === wanted?.from);
+    if (wanted && isWritable && source?.secret)
+      return provide(path, await readFile(join(dirname(dir), source.name, contentKey)), wanted);
+  }
+}
+
+async function provide(path: string, content: Buffer, { uid, gid, mode }: HostFile): Promise<void> {
+  // Lists the hashes of the contents that the node itself has written there.
+  const record = join(dirname(path), `.${basename(path)}.kontiki`);
+  const found = await lstat(path).catch(ignoring('ENOENT'));
+  const hashes = [hashOf(content)];
+  if (found) {
+    const written = await readFile(record, 'utf8').catch(ignoring('ENOENT'));
+    if (written === undefined || !found.isFile() || found.size > bytesMax) return;
+    const present = hashOf(await readFile(path));
+    if (present === hashes[0] || !written.split('\n').includes(present)) return;
+    // After a crash, either content may be there.
+    hashes.push(present);
+  }
+  await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  await replace(record, hashes.join('\n'), { uid, gid, mode: 0o600 });
+  await replace(path, content, { uid, gid, mode: mode & 0o777 });
+  if (found) await replace(record, hashes[0]!, { uid, gid, mode: 0o600 });
+}
+
+async function replace(path: string, content: Buffer | string, { uid, gid, mode }: Omit<HostFile, 'volume' | 'from'>) {
+  const unfinished = `${path}.${crypto.randomUUID()}`;
+  await using file = await open(unfinished, 'wx', 0o600);
+  await file.writeFile(content);
+  await file.chown(uid, gid);
+  await file.chmod(mode);
+  await file.sync();
+  await rename(unfinished, path);
+}

@@ -1,0 +1,50 @@
+/** The containers of a project. Each has the name of its service. */
+import { projectLabel } from '../../compose/names.ts';
+import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
+import * as r from '../../machinery/resources.ts';
+import type { ContainerStatus, Pod } from '../../machinery/types.ts';
+import type { Api } from '../client/api-access.ts';
+import { CliError } from '../terminal/errors.ts';
+import type { Deployed } from './compose-files.ts';
+
+export interface ServiceContainer {
+  pod: Pod;
+  service: string;
+  status: ContainerStatus | undefined;
+  /** Set when it has exited and is not restarted. */
+  exitCode: number | undefined;
+}
+
+export async function podsOf({ client, namespace }: Api, project: string): Promise<Pod[]> {
+  const { items } = await client.list(r.pods, { namespace, labelSelector: `${projectLabel}=${project}` });
+  return items.filter(({ metadata }) => !metadata.deletionTimestamp);
+}
+
+/** Pure. */
+export function containersIn(pod: Pod): ServiceContainer[] {
+  return (pod.spec?.containers ?? []).map(({ name }) => {
+    const status = pod.status?.containerStatuses?.find((one) => one.name === name);
+    const { exitCode, reason } = status?.state?.terminated ?? {};
+    const { restartsMax } = composeOptionsOf(pod, name);
+    const isLeft = restartsMax !== undefined && (exitCode === 0 || (status?.restartCount ?? 0) >= restartsMax);
+    const hasEnded = ['Succeeded', 'Failed'].includes(pod.status?.phase ?? '');
+    const isFinal = hasEnded || (isLeft && reason !== 'ContainerStatusUnknown' && reason !== 'LeaseLost');
+    return { pod, service: name, status, exitCode: isFinal ? exitCode : undefined };
+  });
+}
+
+/** Throws CliError for an unknown service. Without the files, only the cluster knows their names. */
+export async function checkServices(api: Api, deployed: Deployed): Promise<void> {
+  if (deployed.files) return;
+  const found = await containersOf(api, deployed);
+  const unknown = deployed.services.find((name) => !found.some(({ service }) => service === name));
+  if (unknown === undefined) return;
+  throw new CliError('Usage', `${deployed.project} has no service ${unknown} in namespace ${api.namespace}`);
+}
+
+/** Those of the named services, or of all. */
+export async function containersOf(api: Api, { project, services }: Deployed): Promise<ServiceContainer[]> {
+  const all = (await podsOf(api, project)).flatMap(containersIn);
+  const named = all.filter(({ service }) => services.length === 0 || services.includes(service));
+  return named.sort((a, b) => a.service.localeCompare(b.service) || a.pod.metadata.name.localeCompare(b.pod.metadata.name));
+}

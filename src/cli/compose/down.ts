@@ -1,0 +1,32 @@
+/** `kontiki compose down`. */
+import * as r from '../../machinery/resources.ts';
+import { counted } from '../../machinery/words.ts';
+import { type AccessOptions, withApi } from '../client/api-access.ts';
+import { withProgress } from '../terminal/progress.ts';
+import { deployedProject, type Request } from './compose-files.ts';
+import { keysOf, type Made, madeBefore, removeAll, removeVolumes } from './project-objects.ts';
+import { ofServices, removedByDown } from './removal-plan.ts';
+
+export async function down(request: Request, { volumes = false, ...options }: AccessOptions & { volumes?: boolean }) {
+  const { project, files, services } = deployedProject(request);
+  await withApi(options, async (api) => {
+    const all = await madeBefore(api, project);
+    const made = services.length > 0 ? ofServices(all, services) : all;
+    const removed = removedByDown(made, { files, isNamed: request.projectName !== undefined, volumes });
+    const isVolume = ({ resource }: Made) => resource === r.persistentVolumeClaims;
+    const others = removed.filter((one) => !isVolume(one));
+    await withProgress(`removing ${project}`, removeAll(api, others));
+    await removeVolumes(api, removed.filter(isVolume));
+    process.stdout.write(`removed ${counted(removed.length, 'object')} of ${project} in namespace ${api.namespace}\n`);
+    if (volumes && services.length > 0) process.stdout.write('named volumes are removed only with the whole project\n');
+    const kept = made.filter((one) => !removed.includes(one));
+    const foreign = kept.filter((one) => !isVolume(one));
+    if (foreign.length > 0) process.stdout.write(`kept ${keysOf(foreign)}, deployed from another directory\n`);
+    const names = kept.filter(isVolume).map(({ object }) => object.metadata.name);
+    if (names.length === 0) return;
+    const fix = volumes
+      ? ', which these files and profiles do not use; to remove one: kubectl delete pvc NAME'
+      : '; to remove them and their data: --volumes';
+    process.stdout.write(`kept the volumes ${names.join(', ')}${fix}\n`);
+  });
+}

@@ -1,0 +1,56 @@
+/** Whether the ports that a project publishes are free. */
+import { projectLabel } from '../../compose/names.ts';
+import * as r from '../../machinery/resources.ts';
+import { isReason } from '../../machinery/status.ts';
+import type { KubeObject, Service } from '../../machinery/types.ts';
+import type { Api } from '../client/api-access.ts';
+import { CliError } from '../terminal/errors.ts';
+
+const publishedIn = (objects: readonly KubeObject[]) =>
+  (objects as Service[]).filter(({ spec }) => spec?.type === 'LoadBalancer');
+const addressesOf = ({ status }: Service) => (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
+
+/** Fails before anything is changed if another Service has one of the ports on the nodes' own IP addresses. */
+export async function refuseTakenPorts({ client, namespace }: Api, project: string, objects: readonly KubeObject[]) {
+  const wanted = publishedIn(objects).flatMap(({ spec }) => spec?.ports ?? []);
+  if (wanted.length === 0) return;
+  const lists = await Promise.all([client.list(r.services, {}), client.list(r.nodes, {})]).catch((error: unknown) => {
+    // Such a user learns it from the Service's Event instead.
+    if (!isReason(error, 'Forbidden')) throw error;
+  });
+  if (!lists) return;
+  const [services, nodes] = lists;
+  const ofNodes = new Set<string | undefined>(
+    nodes.items.flatMap(({ status }) => status?.addresses ?? []).map((one) => one.address),
+  );
+  const lines = publishedIn(services.items).flatMap((other) => {
+    const { metadata, spec } = other;
+    const isOwn = metadata.namespace === namespace && metadata.labels?.[projectLabel] === project;
+    if (isOwn || metadata.deletionTimestamp || !addressesOf(other).some((ip) => ofNodes.has(ip))) return [];
+    return wanted
+      .filter(({ port, protocol }) => spec?.ports?.some((one) => one.port === port && one.protocol === protocol))
+      .map(
+        ({ port, protocol }) =>
+          `port ${port}/${protocol} is already allocated to the Service ${metadata.namespace}/${metadata.name}`,
+      );
+  });
+  if (lines.length > 0) throw new CliError('CommandFailed', `nothing was changed:\n${lines.join('\n')}`);
+}
+
+export interface Unpublished {
+  name: string;
+  /** Undefined: the cluster has not decided yet. */
+  problem: string | undefined;
+}
+
+/** Those Services among `objects` that have no external address. */
+export async function unpublished({ client, namespace }: Api, objects: readonly KubeObject[]): Promise<Unpublished[]> {
+  const found = publishedIn(objects).map(async ({ metadata: { name } }): Promise<Unpublished[]> => {
+    const service = await client.get(r.services, name, { namespace });
+    if (addressesOf(service).length > 0) return [];
+    const fieldSelector = `involvedObject.uid=${service.metadata.uid},reason=SyncLoadBalancerFailed`;
+    const { items } = await client.list(r.events, { namespace, fieldSelector });
+    return [{ name, problem: items.at(-1)?.message }];
+  });
+  return (await Promise.all(found)).flat();
+}

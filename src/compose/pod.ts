@@ -1,0 +1,170 @@
+/** The objects of one pod: that of a service, and of all that join it with `network_mode: service:…`. */
+import { createHash } from 'node:crypto';
+import { anonymousVolumesAnnotation, noCopyAnnotation } from '../machinery/pods/anonymous-volumes.ts';
+import { type ComposeOptions, composeOptionsAnnotation, dnsAliasesAnnotation } from '../machinery/pods/compose-options.ts';
+import type { ConfigMap, Container, KubeObject, Service } from '../machinery/types.ts';
+import { projectLabel, serviceLabel } from './names.ts';
+import { anonymousMountsOf, anonymousVolumesOf } from './sections/anonymous-volumes.ts';
+import { commandOf, stopSignalOf } from './sections/command.ts';
+import { startOrderOf, withDependencies } from './sections/dependencies.ts';
+import { devicesOf, devicesVolume } from './sections/devices.ts';
+import { annotationsOf, environmentOf } from './sections/environment.ts';
+import { healthOf, healthSource } from './sections/health.ts';
+import { imageOf } from './sections/image.ts';
+import { type Aliases, checkNetworkMode, networkLabels, policyOf } from './sections/networks.ts';
+import { nameOptions, nodeSelectorOf, surroundingsOf } from './sections/placing.ts';
+import { forwardedPorts, type Published, publishedPorts, publishing } from './sections/ports.ts';
+import { resourcesOf } from './sections/resources.ts';
+import { isGlobal, replicasOf, restartsMaxOf } from './sections/restart.ts';
+import { isEarlier, type Scope } from './sections/scope.ts';
+import { containerSecurity, identityOptions, podSecurity } from './sections/security.ts';
+import { tellUnread } from './sections/unread.ts';
+import { volumesOf } from './sections/volumes.ts';
+import { type Shape, shapeOf, tellDeploy, workloadOf } from './sections/workload.ts';
+import { isTrue, wordOf } from './value.ts';
+
+export interface Owned {
+  object: KubeObject;
+  /** The name of the only service that has it. Left out: others may have the same. */
+  of?: string;
+}
+
+/** `members`: the pod's services, the owner of its network first. */
+export function podObjects(members: readonly Scope[], aliases: ReadonlyMap<string, Aliases>): Owned[] {
+  const host = members[0]!;
+  const mounted = members.map(mountsOf);
+  const shape = shapeOf(host, {
+    namedClaim: mounted.some(({ volumes }) => volumes.some(({ persistentVolumeClaim }) => persistentVolumeClaim)),
+    anonymousVolumes: mounted[0]!.anonymousMounts !== undefined,
+  });
+  const parts = members.map((scope, index) => partOf(scope, mounted[index]!, shape, members.length > 1));
+  const shared = mounted.flatMap(({ objects }) => objects);
+  const volumes = [...new Map(parts.flatMap((part) => part.volumes).map((volume) => [volume.name, volume])).values()];
+  const options = parts.flatMap(({ container, options }) => (options ? [[container.name, options]] : []));
+  const noCopy = parts.flatMap(({ anonymous }) => anonymous?.noCopy ?? []);
+  const content = contentHash(shared);
+  const { anonymous } = parts[0]!;
+  const annotations = {
+    ...Object.fromEntries(parts.flatMap((part) => Object.entries(part.annotations))),
+    ...(content && { 'kontiki.io/compose-content': content }),
+    ...(anonymous && { [anonymousVolumesAnnotation]: anonymous.name }),
+    ...(noCopy.length > 0 && { [noCopyAnnotation]: noCopy.join(',') }),
+    ...(options.length > 0 && { [composeOptionsAnnotation]: JSON.stringify(Object.fromEntries(options)) }),
+  };
+  const template = withDependencies(members, {
+    metadata: {
+      labels: { ...selectorOf(host), ...(!isEarlier(host) && networkLabels(host)) },
+      ...(Object.keys(annotations).length > 0 && { annotations }),
+    },
+    spec: {
+      // Variables such as DB_PORT, which Kubernetes would add for each service, mislead programs.
+      enableServiceLinks: false,
+      automountServiceAccountToken: false,
+      ...podSecurity(members),
+      ...nodeSelectorOf(members),
+      ...surroundingsOf(members, shape),
+      containers: parts.map(({ container }) => container),
+      ...(volumes.length > 0 && { volumes }),
+    },
+  });
+  const keepsData = mounted.some((one) => one.keepsData || one.anonymousMounts);
+  // What uses the network of its node is reachable there anyhow.
+  const ports = members.map((scope) => (template.spec!.hostNetwork ? [] : publishedPorts(scope)));
+  const policy = policyOf(
+    host,
+    ports.flat().filter(({ isLocal }) => !isLocal),
+  );
+  // Docker publishes ports whatever the health. Only a health check in the file, for this pod alone, keeps clients away.
+  const ignoresHealth = members.length > 1 || healthSource(host) === 'image';
+  return [
+    ...shared.map((object) => ({ object })),
+    ...members.flatMap((scope, index) => {
+      const claims = parts[index]!.anonymous?.claims ?? [];
+      const services = servicesOf(scope, ports[index]!, aliases.get(scope.name)!, ignoresHealth);
+      return [...claims, ...services].map((object) => ({ object, of: scope.name }));
+    }),
+    ...(policy ? [{ object: policy, of: host.name }] : []),
+    { object: workloadOf(host, shape, template, { keepsData, claimTemplate: anonymous?.claimTemplate }), of: host.name },
+  ];
+}
+
+function mountsOf(scope: Scope) {
+  const found = volumesOf(scope);
+  return { ...found, anonymousMounts: anonymousMountsOf(scope, found.unnamed, found) };
+}
+
+/** What one service adds to its pod. */
+function partOf(scope: Scope, mounted: ReturnType<typeof mountsOf>, shape: Shape, sharesPod: boolean) {
+  const { fields, name, pod, place, service } = scope;
+  if (sharesPod && (replicasOf(scope) !== 1 || isGlobal(scope))) {
+    const text = `shares the pod ${pod} by network_mode, so it must have exactly one replica`;
+    scope.tell({ place, of: `services.${service}`, text, isError: true });
+  }
+  checkNetworkMode(scope);
+  tellDeploy(scope);
+  tellUnread(scope);
+  const { anonymousMounts, unnamed } = mounted;
+  // A claim template would name a joining service's PVC after the pod, and so lose it when the service leaves.
+  const claimShape: Shape = name === pod ? shape : { kind: 'Deployment', replicas: 1 };
+  const anonymous = anonymousMounts && anonymousVolumesOf(scope, unnamed, anonymousMounts, claimShape);
+  const volumeMounts = [...mounted.mounts, ...(anonymousMounts ?? [])];
+  const env = environmentOf(scope);
+  const workingDir = wordOf(fields.get('working_dir'));
+  const container: Container = {
+    name,
+    ...imageOf(scope),
+    ...commandOf(scope),
+    ...(workingDir && { workingDir }),
+    ...(env.length > 0 && { env }),
+    ...resourcesOf(scope),
+    ...healthOf(scope),
+    ...containerSecurity(scope),
+    ...(isTrue(fields.get('tty')) && { tty: true }),
+    ...(isTrue(fields.get('stdin_open')) && { stdin: true }),
+    ...(volumeMounts.length > 0 && { volumeMounts }),
+  };
+  const annotations = annotationsOf(scope);
+  const devices = devicesOf(scope);
+  const options: ComposeOptions = {
+    restartsMax: shape.kind === 'Job' ? undefined : restartsMaxOf(scope),
+    ...identityOptions(scope, sharesPod),
+    ...nameOptions(scope),
+    stopSignal: stopSignalOf(scope),
+    after: startOrderOf(scope),
+    devices,
+    ...mounted.options,
+    anonymousVolumes: name === pod ? undefined : anonymous?.name,
+  };
+  const set = Object.entries(options).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value !== undefined));
+  const volumes = [...mounted.volumes, ...(anonymous?.volumes ?? [])];
+  if (isEarlier(scope)) return { container, anonymous, volumes, annotations: {} };
+  if (devices.length > 0) volumes.push(devicesVolume);
+  return { container, anonymous, volumes, annotations, options: set.length > 0 ? Object.fromEntries(set) : undefined };
+}
+
+/** New files need new pods: those that run would not see them. Secrets are left out, since a hash would confirm a guess. */
+function contentHash(objects: readonly KubeObject[]): string | undefined {
+  const maps = objects.filter((object): object is ConfigMap => object.kind === 'ConfigMap');
+  if (maps.length === 0) return undefined;
+  const hash = createHash('sha256');
+  for (const { data, binaryData } of maps) hash.update(JSON.stringify([data, binaryData]));
+  return hash.digest('hex').slice(0, 16);
+}
+
+const selectorOf = ({ project, pod }: Scope) => ({ [projectLabel]: project.name, [serviceLabel]: pod });
+
+function servicesOf(scope: Scope, ports: readonly Published[], { services, names }: Aliases, ignoresHealth: boolean): Service[] {
+  const service = (metadata: Service['metadata'], spec: Service['spec']): Service => {
+    return { apiVersion: 'v1', kind: 'Service', metadata, spec: { ...spec, selector: selectorOf(scope) } };
+  };
+  // A name leads to the containers themselves, at all their ports, as soon as they run, as in Compose.
+  const headless = { clusterIP: 'None', publishNotReadyAddresses: true };
+  const annotations = names.length > 0 && { annotations: { [dnsAliasesAnnotation]: names.join(',') } };
+  return [
+    service({ name: scope.name, ...annotations }, { ...headless, ...forwardedPorts(ports) }),
+    ...Object.entries(publishing(ports)).map(([suffix, spec]) =>
+      service({ name: `${scope.name}-${suffix}` }, { ...spec, ...(ignoresHealth && { publishNotReadyAddresses: true }) }),
+    ),
+    ...services.map((name) => service({ name }, headless)),
+  ];
+}

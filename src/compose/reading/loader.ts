@@ -1,0 +1,138 @@
+/** Reads Compose files as one: several files merged, with their `include` and `extends`, and the variables of `.env`. */
+import { dirname, relative, resolve } from 'node:path';
+import { ComposeError } from '../errors.ts';
+import type { Place } from '../place.ts';
+import type { Sources, Tell } from '../sources.ts';
+import { type Fields, fieldsOf, isFields, isList, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { composeFile } from './compose-file.ts';
+import { readEnvFile } from './env-file.ts';
+import type { Variables } from './interpolation.ts';
+import { mergedFiles, mergedServices, withoutDuplicates, withoutResets } from './merging.ts';
+
+export const sections = ['services', 'volumes', 'networks', 'secrets', 'configs'] as const;
+/** Files that include or extend one another: more are a circle, or nobody understands them. */
+const depthMax = 20;
+
+export class Loader {
+  readonly #root: string;
+  readonly #sources: Sources;
+  readonly #tell: Tell;
+
+  /** Messages show paths relative to `root`. */
+  constructor(root: string, sources: Sources, tell: Tell) {
+    this.#root = root;
+    this.#sources = sources;
+    this.#tell = tell;
+  }
+
+  shown(path: string): string {
+    return relative(this.#root, path) || path;
+  }
+
+  /** `before` takes precedence over the files, and a later file over an earlier one. Without `paths`: the `.env` of `folder`, if any. */
+  variables(folder: string, paths: readonly string[] | undefined, before: Variables): Variables {
+    const found = new Map<string, string>();
+    const variables: Variables = (name) => before(name) ?? found.get(name);
+    const usual = [resolve(folder, '.env')].filter((path) => this.#sources.find(path)?.kind === 'file');
+    for (const path of paths ?? usual) {
+      if (path === '/dev/null') continue;
+      readEnvFile({ file: this.shown(path), folder, bytes: this.#bytes(path), variables, tell: this.#tell }, found);
+    }
+    return variables;
+  }
+
+  /** The last top-level `name`. It is read first, since the other values may refer to it. */
+  name(paths: readonly string[], variables: Variables): Value | undefined {
+    const names = paths.flatMap((path) => this.#documents(path, this.#root, variables, 'name'));
+    return names.map(({ fields }) => fields.get('name')).findLast((name) => wordOf(name) !== undefined);
+  }
+
+  /** Relative paths in the files count from `folder`. */
+  load(paths: readonly string[], folder: string, variables: Variables, depth = 0): ReadonlyMap<string, Value> {
+    if (depth > depthMax) throw new ComposeError({ file: this.shown(paths[0]!) }, 'include cycle: the file includes itself');
+    const documents = paths.flatMap((path) => this.#documents(path, folder, variables));
+    const complete = documents.map((document): Value => {
+      const included = itemsOf(document.fields.get('include')).map((item) => this.#included(item, variables, depth));
+      const whole = [...included, document].reduce<Value>(mergedFiles, { place: document.place, fields: new Map() });
+      const services = fieldsOf(fieldsOf(whole).get('services'));
+      return withServices(whole, (value, name) =>
+        isFields(value) ? this.#extended(name, services, variables, value.place, depth) : value,
+      );
+    });
+    return fieldsOf(
+      withServices(withoutResets(complete.reduce(mergedFiles)), (value, name) => {
+        if (!isFields(value)) throw new ComposeError(value.place, `the service ${name} is empty`);
+        return withoutDuplicates(value);
+      }),
+    );
+  }
+
+  #bytes(path: string, from?: Place): Buffer {
+    const found = this.#sources.find(path);
+    if (found?.bytes) return found.bytes;
+    const why = found === undefined ? 'does not exist' : 'is not a readable file of at most 1 MiB';
+    throw new ComposeError(from ?? { file: this.shown(path) }, `${path} ${why}`);
+  }
+
+  #documents(path: string, folder: string, variables: Variables, only?: string, from?: Place): Fields[] {
+    return composeFile(this.#bytes(path, from), { file: this.shown(path), folder, variables, tell: this.#tell }, only);
+  }
+
+  #included(item: Value, outer: Variables, depth: number): Value {
+    const { place } = item;
+    const of = isText(item) ? new Map([['path', item]]) : fieldsOf(item);
+    const pathsOf = (key: string) => itemsOf(of.get(key)).map((path) => resolve(place.folder, stringOf(path)));
+    const [paths, envFiles] = [pathsOf('path'), pathsOf('env_file')];
+    if (paths.length === 0) throw new ComposeError(place, 'include requires a path');
+    const folder = resolve(place.folder, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
+    const variables = this.variables(folder, envFiles.length > 0 ? envFiles : undefined, outer);
+    const found = this.load(paths, folder, variables, depth + 1);
+    const fields = new Map([...found].filter(([key]) => sections.some((section) => section === key)));
+    return withServices({ place, fields }, (service) => withInherited(service, variables));
+  }
+
+  #extended(name: string, services: ReadonlyMap<string, Value>, variables: Variables, from: Place, depth: number): Fields {
+    const value = services.get(name);
+    if (!value) throw new ComposeError(from, `cannot extend the service ${name}: it is not defined`);
+    if (!isFields(value)) throw new ComposeError(value.place, `the service ${name} is empty`);
+    const extending = value.fields.get('extends');
+    if (!extending) return value;
+    if (depth > depthMax) throw new ComposeError(extending.place, `${name} extends itself`);
+    const of = isText(extending) ? new Map([['service', extending]]) : fieldsOf(extending);
+    const [base, file] = [wordOf(of.get('service')), wordOf(of.get('file'))];
+    if (base === undefined) throw new ComposeError(extending.place, 'extends requires a service');
+    const path = file === undefined ? undefined : resolve(extending.place.folder, file);
+    const documents: Value[] | undefined = path
+      ? this.#documents(path, dirname(path), variables, 'services', extending.place)
+      : undefined;
+    const others = documents ? fieldsOf(fieldsOf(documents.reduce(mergedFiles)).get('services')) : services;
+    const own = { ...value, fields: new Map([...value.fields].filter(([key]) => key !== 'extends')) };
+    const inherited = withoutResets(this.#extended(base, others, variables, extending.place, depth + 1)) as Fields;
+    return { ...value, ...mergedServices(withoutMarks(inherited), own) };
+  }
+}
+
+/** A base's `!override` is about the base, not about the service that extends it. */
+const withoutMarks = ({ place, fields }: Fields): Fields => ({
+  place,
+  fields: new Map([...fields].map(([key, { instead: _mark, ...value }]) => [key, value])),
+});
+
+function withServices(file: Value, change: (service: Value, name: string) => Value): Value {
+  const services = fieldsOf(file).get('services');
+  if (!services) return file;
+  const fields = new Map([...fieldsOf(services)].map(([name, value]) => [name, change(value, name)]));
+  const changed = { place: services.place, ...(services.instead && { instead: services.instead }), fields };
+  return { place: file.place, fields: new Map(fieldsOf(file)).set('services', changed) };
+}
+
+/** A name without a value in an included file's `environment` takes the value of that file's own `.env`. */
+function withInherited(service: Value, variables: Variables): Value {
+  const environment = fieldsOf(service).get('environment');
+  if (!environment || !isList(environment)) return service;
+  const items = environment.items.map((item) => {
+    const value = variables(stringOf(item));
+    return value === undefined ? item : { place: item.place, text: `${stringOf(item)}=${value}` };
+  });
+  return { place: service.place, fields: new Map(fieldsOf(service)).set('environment', { ...environment, items }) };
+}

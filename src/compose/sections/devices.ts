@@ -1,0 +1,31 @@
+/** `devices`. */
+import type { DeviceMapping } from '../../machinery/pods/compose-options.ts';
+import type { Volume } from '../../machinery/types.ts';
+import { ComposeError } from '../errors.ts';
+import { isFields, itemsOf, stringOf, wordOf } from '../value.ts';
+import { deviceCure } from './resources.ts';
+import { pinHint, type Scope, tellOf } from './scope.ts';
+
+/** No container mounts it. It shows admission that the pod uses the node's devices. */
+export const devicesVolume: Volume = { name: 'compose-devices', hostPath: { path: '/dev', type: 'Directory' } };
+
+const onEveryNode = ['/dev/net/tun', '/dev/fuse'];
+
+export function devicesOf(scope: Scope): DeviceMapping[] {
+  return itemsOf(scope.fields.get('devices')).flatMap((item) => {
+    const parts = isFields(item)
+      ? ['source', 'target', 'permissions'].map((key) => wordOf(item.fields.get(key)))
+      : stringOf(item).split(':');
+    // As in `docker run --device`, the target may be left out before the permissions.
+    if (parts.length === 2 && /^[rwm]+$/.test(parts[1]!)) parts.splice(1, 0, undefined);
+    const [source = '', target, permissions = 'rwm'] = parts;
+    if (!source.startsWith('/dev/')) {
+      tellOf(scope, item, 'devices', deviceCure);
+      return [];
+    }
+    if (parts.length > 3 || !/^[rwm]+$/.test(permissions))
+      throw new ComposeError(item.place, 'invalid device: expected HOST_PATH[:CONTAINER_PATH[:rwm]]');
+    if (!onEveryNode.includes(source)) tellOf(scope, item, 'devices', `uses ${source} of the node that runs the pod; ${pinHint}`);
+    return { source, target: target || source, permissions };
+  });
+}

@@ -1,0 +1,41 @@
+/** `restart`, `deploy.restart_policy` and the number of replicas, which together decide whether a service is a Job. */
+import { fieldsOf, isFields, numberOf, pairsOf, wordOf } from '../value.ts';
+import { at, type Scope, tellOf } from './scope.ts';
+
+/** Docker sets no limit for `on-failure` without a number. */
+const unlimited = 2 ** 31 - 1;
+const never = ['no', 'none', 'false'];
+
+const policyOf = ({ fields }: Scope) => at(fields, 'deploy', 'restart_policy', 'condition') ?? fields.get('restart');
+
+/** How often the container is restarted after a failure; it never is after a success. Undefined: it is always restarted. */
+export function restartsMaxOf(scope: Scope): number | undefined {
+  const policy = policyOf(scope);
+  const swarm = at(scope.fields, 'deploy', 'restart_policy');
+  const word = wordOf(policy) ?? (swarm ? 'any' : 'no');
+  if (never.includes(word)) return 0;
+  if (['always', 'unless-stopped', 'any'].includes(word)) return undefined;
+  const [isOnFailure, count] = /^on-failure(?::(\d+))?$/.exec(word) ?? [];
+  if (!isOnFailure) {
+    tellOf(scope, policy!, 'restart', `"${word}" is none of no, always, on-failure and unless-stopped, and counts as always`);
+    return undefined;
+  }
+  return Math.min(Number(count ?? numberOf(fieldsOf(swarm).get('max_attempts')) ?? 0) || unlimited, unlimited);
+}
+
+export const replicasOf = ({ fields }: Scope): number => numberOf(at(fields, 'deploy', 'replicas') ?? fields.get('scale')) ?? 1;
+export const isGlobal = ({ fields }: Scope): boolean => wordOf(at(fields, 'deploy', 'mode')) === 'global';
+
+/** Whether another service waits for its successful exit. */
+export const isAwaited = ({ project, service }: Scope): boolean =>
+  [...project.services.values()].some(({ fields }) => {
+    const dependency = pairsOf(fields.get('depends_on')).get(service);
+    return dependency && isFields(dependency) && wordOf(dependency.fields.get('condition')) === 'service_completed_successfully';
+  });
+
+/** Only a file that says so gets a Job. Most services without `restart` are servers, which must move when their node fails. */
+export function isJob(scope: Scope): boolean {
+  const sharesPod = [...scope.project.hosts].flat().includes(scope.service);
+  if (sharesPod || replicasOf(scope) !== 1 || isGlobal(scope)) return false;
+  return isAwaited(scope) || never.includes(wordOf(policyOf(scope)) ?? '');
+}

@@ -1,0 +1,101 @@
+/**
+ * What Docker does for a container and a pod's spec cannot say. `kontiki compose` writes it into an annotation, and the agent reads it. Anybody
+ * may write an annotation, so no option gives access to anything that the spec does not show to admission. Pure.
+ */
+import { isObject, tryParse } from '../../lib/json.ts';
+import { ownOf } from '../../lib/own.ts';
+import type { Pod } from '../types.ts';
+
+/** A JSON object with the ComposeOptions of each container, by its name. */
+export const composeOptionsAnnotation = 'kontiki.io/compose-options';
+/** A Service's further DNS names in its namespace, separated by commas. Unlike its own name they may contain `_` and `.`. */
+export const dnsAliasesAnnotation = 'kontiki.io/dns-aliases';
+
+export interface ComposeOptions {
+  /** The container is restarted only after a failure, and at most this often. Its pod stays, so that no controller replaces it. */
+  restartsMax?: number | undefined;
+  /** `USER[:GROUP]`, in place of the image's `USER`. */
+  user?: string | undefined;
+  /** Names of supplementary groups. */
+  groups?: string[] | undefined;
+  /** The signal that stops it, in place of the image's `STOPSIGNAL`. */
+  stopSignal?: string | undefined;
+  /** The pod's host name, if the spec does not allow its characters. Only the first container's counts. */
+  hostname?: string | undefined;
+  /** Names that the pod's /etc/hosts gives to its node. */
+  nodeAliases?: string[] | undefined;
+  /** Containers of the same pod that come first. */
+  after?: Predecessor[] | undefined;
+  /** They require a hostPath volume of /dev in the pod. */
+  devices?: DeviceMapping[] | undefined;
+  /** The mount paths of volumes that get the image's files while they are empty. */
+  populated?: string[] | undefined;
+  /** The owners of the files in Secret and ConfigMap volumes. */
+  owners?: FileOwner[] | undefined;
+  /** The files of hostPath volumes that a node creates if it lacks them. */
+  hostFiles?: HostFile[] | undefined;
+  /** The pod volume with its anonymous volumes, for a container that runs in another service's pod. */
+  anonymousVolumes?: string | undefined;
+}
+
+export interface Predecessor {
+  container: string;
+  /** Whether it must be ready, or only have started. */
+  healthy: boolean;
+}
+
+export interface DeviceMapping {
+  source: string;
+  target: string;
+  permissions: string;
+}
+
+export interface FileOwner {
+  volume: string;
+  uid: number;
+  gid: number;
+}
+
+export interface HostFile extends FileOwner {
+  mode: number;
+  /** The Secret volume with the content. It precedes `volume` in the pod. */
+  from: string;
+}
+
+/** The name of the only file in the Secret and ConfigMap volumes of Compose. */
+export const contentKey = 'content';
+
+const isText = (value: unknown): value is string => typeof value === 'string';
+/** The kernel allows 64 characters. */
+export const isHostName = (value: unknown): value is string => isText(value) && /^\w[\w.-]{0,63}$/.test(value);
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+const isFlag = (value: unknown) => typeof value === 'boolean';
+
+function listOf<T>(value: unknown, fields: Record<keyof T, (field: unknown) => boolean>): T[] {
+  const checks = Object.entries<(field: unknown) => boolean>(fields);
+  return (Array.isArray(value) ? value : []).filter((item) => isObject(item) && checks.every(([key, is]) => is(item[key])));
+}
+
+/** Malformed options count as absent. */
+export function composeOptionsOf({ metadata }: Pick<Pod, 'metadata'>, container: string): ComposeOptions {
+  const text = metadata.annotations?.[composeOptionsAnnotation];
+  const all = text === undefined ? undefined : tryParse(text);
+  const own = isObject(all) ? ownOf(all, container) : undefined;
+  if (!isObject(own)) return {};
+  const texts = (value: unknown) => (Array.isArray(value) ? value.filter(isText) : []);
+  const owner = { volume: isText, uid: isCount, gid: isCount };
+  return {
+    restartsMax: isCount(own.restartsMax) ? own.restartsMax : undefined,
+    user: isText(own.user) ? own.user : undefined,
+    groups: texts(own.groups),
+    stopSignal: isText(own.stopSignal) ? own.stopSignal : undefined,
+    hostname: isHostName(own.hostname) ? own.hostname : undefined,
+    nodeAliases: texts(own.nodeAliases).filter(isHostName),
+    after: listOf<Predecessor>(own.after, { container: isText, healthy: isFlag }),
+    devices: listOf<DeviceMapping>(own.devices, { source: isText, target: isText, permissions: isText }),
+    populated: texts(own.populated),
+    owners: listOf<FileOwner>(own.owners, owner),
+    hostFiles: listOf<HostFile>(own.hostFiles, { ...owner, mode: isCount, from: isText }),
+    anonymousVolumes: isText(own.anonymousVolumes) ? own.anonymousVolumes : undefined,
+  };
+}
