@@ -11,7 +11,7 @@ import * as r from '../../../src/machinery/resources.ts';
 import { ifFound } from '../../../src/machinery/status.ts';
 import type { ManifestStatus } from '../../../src/node/manifests/report.ts';
 import { execute, Lab } from '../../support/lab.ts';
-import { chartFiles, configMap, encrypted, installPrograms, type Tree, writeTree } from './programs.ts';
+import { chartFiles, configMap, encrypted, installPrograms, registryTls, type Tree, writeTree } from './programs.ts';
 
 const lab = new Lab();
 const servers: ChildProcess[] = [];
@@ -46,12 +46,15 @@ test.before(async () => {
   await installPrograms();
   await lab.up(1);
   const storage = { filesystem: { rootdirectory: join(lab.dir, 'registry') } };
+  const { tls } = await registryTls(lab.dir);
+  const auth = { htpasswd: { realm: 'test', path: join(lab.dir, 'htpasswd') } };
   writeTree(lab.dir, {
+    htpasswd: execFileSync('perl', ['-e', `print 'ann:', crypt('word', '$2y$04$${'u'.repeat(22)}')`]),
     ...chartFiles('demo'),
     'demo/templates/hook.yaml': slowHook,
     'demo/templates/definition.yaml': definition,
     'httpd.conf': '/private:ann:word\n',
-    'registry.yml': JSON.stringify({ version: 0.1, storage, http: { addr: registry } }),
+    'registry.yml': JSON.stringify({ version: 0.1, storage, auth, http: { addr: registry, tls } }),
   });
   for (const path of ['www', 'www/private']) {
     helm('package', 'demo', '--destination', path);
@@ -68,7 +71,9 @@ test.before(async () => {
     `HOME=${lab.dir}`,
     'helm',
     'push',
-    '--plain-http',
+    `--ca-file=${join(lab.dir, 'ca.pem')}`,
+    '--username=ann',
+    '--password=word',
     join(lab.dir, 'www/demo-1.0.0.tgz'),
     `oci://${registry}/charts`,
   ];
@@ -157,6 +162,8 @@ test('a k3s directory installs its charts from a repository, a registry and char
   const content = readFileSync(join(lab.dir, 'www/demo-1.0.0.tgz')).toString('base64');
   const secret = (name: string, data: string) =>
     `apiVersion: v1\nkind: Secret\nmetadata: {name: ${name}, namespace: kube-system}\nstringData: {${data}}\n---\n`;
+  const ca = JSON.stringify(readFileSync(join(lab.dir, 'ca.pem'), 'utf8'));
+  const docker = JSON.stringify({ auths: { [registry]: { auth: btoa('ann:word') } } });
   const values =
     'valuesContent: "{a: chart, b: chart, c: chart, d: chart}", valuesSecrets: [{name: more, keys: [v]}], set: {d: "x,y", e: 1}';
   save({
@@ -167,8 +174,9 @@ test('a k3s directory installs its charts from a repository, a registry and char
       ) +
       chart('web', 'valuesContent: "{c: config, d: config}"', 'HelmChartConfig') +
       secret('login', 'username: ann, password: word') +
+      secret('docker', `.dockerconfigjson: '${docker}'`) +
       secret('more', 'v: "{b: secret, c: secret}"'),
-    'oci.yaml': `${chart('oci', `chart: "oci://${registry}/charts/demo", plainHTTP: true, set: {crd: "true"}`)}apiVersion: example.com/v1\nkind: Thing\nmetadata: {name: a}\n`,
+    'oci.yaml': `${chart('oci', `chart: "oci://${registry}/charts/demo", repoCA: ${ca}, dockerRegistrySecret: {name: docker}, set: {crd: "true"}`)}apiVersion: example.com/v1\nkind: Thing\nmetadata: {name: a}\n`,
     'inline.yaml': chart('inline', `chartContent: ${content}, valuesContent: "a: set"`),
   });
   for (const name of ['web', 'oci', 'inline']) await reaches('Deployed', name);

@@ -3,6 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gitOpsPrograms } from '../../../scripts/package/gitops-programs.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
+import { createAuthority, issueCertificate } from '../../../src/node/records/pki.ts';
 import { condaPrograms } from '../../support/conda.ts';
 
 /** Puts them first on PATH, also for the nodes that start afterwards. */
@@ -30,6 +32,15 @@ export function encrypted(
 ): string {
   writeTree(directory, { [name]: content });
   return execFileSync('sops', ['encrypt', '--age', recipient, ...options, name], { cwd: directory, encoding: 'utf8' });
+}
+
+/** Writes a certificate for 127.0.0.1, and ca.pem. Returns the CA, and the section `tls` for docker-registry. */
+export async function registryTls(directory: string): Promise<{ ca: string; tls: object }> {
+  const authority = await createAuthority(systemClock, 'ca');
+  const request = { commonName: 'registry', organizations: [], usage: 'server' as const, days: 1, names: ['127.0.0.1'] };
+  const { cert, key } = await issueCertificate(authority, request, systemClock);
+  writeTree(directory, { 'ca.pem': authority.cert, 'tls.crt': cert, 'tls.key': key });
+  return { ca: authority.cert, tls: { certificate: join(directory, 'tls.crt'), key: join(directory, 'tls.key') } };
 }
 
 export const configMap = (name: string, value = '1'): string =>

@@ -5,11 +5,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
 import { newRecoveryKey } from '../../../src/lib/places/encryption.ts';
+import { trustSystemAuthorities } from '../../../src/lib/system-trust.ts';
 import { contentsAt } from '../../../src/machinery/manifests/below.ts';
 import { filesOf } from '../../../src/machinery/manifests/files.ts';
 import { manifestsIn } from '../../../src/machinery/manifests/reading.ts';
@@ -17,7 +19,8 @@ import { Sops } from '../../../src/machinery/manifests/sops.ts';
 import { toolsOf } from '../../../src/node/manifests/tools.ts';
 import { type SandboxJob, sandboxWith } from '../../../src/node/programs/sandbox.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { chartFiles, configMap, encrypted, installPrograms, type Tree, writeTree } from './programs.ts';
+import { startRegistry } from '../images/docker-registry.ts';
+import { chartFiles, configMap, encrypted, installPrograms, registryTls, type Tree, writeTree } from './programs.ts';
 
 const { signal } = new AbortController();
 const scratch = mkdtempSync(join(tmpdir(), 'kontiki-reading-'));
@@ -143,6 +146,29 @@ test('helmCharts renders a chart of the source', async () => {
   const kustomization = 'helmCharts: [{name: demo, releaseName: local, valuesInline: {b: inline}}]\n';
   const [map] = await read({ 'kustomization.yaml': kustomization, ...chartFiles('charts/demo') });
   assert.equal([map?.metadata.name, map?.data], ['local', { value: '{"a":"default","b":"inline"}' }]);
+});
+
+test('helmCharts pulls from an OCI registry whose CA the node trusts', async () => {
+  const { ca, tls } = await registryTls(scratch);
+  const { registry, host } = await startRegistry(scratch, { http: { addr: '127.0.0.1:0', tls } });
+  trustSystemAuthorities();
+  const trusted = getCACertificates('default');
+  try {
+    writeTree(scratch, chartFiles('demo'));
+    const helm = (...args: string[]) =>
+      execFileSync('helm', args, { cwd: scratch, env: { PATH: process.env.PATH, HOME: scratch }, stdio: 'pipe' });
+    helm('package', 'demo');
+    helm('push', '--ca-file=ca.pem', 'demo-1.0.0.tgz', `oci://${host}/charts`);
+    const tree = {
+      'kustomization.yaml': `helmCharts: [{name: demo, repo: "oci://${host}/charts", version: 1.0.0, releaseName: pulled}]\n`,
+    };
+    assert.match(await refusal(read(tree)), 'x509');
+    setDefaultCACertificates([ca]);
+    assert.is((await read(tree))[0]?.metadata.name, 'pulled');
+  } finally {
+    setDefaultCACertificates(trusted);
+    registry.kill();
+  }
 });
 
 const secret = `# A comment

@@ -63,7 +63,7 @@ test('a repository for Flux or Argo CD gets one message', async () => {
       ['Argo CD', 'argoproj.io/v1alpha1', 'Application'],
     ]) {
       const object = (name: string) => `apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: {name: ${name}}\n`;
-      for (const more of [{}, { 'z/kustomization.yaml': 'resources: [missing.yaml]\n' }]) {
+      for (const more of [{}, { 'z/kustomization.yaml': 'resources: [missing.yaml]\n' }] as Record<string, string>[]) {
         push(world, { 'a.yaml': object('a'), 'b.yaml': object('b'), ...more });
         await world.settle();
         assert.equal(problems(world), [
