@@ -9,6 +9,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
+import { checkSettings } from '../../../../../src/machinery/settings/cluster-settings.ts';
+import { repositoryName } from '../../../../../src/machinery/settings/repositories.ts';
 import { fetchCommit, latestHead } from '../../../../../src/node/manifests/git/commit.ts';
 import { type Access, Git } from '../../../../../src/node/manifests/git/program.ts';
 import { createAuthority, issueCertificate } from '../../../../../src/node/records/pki.ts';
@@ -109,6 +111,15 @@ test('a password for https', async () => {
       server.close();
     }
   });
+});
+
+test('the settings accept git@host:path', () => {
+  const problemsOf = (git: string) => checkSettings({ manifests: { repositories: [{ git }] } }).problems.length;
+  assert.equal(['git@example.com:ann/home.git', '-oProxyCommand@example.com:a', 'git@-example:a'].map(problemsOf), [0, 1, 1]);
+  assert.equal(
+    ['git@example.com:ann/home.git', 'git@example.com:home'].map((git) => repositoryName({ git })),
+    ['home', 'home'],
+  );
 });
 
 test('a key and the keys of the server for ssh', async () => {
