@@ -99,6 +99,7 @@ async function handshake(plain: Socket, key: Uint8Array, purpose: Purpose, signa
 
 export class SecureServer {
   readonly #server: Server;
+  readonly #local = createPlainServer((socket) => this.#server.emit('connection', socket));
   readonly #purposes = new WeakMap<TLSSocket, Purpose>();
 
   constructor(secret: string, accept: (purpose: Purpose, channel: Channel<unknown, unknown>) => void) {
@@ -138,10 +139,15 @@ export class SecureServer {
   /** Takes connections on this Unix socket too. */
   async listenLocally(path: string): Promise<void> {
     await rm(path, { force: true });
-    const local = createPlainServer((socket) => this.#server.emit('connection', socket));
-    local.maxConnections = connectionsMax;
-    await once(local.listen(path), 'listening');
+    this.#local.maxConnections = connectionsMax;
+    await once(this.#local.listen(path), 'listening');
     await chmod(path, 0o600);
+  }
+
+  /** Takes no more connections. */
+  close(): void {
+    this.#server.close();
+    this.#local.close();
   }
 
   #listen(host: string, port: number): Promise<number> {

@@ -22,7 +22,7 @@ export interface MemberRoutesOptions {
   administration: MemberAdministration;
   orders: KeyOrders;
   joinService: JoinService;
-  inviter?: Pick<Inviter, 'invite'>;
+  inviter: Pick<Inviter, 'invite'>;
   config: NodeConfig;
   store: ClusterStore;
   clock: Clock;
@@ -67,7 +67,7 @@ export function memberRoutes({
     'POST /members/add': async (body) => {
       const targets = [(body as { dial?: unknown } | undefined)?.dial ?? []].flat().map(parseDialTarget);
       const offer = await joinOffer(config, joinService, body as Parameters<typeof joinOffer>[2]);
-      inviter?.invite(targets, offer.token);
+      inviter.invite(targets, offer.token);
       return offer;
     },
     'GET /tokens': async () => listTokens(store, clock.wallMs()),

@@ -89,6 +89,19 @@ for (const lost of [1, 2, witness]) {
   });
 }
 
+test('it relays between the two while their own link is cut, and the direct path returns', async () => {
+  const pathIs = (wanted: string) =>
+    lab.eventually(`a path that is ${wanted}`, async () => {
+      const { paths = [] } = (await lab.members(1)).find(({ name }) => name === 'peer-1') ?? {};
+      return paths.some(({ to, path }) => to === 'peer-2' && path === wanted) || undefined;
+    });
+  await lab.dev('cut', '1:2');
+  await pathIs('relayed');
+  for (const peer of [1, 2]) await lab.createConfigMap(`relayed-${peer}`, peer);
+  await lab.dev('heal');
+  await pathIs('direct');
+});
+
 test('what only the witness has besides a lost machine is not lost', async () => {
   // The witness would relay between the two if only their own link were cut.
   const [leader, other] = [1, 2];
