@@ -5,12 +5,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { podPath } from '../../../src/machinery/network/pod-paths.ts';
 import { nodes, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
 import { copiesOf } from '../../../src/machinery/volumes/copies.ts';
 import { isReady, podsReady } from '../../support/by-request.ts';
 import { execute } from '../../support/lab.ts';
 import { Sites, threeSites } from '../../support/sites.ts';
 import { isHealthy, pathsAre } from './paths.ts';
+import { createService, serviceAnswers } from './service.ts';
 
 const sites = new Sites();
 const [home, office, cloud] = [1, 2, 3];
@@ -139,6 +141,13 @@ test('a pod in one home gets its image from the other, and serves logs, exec and
   }
 });
 
+test('a Service answers from every site in every site, between the homes through the server', async () => {
+  await createService(sites);
+  await serviceAnswers(sites, [home, office, cloud]);
+  const node = await sites.ask((client) => client.get(nodes, 'peer-1'));
+  assert.equal([podPath(node, 'peer-2'), podPath(node, 'peer-3')], ['relay:peer-3', 'wireguard']);
+});
+
 test('a volume is replicated from one home to the other', async () => {
   await sites.eventually('the cordon', () => sites.ok(['cordon', 'peer-3']));
   await sites.ok(['apply', '-f', '-'], { input: JSON.stringify(database) });
@@ -154,6 +163,7 @@ for (const turn of ['first', 'second']) {
     const next = await databaseNode(lost);
     await hasAllNumbers(cloud);
     await pathsAre(sites, cloud, next, { [`peer-${lost}`]: 'none', 'peer-3': 'direct' });
+    await serviceAnswers(sites, [next, cloud]);
     await sites.restore(siteOf(lost));
     await isHealthy(sites, cloud);
     await bothHomesInSync();
@@ -172,6 +182,7 @@ test('without the rented server the homes have no quorum and fence the database;
   await sites.createConfigMap('after-the-outage', office);
   await databaseNode();
   await hasAllNumbers(home);
+  await serviceAnswers(sites, [home, office, cloud]);
   assert.is((await sites.ask((client) => client.list(nodes))).items.length, 3);
 });
 

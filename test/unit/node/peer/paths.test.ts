@@ -1,4 +1,4 @@
-/** From a peer's links to the columns of `kontiki member list`. */
+/** The paths of a peer's links, from its heartbeats to the columns of `kontiki member list`. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pathCells, pathProblems } from '../../../../src/cli/machines/paths-text.ts';
@@ -68,7 +68,7 @@ test('member list names each path that is not plain, and claims nothing of dead 
     'load the module',
   );
   const nodes = ['a', 'b', 'old'].map(
-    (name) => ({ metadata: { name, annotations: { [podPathsAnnotation]: annotation } } }) as Node,
+    (name) => ({ apiVersion: 'v1', kind: 'Node', metadata: { name, annotations: { [podPathsAnnotation]: annotation } } }) as Node,
   );
   const listed = records.map(memberPaths(records, { get: (name) => views[name] as NodeHealthView }, nodes));
   assert.equal(listed[0]?.paths?.[0], { to: 'b', path: 'relayed', via: ['w'], pods: 'relay:old' });
