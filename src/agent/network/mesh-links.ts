@@ -17,7 +17,7 @@ export interface ProbeAnswer {
   report?: LinkReport | undefined;
 }
 
-/** So many probes in a row decide that a link is down, or that VXLAN works while it is. */
+/** The number of probes in a row that decide that a link is down, or that VXLAN works while it is. */
 export const probesToDecide = 3;
 /** The round-trip time is the lowest of so many, which removes queueing from it. */
 const samplesMax = 8;
@@ -98,7 +98,8 @@ export class MeshLinks {
   /** The peers to probe next: relays in use and doubtful links first, then those that have waited longest. */
   nextRound(): { key: string; alsoVxlan: boolean }[] {
     const relays = new Set(this.#links.values().flatMap(({ path }) => (path.type === 'relay' ? [path.via] : [])));
-    const rank = ([key, link]: [string, Link]) => (relays.has(key) || (link.misses > 0 && !isDown(link)) ? -1 : link.probedInRound);
+    const rank = ([key, link]: [string, Link]) =>
+      relays.has(key) || (link.misses > 0 && !isDown(link)) ? -1 : link.probedInRound;
     const due = [...this.#links].sort((a, b) => rank(a) - rank(b)).slice(0, probesPerRound);
     this.#round++;
     for (const [, link] of due) link.probedInRound = this.#round;

@@ -49,7 +49,9 @@ export function probe(from: string, to: string, clock: Clock, signal: AbortSigna
 function parseReport(text: string): LinkReport | undefined {
   try {
     const report: unknown = JSON.parse(text);
-    return isObject(report) && Object.values(report).every((ms) => ms === null || Number.isFinite(ms)) ? (report as LinkReport) : undefined;
+    return isObject(report) && Object.values(report).every((ms) => ms === null || Number.isFinite(ms))
+      ? (report as LinkReport)
+      : undefined;
   } catch {
     // No agent has answered, or the timeout has cut the report.
     return undefined;

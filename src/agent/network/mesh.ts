@@ -73,7 +73,8 @@ export class Mesh {
     this.#port = mode === 'wireguard' ? wireguardPort : autoWireguardPort;
     this.#rounds = new RepeatingTask({
       clock,
-      intervalMs: () => Math.max(0, this.#roundStartMs + (this.#links?.isCalm ? calmRoundMs : probeTimeoutMs) - clock.monotonicMs()),
+      intervalMs: () =>
+        Math.max(0, this.#roundStartMs + (this.#links?.isCalm ? calmRoundMs : probeTimeoutMs) - clock.monotonicMs()),
       run: (signal) => this.#measure(signal),
       onError: (error) => logger.warn({ error }, 'failed to update the paths to other nodes; retrying'),
     });
@@ -202,7 +203,11 @@ export class Mesh {
     const hasNew = measured.some(([key]) => !links.has(key));
     const pathInKernel = hasNew ? await this.#pathsInKernel() : undefined;
     links.setPeers(
-      measured.map(([key, peer]) => ({ key, isRequired: this.#isRequired(peer), path: pathInKernel?.(key, peer) ?? this.#pathTo(peer) })),
+      measured.map(([key, peer]) => ({
+        key,
+        isRequired: this.#isRequired(peer),
+        path: pathInKernel?.(key, peer) ?? this.#pathTo(peer),
+      })),
     );
     await this.#apply();
     if (measured.length === 0) return;
@@ -215,7 +220,9 @@ export class Mesh {
   async #pathsInKernel(): Promise<(key: string, peer: MachinePeer) => MeshPath> {
     const ip = new IpTool(this.#options.executor, familyOf(this.#node.ranges[0]!.cidr));
     const routed = new Set((await ip.routes(['dev', this.device])).map(({ dst }) => dst));
-    const owners = new Map([...(await this.#wireguard.peers())].flatMap(([key, { ranges }]) => ranges.map((range) => [range, key])));
+    const owners = new Map(
+      [...(await this.#wireguard.peers())].flatMap(([key, { ranges }]) => ranges.map((range) => [range, key])),
+    );
     return (key, { podCidr }) => {
       const range = podCidr.split(',')[0]!;
       const via = owners.get(range) ?? key;
@@ -232,7 +239,9 @@ export class Mesh {
         if (key === undefined || !this.#links) return undefined;
         this.#links.heardFrom(key);
         // The peer changes to this link now, and drops what still comes through a relay.
-        this.#commitChanges().catch((error: unknown) => this.#options.logger.warn({ error }, 'failed to update the path to a node'));
+        this.#commitChanges().catch((error: unknown) =>
+          this.#options.logger.warn({ error }, 'failed to update the path to a node'),
+        );
         return this.#links.report;
       });
     } catch (error) {
@@ -273,7 +282,14 @@ export class Mesh {
 
   /** Differs whenever the device or the routes must change. */
   #state(): string {
-    return JSON.stringify([...this.#members].map(([key, peer]) => [this.#links?.pathTo(key), this.#links?.isUp(key), this.#links?.isCutOff(key), this.#endpointToTry(key, peer)]));
+    return JSON.stringify(
+      [...this.#members].map(([key, peer]) => [
+        this.#links?.pathTo(key),
+        this.#links?.isUp(key),
+        this.#links?.isCutOff(key),
+        this.#endpointToTry(key, peer),
+      ]),
+    );
   }
 
   /** The peer's addresses in the order in which they are tried. */

@@ -9,7 +9,8 @@ export function peersOf(nodes: readonly Node[], ownName: string): MachinePeer[] 
   const peers = nodes.flatMap((node): MachinePeer[] => {
     const { metadata, status } = node;
     const podCidr = rangesOf(node);
-    const addresses = (kind: string) => (status?.addresses ?? []).flatMap(({ type, address }) => (type === kind ? [address] : []));
+    const addresses = (kind: string) =>
+      (status?.addresses ?? []).flatMap(({ type, address }) => (type === kind ? [address] : []));
     const nodeIps = addresses('InternalIP');
     const [nodeIp] = nodeIps;
     if (metadata.name === ownName || !podCidr || !nodeIp) return [];

@@ -217,7 +217,9 @@ class NodePodNetwork implements PodNetwork {
 
   async setServices(all: readonly ServiceFrontend[], ranges: readonly string[]): Promise<void> {
     const frontends = all.filter(({ ip, protocol, port }) => ip || !this.#isTunnel(protocol, port));
-    await this.#change({ services: { frontends, ranges } }, (family) => setServices(family, this.#hidden.translate(frontends), ranges));
+    await this.#change({ services: { frontends, ranges } }, (family) =>
+      setServices(family, this.#hidden.translate(frontends), ranges),
+    );
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
@@ -336,7 +338,9 @@ class NodePodNetwork implements PodNetwork {
   async #pathsChanged(): Promise<void> {
     const { peers = [], services } = this.#settings;
     const isDirect = (peer: MachinePeer) => this.#families.some((family) => family.hasPlainRoute(peer));
-    const { hidden = [], visible = [] } = Object.groupBy(peers, (peer) => (!isDirect(peer) && this.#mesh.isHidden(peer) ? 'hidden' : 'visible'));
+    const { hidden = [], visible = [] } = Object.groupBy(peers, (peer) =>
+      !isDirect(peer) && this.#mesh.isHidden(peer) ? 'hidden' : 'visible',
+    );
     const reachable = [this.#nodeIp, ...visible.flatMap(({ nodeIp, nodeIps = [nodeIp] }) => nodeIps)];
     if (this.#hidden.set(hidden, reachable) && services) {
       for (const family of this.#families) await setServices(family, this.#hidden.translate(services.frontends), services.ranges);

@@ -28,7 +28,7 @@ export interface Peer {
   podCidr: string;
   /** Another device than the tunnel's that leads to it, for example WireGuard's. */
   device?: string;
-  /** With `device`: the tunnel still leads to the peer's tunnel address, so that probes can tell whether it works. */
+  /** The tunnel, although `device` is set, still leads to the peer's tunnel address, so that probes can tell whether it works. */
   probesTunnel?: boolean;
 }
 
@@ -127,7 +127,9 @@ export class Tunnel {
     if (cidr === tunnelIp) return [`route replace ${tunnelIp} ${way}`];
     const route = `route replace ${cidr} via ${tunnelIp} ${way} onlink`;
     // Most kernels refuse an IPv6 gateway while its route leads to another device, as the route that this one replaces does.
-    return cidr.includes(':') ? [`route replace ${tunnelIp} ${way}`, route, `route delete ${tunnelIp} dev ${this.name}`] : [route];
+    return cidr.includes(':')
+      ? [`route replace ${tunnelIp} ${way}`, route, `route delete ${tunnelIp} dev ${this.name}`]
+      : [route];
   }
 
   async stop(): Promise<void> {

@@ -15,7 +15,10 @@ export interface Uplink {
 
 /** Undefined while no interface has the address. The loopback leads to no other node. */
 export function uplinkOf(links: readonly Link[], nodeIp: string): Uplink | undefined {
-  const link = linkWith(links.filter(({ ifname }) => ifname !== 'lo'), nodeIp);
+  const link = linkWith(
+    links.filter(({ ifname }) => ifname !== 'lo'),
+    nodeIp,
+  );
   if (!link) return undefined;
   const { ifname: name, mtu, flags = [], linkinfo, addr_info = [] } = link;
   const own = parseAddress(nodeIp) ?? 0;

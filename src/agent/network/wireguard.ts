@@ -33,7 +33,7 @@ export interface WireGuardPeer {
   publicKey: string;
   /** Where to look for it while the device knows no endpoint. */
   endpoint: string | undefined;
-  /** Also replaces an endpoint that the device has. */
+  /** `endpoint` replaces an endpoint that the device has. */
   resetsEndpoint: boolean;
   ranges: readonly string[];
 }
@@ -68,7 +68,10 @@ export class WireGuard {
    * Creates or adopts the device, and returns its public key. `ranges` are this machine's, `links` its devices. AgentError 'Network' where the
    * machine lacks what it needs.
    */
-  async start({ mtu, ranges, port }: { mtu: number; ranges: readonly PodRange[]; port: number }, links: readonly Link[]): Promise<string> {
+  async start(
+    { mtu, ranges, port }: { mtu: number; ranges: readonly PodRange[]; port: number },
+    links: readonly Link[],
+  ): Promise<string> {
     const link = links.find(({ ifname }) => ifname === this.device) ?? (await this.#create());
     const publicKey = this.publicKey ?? (await this.#ownKey());
     // The addresses are as on the tunnel's device. Clients from outside are masqueraded by it; the kernel would take any other, to which nobody
@@ -113,12 +116,15 @@ export class WireGuard {
     return present;
   }
 
-  /** By public key. */
+  /** The device's peers, by public key. */
   async peers(): Promise<Map<string, PresentPeer>> {
     const [, ...rows] = await this.#dump();
     const unlessNone = (text: string | undefined) => (text === '(none)' ? undefined : text);
     return new Map(
-      rows.map(([key = '', , endpoint, ranges]) => [key, { endpoint: unlessNone(endpoint), ranges: unlessNone(ranges)?.split(',') ?? [] }]),
+      rows.map(([key = '', , endpoint, ranges]) => [
+        key,
+        { endpoint: unlessNone(endpoint), ranges: unlessNone(ranges)?.split(',') ?? [] },
+      ]),
     );
   }
 
@@ -160,14 +166,18 @@ export class WireGuard {
 
   async #listen(publicKey: string, port: number): Promise<void> {
     const [[, presentKey, presentPort] = []] = await this.#dump();
-    if (presentKey !== publicKey || presentPort !== String(port)) await this.#wg(['private-key', this.#keyFile, 'listen-port', String(port)]);
+    if (presentKey !== publicKey || presentPort !== String(port))
+      await this.#wg(['private-key', this.#keyFile, 'listen-port', String(port)]);
   }
 
   /** The device's row, then one for each peer. The output has the private key, so it must not get into an error. */
   async #dump(): Promise<string[][]> {
     const { exitCode, stdout, stderr } = await this.#executor.run('wg', ['show', this.device, 'dump']);
     if (exitCode !== 0) throw new AgentError('Network', `wg show: ${stderr.trim() || `exit code ${exitCode}`}`);
-    return stdout.split('\n').filter(Boolean).map((line) => line.split('\t'));
+    return stdout
+      .split('\n')
+      .filter(Boolean)
+      .map((line) => line.split('\t'));
   }
 
   async #wg(words: readonly string[]): Promise<void> {

@@ -52,7 +52,10 @@ function partOfNode(object: KubeObject): KubeObject {
   const { name, uid, resourceVersion, labels, annotations } = metadata;
   const { podCIDR, podCIDRs, unschedulable } = spec ?? {};
   const keys = [wireguardKeyAnnotation, meshAnnotation].filter((name) => annotations?.[name] !== undefined);
-  const kept = { ...Object.fromEntries(keys.map((name) => [name, annotations?.[name]])), ...currentProbeAnnotation(object as Node) };
+  const kept = {
+    ...Object.fromEntries(keys.map((name) => [name, annotations?.[name]])),
+    ...currentProbeAnnotation(object as Node),
+  };
   const ready = status?.conditions?.filter(({ type }) => type === 'Ready').map(({ type, status }) => ({ type, status }));
   return {
     apiVersion,

@@ -15,7 +15,7 @@ export interface PodPaths {
   problem?: string;
 }
 
-/** With more peers the paths are not published: each node that joins would make every node write its Node. */
+/** The most paths that are published. In larger clusters none are: each node that joins would make every node write its Node. */
 const pathsMax = 100;
 
 /** The annotation's value. `paths` is keyed by node name. */

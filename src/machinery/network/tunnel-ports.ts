@@ -19,7 +19,8 @@ export const formatMeshIdentity = ({ publicKey, port }: MeshIdentity) => `${publ
 
 /** Undefined also for a malformed annotation: one node must not break the WireGuard configuration of the others. */
 export function meshIdentityOf({ metadata }: Node): MeshIdentity | undefined {
-  const [, publicKey, port] = /^([A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=):([1-9]\d*)$/.exec(metadata.annotations?.[meshAnnotation] ?? '') ?? [];
+  const [, publicKey, port] =
+    /^([A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=):([1-9]\d*)$/.exec(metadata.annotations?.[meshAnnotation] ?? '') ?? [];
   return publicKey && Number(port) < 65_536 ? { publicKey, port: Number(port) } : undefined;
 }
 

@@ -85,17 +85,23 @@ async function losesNothing(from: SiteNode, to: SiteNode, act: () => Promise<voi
   try {
     await act();
     const count = answered().length;
-    await until(() => 'more answers', () => answered().length > count + 10);
+    await until(
+      () => 'more answers',
+      () => answered().length > count + 10,
+    );
   } finally {
     ping.kill();
   }
   // The last few may have overtaken one.
-  const numbers = answered().sort((a, b) => a - b).slice(0, -5);
+  const numbers = answered()
+    .sort((a, b) => a - b)
+    .slice(0, -5);
   assert.equal(numbers, [...numbers.keys()]);
 }
 
 test('each pair takes the best path that works, and the nearest relay where both are behind NAT', async () => {
-  for (const node of [home!, neighbour!, office!]) for (const server of [cloud!, remote!]) await nodes.pathIs(node, server, 'wireguard');
+  for (const node of [home!, neighbour!, office!])
+    for (const server of [cloud!, remote!]) await nodes.pathIs(node, server, 'wireguard');
   await nodes.pathIs(cloud!, remote!, 'wireguard');
   for (const node of [home!, neighbour!]) await nodes.pathIs(node, office!, 'relay:cloud');
   for (const node of [home!, neighbour!]) await node.call('repair');
@@ -114,7 +120,8 @@ test('a node port and a Service with a backend at a node IP behind NAT work acro
   const answer = async (file: string, ip: string, port: number) => (await speakers.ask(file, ip, port))[0] ?? '';
   assert.match(await answer(`/run/netns/${sites.router('home')}`, home!.options.nodeIp, 30_080), /^pod /);
   for (const node of [home!, office!, cloud!]) {
-    for (const file of [pods.get(node)!.file, node.options.netnsFile]) assert.match(await answer(file, '10.97.0.1', 443), /^host /, file);
+    for (const file of [pods.get(node)!.file, node.options.netnsFile])
+      assert.match(await answer(file, '10.97.0.1', 443), /^host /, file);
   }
 });
 
@@ -124,7 +131,10 @@ test('restarts of the agents at both ends and at the relay lose no packet', asyn
     for (const node of [home!, office!, cloud!]) {
       const before = node.annotations;
       await node.startAgent();
-      await until(() => 'new annotations', () => node.annotations !== before);
+      await until(
+        () => 'new annotations',
+        () => node.annotations !== before,
+      );
     }
     await nodes.pathIs(home!, office!, 'relay:cloud');
   });
@@ -139,7 +149,10 @@ test('a relay that dies is replaced, and nothing for it leaves unencrypted', asy
   await sites.lose('cloud');
   await nodes.pathIs(home!, office!, 'relay:remote');
   await reaches(home, office);
-  await until(() => 'no path', () => podPath(home!.object, 'cloud') === 'none');
+  await until(
+    () => 'no path',
+    () => podPath(home!.object, 'cloud') === 'none',
+  );
   assert.match(await home!.run(`ip route get ${pods.get(cloud)!.ips[0]}`), 'dev kontiki.wg');
   await sites.restore('cloud');
   await nodes.pathIs(home!, office!, 'relay:cloud');
@@ -151,7 +164,13 @@ test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without l
   const [one, two] = (await machines.make(2)).map(({ name, netnsFile, podCidr, run }, index) => {
     const nodeIp = `10.99.${index}.1`;
     run('sh', '-c', `ip address flush dev eth0; ip address add ${nodeIp}/24 dev eth0; ip route add default dev eth0`);
-    return nodes.add({ name, netnsFile, nodeIp, podCidr: `${podCidr},fd98:0:0:${index + 1}::/64`, dataDir: join(machines.folder, name) });
+    return nodes.add({
+      name,
+      netnsFile,
+      nodeIp,
+      podCidr: `${podCidr},fd98:0:0:${index + 1}::/64`,
+      dataDir: join(machines.folder, name),
+    });
   }) as [SiteNode, SiteNode];
   // A host on which neither the kernel nor wireguard-go makes a device.
   const tools = join(machines.folder, 'tools');
@@ -170,11 +189,17 @@ test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without l
 
   // Another program has the port.
   const { netnsFile } = two.options;
-  const holder = new Program(netnsFile, `const bound = new Promise((done) => require('node:dgram').createSocket('udp4').bind(8473, done));
-const answer = () => bound;`);
+  const holder = new Program(
+    netnsFile,
+    `const bound = new Promise((done) => require('node:dgram').createSocket('udp4').bind(8473, done));
+const answer = () => bound;`,
+  );
   await holder.ask('');
   await two.startAgent();
-  await until(() => 'the taken port', () => podPathsOf(two.object)?.problem?.includes('UDP port 8473') === true);
+  await until(
+    () => 'the taken port',
+    () => podPathsOf(two.object)?.problem?.includes('UDP port 8473') === true,
+  );
   await holder.end();
 
   await losesNothing(one, two, async () => {
@@ -187,18 +212,26 @@ const answer = () => bound;`);
   const stale = two.annotations;
   Object.defineProperty(two, 'annotations', { get: () => stale, set: () => undefined });
   await two.startAgent('tunnel');
-  await until(() => 'VXLAN', () => podPath(one.object, 'm2') === 'vxlan');
+  await until(
+    () => 'VXLAN',
+    () => podPath(one.object, 'm2') === 'vxlan',
+  );
   await reaches(one, two);
 });
 
 test('over a VPN the pod network uses VXLAN alone, with the MTU of the VPN', async () => {
   const routed = nodes.all.map(({ options }) => options);
   await nodes.remove();
-  const [one, two] = routed.map((options, index) => nodes.add({ ...options, nodeIp: `100.64.0.${index + 1}` })) as [SiteNode, SiteNode];
+  const [one, two] = routed.map((options, index) => nodes.add({ ...options, nodeIp: `100.64.0.${index + 1}` })) as [
+    SiteNode,
+    SiteNode,
+  ];
   const cable = `ip link add tailscale0 mtu 1280 type veth peer name tailscale0 mtu 1280 netns ${two.options.netnsFile}`;
   await one.run(cable);
   for (const node of [one, two]) {
-    await node.run(`ip address add ${node.options.nodeIp}/32 dev tailscale0; ip link set tailscale0 up; ip route add 100.64.0.0/10 dev tailscale0`);
+    await node.run(
+      `ip address add ${node.options.nodeIp}/32 dev tailscale0; ip link set tailscale0 up; ip route add 100.64.0.0/10 dev tailscale0`,
+    );
     await node.startAgent();
     const file = machines.pod(`vpn-${node.options.name}`);
     pods.set(node, { file, ips: (await node.call('attach', 'pod', file)).ips });

@@ -48,8 +48,17 @@ export class SiteNode {
 
   get object(): Node {
     const { name, nodeIp, externalIp, podCidr } = this.options;
-    const addresses = [{ type: 'InternalIP', address: nodeIp }, ...(externalIp ? [{ type: 'ExternalIP', address: externalIp }] : [])];
-    return { metadata: { name, annotations: this.annotations }, spec: { podCIDRs: podCidr.split(',') }, status: { addresses } };
+    const addresses = [
+      { type: 'InternalIP', address: nodeIp },
+      ...(externalIp ? [{ type: 'ExternalIP', address: externalIp }] : []),
+    ];
+    return {
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: { name, annotations: this.annotations },
+      spec: { podCIDRs: podCidr.split(',') },
+      status: { addresses },
+    };
   }
 
   /** Replaces the running agent, if there is one. */
@@ -127,7 +136,7 @@ export class SiteNodes {
     );
   }
 
-  /** Also ends wireguard-go. */
+  /** Removes the pod networks, which ends wireguard-go. */
   async remove(): Promise<void> {
     for (const node of this.all) if (node.told === undefined) await node.startAgent();
     for (const node of this.all) node.told = undefined;

@@ -59,9 +59,14 @@ test('the record of an image is not deleted because reading it fails', async () 
 test('a WireGuard key that never reached the disk is replaced', async () => {
   const file = join(dataDir, 'network/wireguard.key');
   writeZeros(file);
-  const ip = { link: async () => ({}), batch: async () => undefined } as never;
-  const tools = { run: async () => ({ exitCode: 0 }), check: async () => '' } as never;
-  await new WireGuard({ ip, executor: tools, dataDir, logger: silentLogger }).start(1_400, []);
+  const ip = {
+    links: async () => [],
+    deleteLinks: async () => undefined,
+    link: async () => ({}),
+    batch: async () => undefined,
+  } as never;
+  const tools = { run: async () => ({ exitCode: 0, stdout: '' }), check: async () => '' } as never;
+  await new WireGuard({ ip, executor: tools, dataDir, logger: silentLogger }).start({ mtu: 1_400, ranges: [], port: 51_820 }, []);
   assert.is(Buffer.from(readFileSync(file, 'utf8'), 'base64').length, 32);
 });
 

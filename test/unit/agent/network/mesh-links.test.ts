@@ -18,14 +18,20 @@ function simulate(names: readonly string[], rtts: Map<string, number>, isRequire
     paths: (one: string, other: string) => [text(nodes.get(one)!.pathTo(other)), text(nodes.get(other)!.pathTo(one))],
     restart(name: string) {
       const before = nodes.get(name)!;
-      nodes.set(name, start(name, (key) => before.pathTo(key)!));
+      nodes.set(
+        name,
+        start(name, (key) => before.pathTo(key)!),
+      );
     },
     rounds(count: number, { vxlanAnswers = false, without = '' } = {}) {
       for (let round = 0; round < count; round++) {
         for (const [name, links] of nodes) {
           for (const { key, alsoVxlan } of name === without ? [] : links.nextRound()) {
             const rttMs = rtts.get([name, key].sort().join(''));
-            links.record(key, rttMs === undefined ? undefined : { rttMs, report: key === without ? undefined : nodes.get(key)!.report });
+            links.record(
+              key,
+              rttMs === undefined ? undefined : { rttMs, report: key === without ? undefined : nodes.get(key)!.report },
+            );
             if (alsoVxlan) links.recordVxlan(key, vxlanAnswers);
             links.choose();
           }
@@ -115,7 +121,10 @@ test('a round has at most 32 probes, and reaches every peer in turn', () => {
   const links = new MeshLinks('own');
   links.setPeers(Array.from({ length: 90 }, (_, index) => ({ key: `n${index}`, isRequired: false, path: { type: 'vxlan' } })));
   const rounds = [links.nextRound(), links.nextRound(), links.nextRound()];
-  assert.equal(rounds.map(({ length }) => length), [32, 32, 32]);
+  assert.equal(
+    rounds.map(({ length }) => length),
+    [32, 32, 32],
+  );
   assert.is(new Set(rounds.flat().map(({ key }) => key)).size, 90);
 });
 

@@ -4,7 +4,10 @@ import type { Link } from '../../../../src/agent/network/ip-tool.ts';
 import { uplinkOf } from '../../../../src/agent/network/uplink.ts';
 
 const uplink = (link: Partial<Link>) =>
-  uplinkOf([{ ifindex: 2, ifname: 'eth0', flags: ['UP'], addr_info: [{ local: '10.0.0.1', prefixlen: 24 }], ...link }], '10.0.0.1');
+  uplinkOf(
+    [{ ifindex: 2, ifname: 'eth0', flags: ['UP'], addr_info: [{ local: '10.0.0.1', prefixlen: 24 }], ...link }],
+    '10.0.0.1',
+  );
 
 test('a VPN is known by its kind, whatever its name, and has no neighbours', () => {
   for (const info_kind of ['wireguard', 'tun']) {
