@@ -4,7 +4,7 @@
 # Node name, a lower-case DNS name. Default: the hostname. It cannot change after the first start.
 #nodeName: node-1
 
-# IP address at which the other nodes reach this one. Default: the first address that is not loopback.
+# IP address at which the other nodes reach this one. Default: its address towards --join, else that of the default route.
 #nodeIp: 10.0.0.1
 
 # Additional names (SANs) in the API server's certificate, besides the node's name and IP address.

@@ -8,12 +8,12 @@ import { promisify } from 'node:util';
 const execute = promisify(execFile);
 
 export class Firewalls {
-  readonly #netnsFile: string;
+  readonly #netnsFile: () => string;
   readonly #directory: string;
   readonly #daemons: ChildProcess[] = [];
 
-  /** `parent` takes the files. */
-  constructor(netnsFile: string, parent: string) {
+  /** `parent` takes the files. The namespace may be created later. */
+  constructor(netnsFile: () => string, parent: string) {
     this.#netnsFile = netnsFile;
     this.#directory = mkdtempSync(join(parent, 'firewalls-'));
     for (const name of ['ufw', 'firewalld']) cpSync(`/etc/${name}`, join(this.#directory, name), { recursive: true });
@@ -51,6 +51,6 @@ export class Firewalls {
   #inside(command: readonly string[]): string[] {
     // The last mount hides the namespace files, so the namespace is entered first.
     const mounts = 'mount --bind "$0/ufw" /etc/ufw && mount --bind "$0/firewalld" /etc/firewalld && mount --bind "$0/run" /run';
-    return [`--net=${this.#netnsFile}`, 'unshare', '--mount', 'sh', '-c', `${mounts} && exec "$@"`, this.#directory, ...command];
+    return [`--net=${this.#netnsFile()}`, 'unshare', '--mount', 'sh', '-c', `${mounts} && exec "$@"`, this.#directory, ...command];
   }
 }

@@ -70,8 +70,9 @@ export class Firewalld {
     const { executor, added } = this.#options;
     const table = await executor.check('sh', ['-c', 'nft --stateless --terse list table inet firewalld | sha256sum']);
     if (this.#applied?.table === table && this.#applied.openings === openings) return false;
-    const zones = parseZones(await this.#command('--list-all-zones'));
-    const wanted = openings ? zoneEntries(openings, await this.#nodeZones(zones)) : [];
+    const [listing, defaultZone] = await Promise.all([this.#command('--list-all-zones'), this.#command('--get-default-zone')]);
+    const zones = parseZones(listing);
+    const wanted = openings ? zoneEntries(openings, await this.#nodeZones(zones, defaultZone.trim())) : [];
     const isPresent = ({ zone, kind, value }: ZoneEntry) =>
       zones.some(({ name, sources, richRules }) => name === zone && (kind === 'source' ? sources : richRules).includes(value));
     // A source can be in only one zone, and the administrator has chosen it.
@@ -89,20 +90,21 @@ export class Firewalld {
   }
 
   /** The zone of the node's interface. A zone with sources takes precedence for those, and may contain the other nodes. */
-  async #nodeZones(zones: readonly Zone[]): Promise<string[]> {
+  async #nodeZones(zones: readonly Zone[], defaultZone: string): Promise<string[]> {
     const device = (await this.#options.nodeInterface()) ?? '';
     const ofInterface = zones.find(({ interfaces }) => interfaces.includes(device))?.name;
     const bySource = zones.filter(({ sources }) => sources.length > 0).map(({ name }) => name);
-    const names = [ofInterface ?? (await this.#command('--get-default-zone')).trim(), ...bySource];
+    const names = [ofInterface ?? defaultZone, ...bySource];
     // The first needs no rules, and the others are the administrator's explicit refusal.
     return [...new Set(names)].filter((name, index) => name !== 'trusted' && (index === 0 || !['drop', 'block'].includes(name)));
   }
 
   /** firewall-cmd takes one zone and one kind at a time. */
   async #change(verb: 'add' | 'remove', entries: readonly ZoneEntry[]): Promise<void> {
-    for (const group of Map.groupBy(entries, ({ zone, kind }) => `${zone} ${kind}`).values()) {
-      await this.#command(`--zone=${group[0]?.zone}`, ...group.map(({ kind, value }) => `--${verb}-${kind}=${value}`));
-    }
+    const groups = [...Map.groupBy(entries, ({ zone, kind }) => `${zone} ${kind}`).values()];
+    await Promise.all(
+      groups.map((group) => this.#command(`--zone=${group[0]?.zone}`, ...group.map(({ kind, value }) => `--${verb}-${kind}=${value}`))),
+    );
   }
 
   #command(...args: string[]): Promise<string> {

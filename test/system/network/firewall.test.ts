@@ -63,7 +63,7 @@ test.before(async () => {
   await speakers.add(one.netnsFile, 'one', 2222, 5300, 6443, 7420);
   await speakers.add(two.netnsFile, 'two', 6443);
   client.run('ip', 'route', 'add', one.podCidr, 'via', one.nodeIp);
-  firewalls = new Firewalls(one.netnsFile, machines.folder);
+  firewalls = new Firewalls(() => one.netnsFile, machines.folder);
 });
 test.after(async () => {
   await firewalls.stop();

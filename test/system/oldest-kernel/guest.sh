@@ -19,7 +19,8 @@ echo 'nameserver 10.99.0.254' >/etc/resolv.conf
 hostname oldest
 for module in veth overlay; do modprobe $module; done
 ip link set lo up
-ip link add eth0 type veth peer name cable
+# Busybox's ip cannot name the peer.
+/opt/kontiki/tools/bin/ip link add eth0 type veth peer name cable
 ip address add 10.99.0.1/24 dev eth0
 for device in eth0 cable; do ip link set $device up; done
 ip route add default via 10.99.0.254

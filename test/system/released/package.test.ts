@@ -16,6 +16,7 @@ import { kontikiProgram } from '../../../src/cli/program.ts';
 import { makeBusyboxRoot } from '../anywhere/busybox-root.ts';
 import { FileCluster } from '../anywhere/cluster.ts';
 import { ContainerRoom } from '../anywhere/containers.ts';
+import { checkFallbackPrograms } from './fallback-programs.ts';
 
 interface Packed {
   filename: string;
@@ -58,6 +59,13 @@ test('machines that have nothing but a shell become a cluster by one file', asyn
   } finally {
     await cluster.close();
   }
+});
+
+test('the single binary brings git, ssh and iptables', async () => {
+  const cache = join(folder, 'fallback-cache');
+  execFileSync(join(folder, 'kontiki'), ['--version'], { env: { ...process.env, KONTIKI_CACHE: cache } });
+  await checkFallbackPrograms(join(cache, readdirSync(cache)[0] ?? ''), join(folder, 'fallback-root'));
+  rmSync(cache, { recursive: true });
 });
 
 test('the one file mends what it has unpacked, and says that it is damaged itself', () => {
