@@ -51,6 +51,15 @@ export class Firewalls {
   #inside(command: readonly string[]): string[] {
     // The last mount hides the namespace files, so the namespace is entered first.
     const mounts = 'mount --bind "$0/ufw" /etc/ufw && mount --bind "$0/firewalld" /etc/firewalld && mount --bind "$0/run" /run';
-    return [`--net=${this.#netnsFile()}`, 'unshare', '--mount', 'sh', '-c', `${mounts} && exec "$@"`, this.#directory, ...command];
+    return [
+      `--net=${this.#netnsFile()}`,
+      'unshare',
+      '--mount',
+      'sh',
+      '-c',
+      `${mounts} && exec "$@"`,
+      this.#directory,
+      ...command,
+    ];
   }
 }

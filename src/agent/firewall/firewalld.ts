@@ -103,7 +103,9 @@ export class Firewalld {
   async #change(verb: 'add' | 'remove', entries: readonly ZoneEntry[]): Promise<void> {
     const groups = [...Map.groupBy(entries, ({ zone, kind }) => `${zone} ${kind}`).values()];
     await Promise.all(
-      groups.map((group) => this.#command(`--zone=${group[0]?.zone}`, ...group.map(({ kind, value }) => `--${verb}-${kind}=${value}`))),
+      groups.map((group) =>
+        this.#command(`--zone=${group[0]?.zone}`, ...group.map(({ kind, value }) => `--${verb}-${kind}=${value}`)),
+      ),
     );
   }
 

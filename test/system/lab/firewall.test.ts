@@ -36,7 +36,8 @@ test.after(async () => {
   await lab.down();
 });
 
-const fetchFrom = (from: string, to: string) => lab.ok(['exec', from, '--', 'busybox', 'timeout', '3', 'wget', '-qO-', `http://${to}/hosts`]);
+const fetchFrom = (from: string, to: string) =>
+  lab.ok(['exec', from, '--', 'busybox', 'timeout', '3', 'wget', '-qO-', `http://${to}/hosts`]);
 
 /** Waits until `listing` shows our rules, then until the pods reach each other's Service by name. */
 async function recovers(what: string, listing: string[], rule: string): Promise<void> {

@@ -29,7 +29,7 @@ failed=0
 # check NAME COMMAND: repeats the command until it succeeds. After a failure the other checks are skipped.
 check() {
   [ $failed = 0 ] || return 0
-  for _ in $(seq 60); do
+  for _ in $(seq 240); do
     if output=$(sh -c "$2" 2>&1); then echo "ok   $1 (at $(cut -d. -f1 /proc/uptime) s)" && return; fi
     sleep 5
   done

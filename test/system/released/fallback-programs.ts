@@ -17,11 +17,16 @@ export async function checkFallbackPrograms(tree: string, root: string): Promise
   const enter = `for path in "$1" /dev /proc; do mount --rbind "$path" "$0$path"; done
     exec chroot "$0" /bin/env -i PATH="$1/tools/bin:/bin:$1/tools/fallback" /bin/sh -ec "$2"`;
   const run = async (script: string, ...namespaces: string[]) =>
-    (await promisify(execFile)('unshare', ['--mount', ...namespaces, 'sh', '-ec', enter, root, tree, `exec 2>&1; ${script}`])).stdout;
+    (await promisify(execFile)('unshare', ['--mount', ...namespaces, 'sh', '-ec', enter, root, tree, `exec 2>&1; ${script}`]))
+      .stdout;
 
   const repository = join(root, 'repository');
   const commit = 'git -c user.name=a -c user.email=a@example.com commit -qm first';
-  execFileSync('sh', ['-ec', `git init -q "$0"; cd "$0"; echo ahoy >file; git add file; ${commit}; git update-server-info`, repository]);
+  execFileSync('sh', [
+    '-ec',
+    `git init -q "$0"; cd "$0"; echo ahoy >file; git add file; ${commit}; git update-server-info`,
+    repository,
+  ]);
   const authority = await testAuthority();
   writeFileSync(join(root, 'etc/pki/tls/certs/ca-bundle.crt'), authority.ca);
   const server = createServer(await authority.issue('CN=localhost'), (request, response) => {
