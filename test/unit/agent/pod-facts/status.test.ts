@@ -189,6 +189,12 @@ test('transition times stay while the status stays; conditions of others are kep
   assert.is(condition(third, 'Ready')?.lastTransitionTime, '1970-01-01T00:01:00Z');
 });
 
+test('PodScheduled is about the current generation', () => {
+  const status = { conditions: [{ type: 'PodScheduled', status: 'True', observedGeneration: 1 }] };
+  const pod = { metadata: { name: 'p', uid: 'u', generation: 2 }, status };
+  assert.is(condition(statusOf({}, { containers: { app: running } }, { pod }), 'PodScheduled')?.observedGeneration, 2);
+});
+
 test('a refused pod says why, and nothing of containers that never were', () => {
   const status = statusOf({}, { failed: { reason: 'OutOfcpu', message: 'no' }, ended: true, hadSandbox: false });
   assert.is(status.phase, 'Failed');
