@@ -82,7 +82,7 @@ async function project(namespace: string, directory = namespace) {
 test("anonymous volumes start with the image's files, and outlive everything but down --volumes", async () => {
   const { up, ok, shell, running, claims } = await project('life');
   const volumes = ['/state', { type: 'volume', target: '/alias' }];
-  await up({ db: { image: 'db:1', volumes }, web: { image: 'plain:1' } });
+  await up({ db: { image: 'db:1', volumes, restart: 'always' }, web: { image: 'plain:1' } });
   assert.equal(await claims(), ['anonymous-db-0']);
   assert.equal(
     (await shell('db', 'cd /var/db; busybox stat -c "%n %u:%g %a %Y" . version sub; busybox readlink link')).split('\n'),
