@@ -161,9 +161,10 @@ agent:
   # MTU of the network between nodes. The pod MTU is 50 bytes less, for the tunnel overhead. 0: the MTU of the interface with
   # nodeIp when the agent starts. Set it only if large packets are dropped.
   #underlayMtu: 0
-  # How pod traffic reaches other nodes. auto: direct routes within a subnet if the network forwards them, otherwise a VXLAN
-  # tunnel. tunnel: always VXLAN. wireguard: encrypted between nodes with this setting, VXLAN to the others; uses
-  # wireguard-tools, and wireguard-go if the kernel has no WireGuard.
+  # How pod traffic reaches other nodes. auto: direct routes within a subnet if the network forwards them; otherwise WireGuard
+  # (UDP 8473) if the nodes are in several networks, else a VXLAN tunnel. tunnel: always VXLAN. wireguard: always encrypted
+  # (UDP 51820) between nodes with this setting. WireGuard uses wireguard-tools, and wireguard-go if the kernel has no
+  # WireGuard.
   #podRoutes: auto
   # Pod network provider. builtin: Kontiki's own. cni: a CNI plugin such as flannel, Calico or Cilium, once it has written its
   # configuration to agent.cni.confDir. Use the same value on all nodes, and set cluster.podCidr to the plugin's pod CIDR.
