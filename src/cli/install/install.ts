@@ -18,6 +18,7 @@ import { runitDirectory, runningInit } from './running-init.ts';
 import {
   environmentFile,
   environmentText,
+  hasOwnOptions,
   type Init,
   inits,
   type Joined,
@@ -63,8 +64,7 @@ export function serviceOptions(): string {
 }
 
 /** Whether the service keeps options that we do not know, such as --config. Then its data may be anywhere. */
-export const keepsOptions = (join: Joined | undefined): boolean =>
-  !join && /^[^#\n]*KONTIKI_OPTIONS=.*--/m.test(serviceOptions());
+export const keepsOptions = (join: Joined | undefined): boolean => !join && hasOwnOptions(serviceOptions());
 
 /**
  * Starts the daemon, too. If that fails on a host that is no member, the service and its files are taken back. Throws CliError with the

@@ -153,6 +153,10 @@ export interface Joined {
 /** The options of `kontiki up`. */
 export const optionsOf = ({ address, witness }: Joined) => `${witness ? '--witness ' : ''}--join ${address}`;
 
+/** Whether the environment file gives the daemon options that `install` never writes. */
+export const hasOwnOptions = (environment: string): boolean =>
+  /^[^#\n]*KONTIKI_OPTIONS=.*--(?!join\b|witness\b)\w/m.test(environment);
+
 /** An assignment of one of the two variables that `install --join` sets. A quoted value may span lines. */
 const joinAssignment =
   /^[ \t]*(?:export[ \t]+)?KONTIKI_(?:OPTIONS|TOKEN)=(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[^\n"'\\#])*[^\n]*\n/gms;

@@ -91,6 +91,7 @@ test('once renamed, it joins with its address towards the cluster: by sudo with 
   assert.is(await a.run(`${piped()} kontiki member add sue@10.0.0.2:2222`), 'pi2 is ready\n');
   assert.match((await members()).find(({ name }) => name === 'pi2')?.addresses[0] ?? '', '/ip4/10.0.0.2/');
   assert.is(await a.run('kontiki member add root@10.0.0.2'), 'pi2 is ready\n', 'the command can be repeated');
+  assert.match(await b.refusal('kontiki install --node-name other'), /has joined as pi2/);
 });
 
 test('a host of another cluster is refused, by both commands', async () => {

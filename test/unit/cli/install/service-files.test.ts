@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runningInit } from '../../../../src/cli/install/running-init.ts';
-import { environmentText, inits, serviceFiles } from '../../../../src/cli/install/service-files.ts';
+import { environmentText, hasOwnOptions, inits, serviceFiles } from '../../../../src/cli/install/service-files.ts';
 
 for (const init of inits.filter((init) => init !== 'systemd')) {
   test(`the scripts for ${init} are what a shell understands, and start the program`, () => {
@@ -37,6 +37,12 @@ test('joining keeps the lines of the user, and replaces only the options and the
 test('an address or a token that the shell would interpret is refused', () => {
   assert.throws(() => environmentText({ address: '$(id):7420' }), /--join/);
   assert.throws(() => environmentText({ address: '[fd00::1]:7420', token: 'Welcome back' }), /token/);
+});
+
+test("only a user's own options turn off the checks of install", () => {
+  assert.not.ok(hasOwnOptions(environmentText({ address: '10.0.0.1:7420', witness: true })));
+  assert.not.ok(hasOwnOptions('#KONTIKI_OPTIONS="--config /srv/a.yaml"\n'));
+  assert.ok(hasOwnOptions('KONTIKI_OPTIONS="--join 10.0.0.1:7420 --config /srv/a.yaml"\n'));
 });
 
 test('the service manager that runs counts, whatever else is installed', () => {
