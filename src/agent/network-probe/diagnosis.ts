@@ -25,7 +25,10 @@ export interface KernelState extends Trace {
   /** The files of forwarding sysctls that are 0. */
   forwardingOff: readonly string[];
   hasLegacyTables: boolean;
+  /** The UDP ports of the tunnels that the broken paths use. */
   tunnelPorts: readonly number[];
+  /** Why WireGuard does not run although the nodes are in several networks. */
+  wireguardProblem?: string | undefined;
 }
 
 const proof = (cause: NetworkCause, detail: string): Diagnosis => ({ cause, detail, evidence: 'proof' });
@@ -33,8 +36,13 @@ const guess = (cause: NetworkCause, detail: string): Diagnosis => ({ cause, deta
 
 const isOurs = (device = '') => device.startsWith('kontiki');
 const isVxlan = (device = '') => Object.values<string>(tunnelNames).includes(device);
+const isWireGuard = (device = '') => isOurs(device) && !isVxlan(device) && device !== bridgeName;
 const linkWith = (ip: string, { links }: KernelState) =>
   links.find(({ addr_info = [] }) => addr_info.some(({ local }) => local === ip));
+
+/** Which of the node's tunnel ports carries what is routed to `device`. */
+export const portsOf = (device: string | undefined, ports: readonly number[]): number[] =>
+  ports.filter((port) => (port === vxlanPort ? isVxlan(device) : isWireGuard(device)));
 
 /** `broken` is not empty. A missing device explains missing routes, and so on: the order goes from cause to effect. */
 export function diagnose(broken: readonly Path[], state: KernelState, nodeIp: string): Diagnosis {
@@ -103,14 +111,15 @@ function untranslated({ ip, service }: Path, broken: readonly Path[]): Diagnosis
 function smallMtu({ ip, onlyLarge, peer }: Path, state: KernelState, nodeIp: string): Diagnosis | undefined {
   const { ifname, mtu = Number.POSITIVE_INFINITY } = linkWith(nodeIp, state) ?? {};
   const device = state.routes.get(ip)?.dev;
-  const overhead = isVxlan(device) ? tunnelBytes[familyOf(nodeIp)] : isOurs(device) ? wireguardBytes : 0;
-  const needed = (state.links.find((link) => link.ifname === bridgeName)?.mtu ?? 0) + overhead;
+  const overhead = isVxlan(device) ? tunnelBytes[familyOf(nodeIp)] : isWireGuard(device) ? wireguardBytes : 0;
+  const needed = (state.links.find((link) => link.ifname === (overhead > 0 ? device : bridgeName))?.mtu ?? 0) + overhead;
   if (!peer || !onlyLarge || mtu >= needed) return undefined;
   return proof('PathMTUTooSmall', `${ifname} has MTU ${mtu}, and the pod network needs ${needed}`);
 }
 
-function wrongNodeIp({ peer, onlyLarge }: Path, state: KernelState, nodeIp: string): Diagnosis | undefined {
-  if (!peer || onlyLarge) return undefined;
+function wrongNodeIp({ ip, peer, onlyLarge }: Path, state: KernelState, nodeIp: string): Diagnosis | undefined {
+  // WireGuard accepts packets from any address.
+  if (!peer || onlyLarge || isWireGuard(state.routes.get(ip)?.dev)) return undefined;
   const cause = 'WrongNodeIP';
   if (!linkWith(nodeIp, state)) return { cause, detail: `no interface has the node IP ${nodeIp}`, evidence: 'sign' };
   const { prefsrc, dev, gateway } = state.routes.get(peer.nodeIps[0] ?? '') ?? {};
@@ -120,7 +129,7 @@ function wrongNodeIp({ peer, onlyLarge }: Path, state: KernelState, nodeIp: stri
   return { cause, detail, evidence: gateway ? 'none' : 'sign' };
 }
 
-function bySymptoms(broken: readonly Path[], { routes, isUnrouted, tunnelPorts }: KernelState): Diagnosis {
+function bySymptoms(broken: readonly Path[], { routes, isUnrouted, tunnelPorts, wireguardProblem }: KernelState): Diagnosis {
   const lost = broken.filter(({ lostRounds }) => lostRounds > 0);
   if (lost.length > 0 && lost.every(({ onlyLarge }) => onlyLarge))
     return guess('PathMTUTooSmall', 'small packets pass, so the path has a smaller MTU and does not report it (MTU black hole)');
@@ -128,7 +137,8 @@ function bySymptoms(broken: readonly Path[], { routes, isUnrouted, tunnelPorts }
   const devices = broken.map(({ ip, peer }) => (peer ? routes.get(ip)?.dev : undefined));
   if (broken.some(({ peer }) => !peer) || !devices.every(isOurs))
     return guess('PacketsLost', 'no firewall rule or route of this node explains it');
-  const port = devices.some(isVxlan) ? vxlanPort : tunnelPorts.filter((each) => each !== vxlanPort).join(' or ');
+  if (wireguardProblem) return guess('PacketsLost', wireguardProblem);
+  const port = tunnelPorts.join(' or ');
   return guess(
     'TunnelPortBlocked',
     `no firewall rule of this node drops them, so UDP port ${port} is probably blocked between the nodes`,

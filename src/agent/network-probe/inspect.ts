@@ -4,7 +4,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from '../network/bridge.ts';
 import { IpTool } from '../network/ip-tool.ts';
-import type { KernelState, RouteLookup } from './diagnosis.ts';
+import { type KernelState, portsOf, type RouteLookup } from './diagnosis.ts';
 import type { Path } from './paths.ts';
 import { trace } from './trace.ts';
 
@@ -14,6 +14,7 @@ export interface Inspection {
   /** The addresses of the probe's client and server. */
   ownIps: readonly string[];
   tunnelPorts: readonly number[];
+  wireguardProblem: string | undefined;
   signal: AbortSignal;
 }
 
@@ -21,23 +22,26 @@ const forwardingOff =
   'grep -slx 0 /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf/*/forwarding /proc/sys/net/ipv6/conf/all/forwarding';
 
 export async function inspect(broken: readonly Path[], options: Inspection): Promise<KernelState> {
-  const { executor, logger, ownIps, tunnelPorts, signal } = options;
+  const { executor, logger, ownIps, signal } = options;
   const nodeIps = [...new Set(broken.flatMap(({ peer }) => peer?.nodeIps ?? []))];
+  const lookUp = async (ip: string, ...selectors: string[]): Promise<[string, RouteLookup]> => {
+    const { exitCode, stdout, stderr } = await executor.run('ip', ['-j', 'route', 'get', ip, ...selectors], { signal });
+    return [ip, exitCode === 0 ? (JSON.parse(stdout) as RouteLookup[])[0]! : { error: stderr.trim() }];
+  };
+  const ownIpFor = (ip: string) => ownIps.find((own) => familyOf(own) === familyOf(ip))!;
+  const podRoute = ({ ip }: Path) => lookUp(ip, 'from', ownIpFor(ip), 'iif', bridgeName);
+  // A firewall may well drop the packets of a tunnel that these paths do not use.
+  const used = await Promise.all(broken.filter(({ peer }) => peer).map(podRoute));
+  const tunnelPorts = [...new Set(used.flatMap(([, { dev }]) => portsOf(dev, options.tunnelPorts)))];
   const traced = await trace(executor, { ownIps, nodeIps, tunnelPorts }, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     logger.warn({ error }, 'failed to trace the pod network probe; the diagnosis leaves out firewalls');
     return { isUnrouted: false };
   });
-  const lookUp = async (ip: string, ...selectors: string[]): Promise<[string, RouteLookup]> => {
-    const { exitCode, stdout, stderr } = await executor.run('ip', ['-j', 'route', 'get', ip, ...selectors], { signal });
-    return [ip, exitCode === 0 ? (JSON.parse(stdout) as RouteLookup[])[0]! : { error: stderr.trim() }];
-  };
-  const pods = broken.filter(({ service }) => !service).map(({ ip }) => ip);
-  const from = (ip: string) => ['from', ownIps.find((own) => familyOf(own) === familyOf(ip))!, 'iif', bridgeName];
-  // The trace comes first and takes seconds, so this is the state at its end.
+  // The trace takes seconds, in which the pod network may have repaired things.
   const [links, routes, off, legacy] = await Promise.all([
     new IpTool(executor).links(),
-    Promise.all([...pods.map((ip) => lookUp(ip, ...from(ip))), ...nodeIps.map((ip) => lookUp(ip))]),
+    Promise.all([...broken.filter(({ service }) => !service).map(podRoute), ...nodeIps.map((ip) => lookUp(ip))]),
     executor.run('sh', ['-c', forwardingOff], { signal }),
     executor.run('grep', ['-sq', '.', '/proc/net/ip_tables_names', '/proc/net/ip6_tables_names'], { signal }),
   ]);
@@ -47,6 +51,7 @@ export async function inspect(broken: readonly Path[], options: Inspection): Pro
     forwardingOff: off.stdout.split('\n'),
     hasLegacyTables: legacy.exitCode === 0,
     tunnelPorts,
+    wireguardProblem: options.wireguardProblem,
     ...traced,
   };
 }

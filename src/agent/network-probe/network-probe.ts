@@ -3,6 +3,7 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
+import { podPathsOf } from '../../machinery/network/pod-paths.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { Executor } from '../host/types.ts';
 import { diagnose } from './diagnosis.ts';
@@ -177,7 +178,12 @@ export class NetworkProbe {
     return new PathMonitor({
       diagnose: async (broken) => {
         const { clientIps = [], serverIps = [] } = this.#attached ?? {};
-        const inspection = { executor, logger, signal, tunnelPorts: service.network.tunnelPorts ?? [] };
+        if (serverIps.length === 0) throw new Error('the probe is not attached');
+        const { tunnelPorts = [], annotations = {} } = service.network;
+        const wireguardProblem = podPathsOf({
+          metadata: { name: '', annotations: annotations as Record<string, string> },
+        })?.problem;
+        const inspection = { executor, logger, signal, tunnelPorts, wireguardProblem };
         return diagnose(broken, await inspect(broken, { ...inspection, ownIps: [...clientIps, ...serverIps] }), nodeIp);
       },
       rebuild: () => this.#rebuild(),

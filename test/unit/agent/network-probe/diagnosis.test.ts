@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Link } from '../../../../src/agent/network/ip-tool.ts';
-import { diagnose, type KernelState, type RouteLookup } from '../../../../src/agent/network-probe/diagnosis.ts';
+import { diagnose, type KernelState, portsOf, type RouteLookup } from '../../../../src/agent/network-probe/diagnosis.ts';
 import type { Path } from '../../../../src/agent/network-probe/paths.ts';
 import { readTrace } from '../../../../src/agent/network-probe/trace.ts';
 
@@ -63,6 +63,7 @@ const cases: [name: string, broken: Path[], state: Partial<KernelState>, expecte
   ['only the ClusterIP', [service], {}, 'NftablesTableMissing proof'],
   ['the ClusterIP and its backend', [local, service], {}, 'PacketsLost none'],
   ['MTU of the card', [large], { links: [link('eth0', 1_480, nodeIp), bridge, tunnel] }, 'PathMTUTooSmall proof'],
+  ['no WireGuard between sites', [remote], { wireguardProblem: 'it is not installed' }, 'PacketsLost none'],
   ['MTU of the path', [large], {}, 'PathMTUTooSmall none'],
   ['node IP gone', [remote], { links: [link('eth0', 1_500, '10.0.0.7'), bridge, tunnel] }, 'WrongNodeIP sign'],
   [
@@ -85,6 +86,11 @@ for (const [name, broken, state, expected] of cases) {
     assert.is(`${cause} ${evidence}`, expected);
   });
 }
+
+test('only the port of the tunnel that a route uses is traced', () => {
+  const ports = ['kontiki.vx', 'kontiki.wg1a2b', 'eth0', 'kontiki0', undefined].map((device) => portsOf(device, [8472, 8473]));
+  assert.equal(ports, [[8472], [8473], [], [], []]);
+});
 
 const counters = (counts: Record<string, number>) =>
   Object.entries(counts)

@@ -58,7 +58,7 @@ class Cluster {
   nodes(): Node[] {
     return this.monitors.map(({ state }, index) => ({
       ...{ apiVersion: 'v1', kind: 'Node' },
-      metadata: { name: `n${index}`, annotations: state ? { [probeAnnotation]: JSON.stringify(state.report) } : {} },
+      metadata: { name: `n${index}`, ...(state && { annotations: { [probeAnnotation]: JSON.stringify(state.report) } }) },
       status: { conditions: [{ type: 'Ready', status: this.notReady.has(index) ? 'Unknown' : 'True' }] },
     }));
   }
