@@ -60,7 +60,17 @@ export function probeCondition(node: WithStatus): NodeCondition | undefined {
  */
 export function currentProbeCondition(node: Node): NodeCondition | undefined {
   const condition = probeCondition(node);
-  return condition?.lastHeartbeatTime === conditionOf(node, 'Ready')?.lastHeartbeatTime ? condition : undefined;
+  return isCurrent(condition, node) ? condition : undefined;
+}
+
+const isCurrent = (condition: NodeCondition | undefined, node: Node) =>
+  condition?.lastHeartbeatTime === conditionOf(node, 'Ready')?.lastHeartbeatTime;
+
+/** The condition of a probe that no longer runs. While the node was down, the controller may have made it Unknown. */
+export function staleProbeCondition(node: Node): NodeCondition | undefined {
+  const condition = conditionOf(node, networkConditionType);
+  const wasLost = condition?.status === 'Unknown' && node.metadata.annotations?.[probeAnnotation] !== undefined;
+  return (wasLost || probeCondition(node)) && !isCurrent(condition, node) ? condition : undefined;
 }
 
 /** The annotation for the reduced Node that all agents watch; none if it is stale. */

@@ -4,7 +4,7 @@
  */
 
 import { isInFuture } from '../../lib/stored-time.ts';
-import { currentProbeCondition, probeCondition } from '../../machinery/network-probe.ts';
+import { staleProbeCondition } from '../../machinery/network-probe.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
@@ -120,7 +120,7 @@ export function lostConditions(node: Node, lost: Lost, nowMs: number): NodeCondi
 
 /** The conditions without that of the pod network probe, if the node was rolled back to a release without one. Otherwise undefined. */
 export function withoutStaleProbe(node: Node): NodeCondition[] | undefined {
-  const stale = currentProbeCondition(node) ? undefined : probeCondition(node);
+  const stale = staleProbeCondition(node);
   return stale && node.status?.conditions?.filter((condition) => condition !== stale);
 }
 

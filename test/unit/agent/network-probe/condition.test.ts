@@ -52,6 +52,7 @@ test('after an agent without the probe has reported, the condition is removed an
   assert.is.not(readyOf(earlier), readyOf(statusOf(cutOff).conditions), 'which makes that agent write');
   const node = nodeWith([...earlier, stale]);
   assert.equal(withoutStaleProbe(node), earlier);
+  assert.equal(withoutStaleProbe(nodeWith([...earlier, { ...stale, status: 'Unknown', reason: 'NodeStatusUnknown' }])), earlier);
   assert.equal([brokenPodNetworks([node]), networkPart(node).metadata.annotations], [[], undefined]);
 });
 
