@@ -95,7 +95,7 @@ async function findTroubles(sources: Sources): Promise<Found[]> {
 }
 
 function sickMachine(object: Node): Found[] {
-  const bad = object.status?.conditions?.find(isBad);
+  const bad = object.status?.conditions?.find((condition) => isBad(condition) || condition.reason === 'PeerUnreachable');
   return bad ? [{ resource: r.nodes, object, sinceMs: timeMs(bad.lastTransitionTime) }] : [];
 }
 
