@@ -36,6 +36,8 @@ try {
   for (let round = 0; round < (named.length || rounds); round++) {
     const fault = named[round] ?? faults[random.int(faults.length)]!;
     const victim = nodeNumbers[random.int(nodeNumbers.length)]!;
+    const othersMarked = () => nodeNumbers.reduce((sum, number) => sum + (number === victim ? 0 : world.markings(number)), 0);
+    const markedBefore = othersMarked();
     const { afterMs, marked } = await world.break(fault, victim, 60_000);
     const kind = marked ? 'reported' : 'repaired';
     times[kind].push(afterMs);
@@ -46,6 +48,8 @@ try {
     console.log(`${round + 1}. ${fault.name} on peer-${victim}: ${flaw}${kind} after ${seconds(afterMs)}${said}`);
     await world.run(fault, 'undo', victim);
     await world.healthy();
+    if (othersMarked() > markedBefore)
+      throw new Error(`${fault.name} on peer-${victim} marked another node\n${world.lab.logs()}`);
   }
 } finally {
   await world.lab.down();

@@ -17,8 +17,6 @@ test.before(() => world.up('tunnel'));
 test.after(() => lab.vanish());
 
 const nodeOf = (number: number) => lab.ask((client) => client.get(r.nodes, `peer-${number}`));
-const markings = () =>
-  nodeNumbers.flatMap((number) => lab.logged(number, 'PodNetworkVerdict').filter(({ markedBy }) => markedBy));
 
 async function kontiki<T>(number: number, ...words: string[]): Promise<T> {
   const { stdout } = await execute('./kontiki', [...words, '--config', lab.state.peers[number - 1]!.configFile, '-o', 'json']);
@@ -46,7 +44,10 @@ test('a broken probe marks no node, and neither does a NetworkPolicy', async () 
   await lab.eventually('the failure', async () => lab.logged(3, 'NetworkProbeFailed')[0]);
   await lab.ask((client) => client.delete(r.networkPolicies, 'deny', { namespace: 'default' }));
   await world.healthy();
-  assert.equal(markings(), []);
+  assert.equal(
+    nodeNumbers.map((number) => world.markings(number)),
+    [0, 0, 0],
+  );
 });
 
 /** The child of the node's agent that runs probe.pl. */

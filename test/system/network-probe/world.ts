@@ -69,6 +69,11 @@ export class World {
     });
   }
 
+  /** How often a node has marked itself. */
+  markings(number: number): number {
+    return this.lab.logged(number, 'PodNetworkVerdict').filter(({ markedBy }) => markedBy).length;
+  }
+
   /** Runs the fault's `apply` or `undo`. */
   async run(fault: Fault, step: 'apply' | 'undo', victim: number): Promise<void> {
     const network = new LabNetwork(this.lab.state.id);
@@ -83,22 +88,30 @@ export class World {
   async break(fault: Fault, victim: number, withinMs?: number): Promise<Result> {
     await this.run(fault, 'apply', victim);
     const startedMs = performance.now();
-    const result = await this.lab.eventually<Result | Error>(
-      `traffic or a condition after "${fault.name}" on peer-${victim}`,
-      async () => {
-        const afterMs = performance.now() - startedMs;
-        const [passes, nodes] = await Promise.all([this.#passes(victim), this.nodes()]);
-        const marked = nodes.filter((node) => probeCondition(node)?.status === 'True');
+    let result: Result | Error | undefined;
+    // Two loops, since a request that is lost takes longer than a look at the nodes.
+    const until = (look: () => Promise<Omit<Result, 'afterMs'> | Error | undefined>) =>
+      this.lab.eventually(
+        `traffic or a condition after "${fault.name}" on peer-${victim}`,
+        async () => {
+          const found = result ?? (await look());
+          result ??= found instanceof Error ? found : found && { ...found, afterMs: performance.now() - startedMs };
+          return result;
+        },
+        withinMs,
+      );
+    const [first] = await Promise.all([
+      until(async () => ((await this.#passes(victim)) ? {} : undefined)),
+      until(async () => {
+        const marked = (await this.nodes()).filter((node) => probeCondition(node)?.status === 'True');
         const wrong = marked.find(({ metadata }) => metadata.name !== `peer-${victim}`);
-        if (wrong)
-          return new Error(`${fault.name} on peer-${victim} marked ${wrong.metadata.name}: ${probeCondition(wrong)?.message}`);
-        const { reason = '', message = '' } = (marked[0] && probeCondition(marked[0])) ?? {};
-        return passes ? { afterMs } : reason ? { afterMs, marked: { reason, message } } : undefined;
-      },
-      withinMs,
-    );
-    if (result instanceof Error) throw result;
-    return result;
+        const { reason = '', message = '' } = (marked[0] && probeCondition(wrong ?? marked[0])) ?? {};
+        if (wrong) return new Error(`${fault.name} on peer-${victim} marked ${wrong.metadata.name}: ${message}`);
+        return reason ? { marked: { reason, message } } : undefined;
+      }),
+    ]);
+    if (first instanceof Error) throw first;
+    return first;
   }
 
   /** Whether the node's pod and the others reach each other, by pod IP and by ClusterIP. */

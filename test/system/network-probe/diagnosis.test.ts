@@ -1,0 +1,83 @@
+/** Causes that an agent repairs too quickly to report: named from a real kernel's state, on a node without an agent. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { MachineNetwork } from '../../../src/agent/network/types.ts';
+import { diagnose } from '../../../src/agent/network-probe/diagnosis.ts';
+import { inspect } from '../../../src/agent/network-probe/inspect.ts';
+import { afterRound, targetsOf } from '../../../src/agent/network-probe/paths.ts';
+import { type ProbeProcess, runRound, startProbeProcess } from '../../../src/agent/network-probe/probe-process.ts';
+import { ProbeService } from '../../../src/agent/network-probe/probe-service.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { type TestMachine, TestMachines } from '../network/test-machines.ts';
+
+const test = suite('diagnosis on a real kernel');
+const machines = new TestMachines();
+const probes: { machine: TestMachine; process: ProbeProcess; ownIps: string[]; serviceIps: readonly string[] }[] = [];
+const { signal } = new AbortController();
+
+test.before(async () => {
+  const all = await machines.make(2);
+  for (const machine of all) {
+    const service = new ProbeService(machine.network as MachineNetwork);
+    const { network } = service;
+    await network.start(machine.podCidr, machine.nodeIp);
+    await network.setPeers(all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr })));
+    await network.setServices([], ['10.97.0.0/16']);
+    const process = await startProbeProcess(['IPv4'], () => {});
+    const [client, server] = [
+      await network.attach('c', process.namespaces.client),
+      await network.attach('s', process.namespaces.server),
+    ];
+    await service.setBackends(server.ips);
+    probes.push({ machine, process, ownIps: [client.ip, server.ip], serviceIps: service.ips });
+  }
+});
+
+test.after(async () => {
+  for (const { process } of probes) process.kill();
+  await machines.remove();
+});
+
+/** What the first node finds after `command`; undefined: nothing is lost. */
+async function causeAfter(command: string): Promise<string | undefined> {
+  const [{ machine, process, ownIps, serviceIps }, other] = probes as [(typeof probes)[0], (typeof probes)[0]];
+  const { executor, nodeIp } = machine;
+  machine.run('sh', '-ec', command);
+  const peer = {
+    name: 'other',
+    nodeIps: [other.machine.nodeIp],
+    ips: other.ownIps.slice(1),
+    unreachable: [],
+    unavailable: false,
+    atFault: false,
+  };
+  const targets = targetsOf(ownIps.slice(1), serviceIps, [peer]);
+  const round = await runRound(executor, { netnsFile: process.namespaces.client, ips: targets.map(({ ip }) => ip), signal });
+  const broken = afterRound([], targets, round, ownIps).filter(({ lostRounds }) => lostRounds > 0);
+  if (broken.length === 0) return undefined;
+  const state = await inspect(broken, {
+    executor,
+    logger: silentLogger,
+    ownIps,
+    tunnelPorts: [8472],
+    wireguardProblem: undefined,
+    signal,
+  });
+  const { cause, evidence } = diagnose(broken, state, nodeIp);
+  return `${cause} ${evidence}`;
+}
+
+// Each fault adds to those before it, and must be named before them.
+for (const [command, expected] of [
+  ['true', undefined],
+  ['nft flush ruleset', 'NftablesTableMissing proof'],
+  ['ip link set kontiki.vx down', 'DeviceDown proof'],
+  ['echo 0 > /proc/sys/net/ipv4/ip_forward', 'ForwardingDisabled proof'],
+  ['ip link delete kontiki0', 'DeviceDown proof'],
+] as const) {
+  test(`${command}: ${expected ?? 'nothing is lost'}`, async () => assert.is(await causeAfter(command), expected));
+}
+
+test('the trace leaves no table behind', () => assert.is(probes[0]!.machine.run('nft', 'list', 'tables'), ''));
+
+test.run();
