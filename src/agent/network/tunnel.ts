@@ -143,7 +143,8 @@ export class Tunnel {
    */
   async #readApplied(): Promise<Map<string, string>> {
     const [routes, neighbours, entries] = await Promise.all([
-      this.#ip.routes(['dev', this.name]),
+      // The kernel's own routes belong to the device's addresses.
+      this.#ip.routes(['dev', this.name]).then((all) => all.filter(({ protocol }) => protocol !== 'kernel')),
       this.#ip.neighbours(this.name),
       this.#ip.forwardingEntries(this.name),
     ]);
