@@ -5,10 +5,12 @@
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { validateMetadata } from '../../machinery/metadata.ts';
+import { isDns1035Label } from '../../machinery/names.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { ObjectMeta } from '../../machinery/types.ts';
 import { invalidValue, required } from '../objects/field-errors.ts';
+import { badName } from '../objects/refused-object.ts';
 
 export function embeddedErrors(object: JsonObject, schema: JsonSchema): FieldError[] {
   return visit(object, schema, '');
@@ -39,6 +41,8 @@ function resourceErrors({ apiVersion, kind, metadata }: JsonObject, path: string
   };
   text('apiVersion', apiVersion);
   text('kind', kind);
+  const [unfitKind] = typeof kind === 'string' && kind ? isDns1035Label(kind.toLowerCase()) : [];
+  if (unfitKind) errors.push(invalidValue(`${path}.kind`, kind, `may have mixed case, but should otherwise match: ${unfitKind}`));
   if (metadata === undefined) return errors;
   const [complaint] = checkObject(metadata, 'meta.v1.ObjectMeta').errors;
   if (!isObject(metadata) || complaint) {
@@ -52,5 +56,7 @@ function resourceErrors({ apiVersion, kind, metadata }: JsonObject, path: string
     path: `${path}.metadata`,
     anyFinalizers: true,
   });
-  return [...errors, ...found.filter(({ field }) => field !== `${path}.metadata.name`)];
+  const name = `${path}.metadata.name`;
+  const unfit = meta.name ? badName(meta.name) : undefined;
+  return [...errors, ...found.filter(({ field }) => field !== name), ...(unfit ? [{ ...unfit, field: name }] : [])];
 }

@@ -148,12 +148,13 @@ class Stories {
       const force = generator.chance(0.5);
       return this.#compare(label, () => ({ method: 'PATCH', path: `${path}&force=${force}`, type: applyType, body }));
     }
-    const change = this.#change(stored[1].body, status);
+    const planned = this.#change(stored[1].body, status);
     // The two objects may differ in an accepted way.
-    if (valueAt(stored[0].body, change.path.slice(0, -1)) == null) return Promise.resolve(stored);
+    if (valueAt(stored[0].body, planned.path.slice(0, -1)) == null) return Promise.resolve(stored);
     const onlyItem = verb === 'strategic' && generator.chance(0.5);
     return this.#compare(label, (side) => {
       const { body } = stored[side]!;
+      const change = withOwnNames(planned, body);
       if (verb === 'update') return { method: 'PUT', path, body: changed(body, change) };
       if (verb === 'json') return { method: 'PATCH', path, type: 'application/json-patch+json', body: jsonPatchOf(body, change) };
       const type = `application/${verb === 'merge' ? '' : 'strategic-'}merge-patch+json`;
@@ -197,6 +198,13 @@ class Stories {
 }
 
 const renamed = (object: Json, name: string) => ({ ...object, metadata: { ...object.metadata, name } });
+
+/** A copied value may name the token volume of a pod, whose name is random. */
+function withOwnNames(change: Change, object: Json): Change {
+  const pattern = /kube-api-access-\w{5}/g;
+  const [own] = JSON.stringify(object).match(pattern) ?? [];
+  return own ? JSON.parse(JSON.stringify(change).replace(pattern, own)) : change;
+}
 
 /** A name beside the stored example's. The names of some kinds follow from their spec. */
 function otherName(object: Json): Json {

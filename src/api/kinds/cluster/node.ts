@@ -24,7 +24,8 @@ export const nodeKind: KindDefinition<Node> = {
 
   setDefaults(node) {
     node.spec ??= {};
-    if (node.spec.podCIDR && !node.spec.podCIDRs?.length) node.spec.podCIDRs = [node.spec.podCIDR];
+    // Old clients change only the single CIDR, so it wins.
+    if (node.spec.podCIDR && node.spec.podCIDRs?.[0] !== node.spec.podCIDR) node.spec.podCIDRs = [node.spec.podCIDR];
     else if (!node.spec.podCIDR && node.spec.podCIDRs?.[0]) node.spec.podCIDR = node.spec.podCIDRs[0];
     node.status ??= {};
     const { status } = node;
@@ -63,6 +64,12 @@ export const nodeKind: KindDefinition<Node> = {
       errors.push(notPermitted('spec.providerID', 'node updates may not change providerID except from "" to valid'));
     }
     return errors;
+  },
+
+  warnings: ({ spec }) => (spec?.externalID ? ['spec.externalID: this field is deprecated, and is unused by Kubernetes'] : []),
+
+  prepareStatus({ status }) {
+    delete status?.config;
   },
 
   validateStatusUpdate: (next) => validateStatus(next),
@@ -116,8 +123,9 @@ function validatePodCidrs(cidrs: string[]): FieldError[] {
     const path = `spec.podCIDRs[${index}]`;
     if (!cidr.test(range)) return [invalidValue(path, range, 'must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)')];
     if (seen.has(range)) return [duplicate(path, range)];
+    const isSecond = [...seen].some((other) => familyOf(other) === familyOf(range));
     seen.add(range);
-    return [];
+    return isSecond ? [invalidValue('spec.podCIDRs', cidrs, 'may specify no more than one CIDR for each IP family')] : [];
   });
 }
 

@@ -42,7 +42,8 @@ function validateResources(resources: string[], path: string): FieldError[] {
       return [invalidValue(`${path}[${index}]`, resource, `if '${including}' is present, must not specify ${resource}`)];
     }),
     ...(resources.includes('*/*') && resources.length > 1 ? [alone('*/*', 'resources')] : []),
-    ...(whole.includes('*') && whole.length > 1 ? [alone('*', 'resources without subresources')] : []),
+    // Kubernetes takes a wildcard that comes last.
+    ...(whole.includes('*') && whole.at(-1) !== '*' ? [alone('*', 'resources without subresources')] : []),
   ];
 }
 

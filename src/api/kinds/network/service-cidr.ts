@@ -5,7 +5,9 @@ import type { IpAddress, ServiceCidr } from '../../../machinery/kind-types.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { checkCidr } from '../../objects/addresses.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkImmutable, invalidValue, required } from '../../objects/field-errors.ts';
+import { checkImmutable, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
+import { isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isPathSegment } from '../access/rbac-validation.ts';
 
 const rangesMax = 2;
 
@@ -66,6 +68,10 @@ export const ipAddressKind: KindDefinition<IpAddress> = {
     const errors: FieldError[] = [];
     if (!spec.parentRef.resource) errors.push(required('spec.parentRef.resource'));
     if (!spec.parentRef.name) errors.push(required('spec.parentRef.name'));
+    if (spec.parentRef.group) errors.push(...invalidWhen('spec.parentRef.group', spec.parentRef.group, isDns1123Subdomain));
+    for (const field of ['resource', 'name', 'namespace'] as const) {
+      errors.push(...invalidWhen(`spec.parentRef.${field}`, spec.parentRef[field] ?? '', isPathSegment));
+    }
     return errors;
   },
 

@@ -150,7 +150,8 @@ function validateGates(spec: PodSpec, path: string): FieldError[] {
     if (names.has(gate.name)) errors.push(duplicate(field, gate.name));
     names.add(gate.name);
   }
-  if (spec.nodeName && spec.schedulingGates?.length) {
+  // A template may have both.
+  if (path === 'spec' && spec.nodeName && spec.schedulingGates?.length) {
     errors.push(notPermitted(`${path}.nodeName`, 'cannot be set until all schedulingGates have been cleared'));
   }
   return errors;

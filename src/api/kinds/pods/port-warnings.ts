@@ -1,4 +1,4 @@
-/** Warnings about ports that are declared more than once in a pod, since one of the declarations has no effect. */
+/** Warnings about declarations of ports that have no effect, such as the second one of a port. */
 import type { Container } from '../../../machinery/types.ts';
 
 type Port = NonNullable<Container['ports']>[number];
@@ -14,6 +14,11 @@ export function portWarnings(containers: readonly [Container, string][]): string
   const warnings: string[] = [];
   const byNumber = new Map<string, typeof ports>();
   for (const { port, at } of ports) {
+    if (port.hostIP && !port.hostPort) {
+      const { name = '', containerPort, protocol, hostIP } = port;
+      const shown = `{Name:${name} HostPort:0 ContainerPort:${containerPort} Protocol:${protocol} HostIP:${hostIP}}`;
+      warnings.push(`${at}: hostIP set without hostPort: ${shown}`);
+    }
     const key = `${port.containerPort}/${port.protocol}`;
     const others = byNumber.get(key) ?? [];
     for (const other of others) {

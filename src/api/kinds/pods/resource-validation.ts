@@ -77,6 +77,7 @@ export function validatePodResources(spec: PodSpec, path: string): FieldError[] 
     Object.keys(amounts).flatMap((name) => checkOneOf(`${path}.${field}[${name}]`, name, shareable)),
   );
   const errors = [...unknown, ...validateResources(resources, path)];
+  if (resources.claims) errors.push(notPermitted(`${path}.claims`, 'claims may not be set for Resources at pod-level'));
   // Invalid amounts cannot be added.
   const amounts = [resources, ...[...spec.containers, ...(spec.initContainers ?? [])].map((container) => container.resources)];
   const all = amounts.flatMap((one) => [...Object.values(one?.requests ?? {}), ...Object.values(one?.limits ?? {})]);

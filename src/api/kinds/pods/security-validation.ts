@@ -16,7 +16,7 @@ const sysctlLengthMax = 253;
 /** Checks the context of a pod. `path` is that of the context. */
 export function validatePodSecurity(context: PodContext | undefined, path: string): FieldError[] {
   if (!context) return [];
-  const { supplementalGroups = [], fsGroupChangePolicy, supplementalGroupsPolicy } = context;
+  const { supplementalGroups = [], fsGroupChangePolicy, supplementalGroupsPolicy, seLinuxChangePolicy } = context;
   return [
     ...validateId(context.fsGroup, `${path}.fsGroup`),
     ...validateId(context.runAsUser, `${path}.runAsUser`),
@@ -26,6 +26,7 @@ export function validatePodSecurity(context: PodContext | undefined, path: strin
     ...(fsGroupChangePolicy == null
       ? []
       : checkOneOf(`${path}.fsGroupChangePolicy`, fsGroupChangePolicy, ['Always', 'OnRootMismatch'])),
+    ...(seLinuxChangePolicy == null ? [] : checkOneOf(`${path}.seLinuxChangePolicy`, seLinuxChangePolicy, ['MountOption', 'Recursive'])),
     ...validateSeccomp(context.seccompProfile, `${path}.seccompProfile`),
     ...validateAppArmor(context.appArmorProfile, `${path}.appArmorProfile`),
     ...(supplementalGroupsPolicy == null

@@ -56,7 +56,11 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
       errors.push(invalidValue('spec.nodeAllocatableUpdatePeriodSeconds', period, 'must be greater than or equal to 10 seconds'));
     }
     const audiences = new Set<string>();
-    for (const [index, { audience }] of (spec.tokenRequests ?? []).entries()) {
+    for (const [index, { audience, expirationSeconds = 600 }] of (spec.tokenRequests ?? []).entries()) {
+      if (expirationSeconds < 600) {
+        const detail = 'may not specify a duration less than 10 minutes';
+        errors.push(invalidValue(`spec.tokenRequests[${index}].expirationSeconds`, expirationSeconds, detail));
+      }
       if (audiences.has(audience)) errors.push(duplicate(`spec.tokenRequests[${index}].audience`, audience));
       audiences.add(audience);
     }

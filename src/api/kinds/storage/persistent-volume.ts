@@ -19,7 +19,7 @@ import {
   volumeModes,
 } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
-import {
+import { checkImmutable,
   checkName,
   checkOneOf,
   invalidValue,
@@ -103,6 +103,7 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
   validateUpdate(next, previous) {
     const [spec, before] = [next.spec ?? {}, previous.spec ?? {}];
     const errors = checkAttributesKept(spec.volumeAttributesClassName, before.volumeAttributesClassName);
+    errors.push(...checkImmutable('volumeMode', spec.volumeMode, before.volumeMode));
     if (sameJson(sourceOf(spec), sourceOf(before))) return errors;
     const detail = 'spec.persistentvolumesource is immutable after creation';
     return [notPermitted('spec.persistentvolumesource', detail), ...errors];

@@ -1,4 +1,5 @@
 /** ControllerRevision: an earlier template of a workload, for rollbacks. */
+import { isObject } from '../../../lib/json.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ControllerRevision } from '../../../machinery/kind-types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
@@ -28,7 +29,7 @@ export const controllerRevisionKind: KindDefinition<ControllerRevision> = {
   },
 
   validate: ({ data, revision }) => [
-    ...(data == null ? [required('data', 'data is mandatory')] : []),
+    ...(isObject(data) ? [] : [required('data', data == null ? 'data is mandatory' : 'data must be a valid JSON object')]),
     ...checkNotNegative('revision', revision),
   ],
 

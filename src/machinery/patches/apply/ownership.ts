@@ -227,8 +227,7 @@ export function applyConfiguration(
 }
 
 function firstEntries(live: object, facts: WriteFacts): readonly ManagedEntry[] {
-  const { apiVersion } = facts.owner;
-  return trackUpdate(undefined, live, [], { ...facts, owner: { manager: beforeApply, operation: 'Update', apiVersion } });
+  return trackUpdate(undefined, live, [], { ...facts, owner: { ...facts.owner, manager: beforeApply, operation: 'Update' } });
 }
 
 function refuseConflicts(others: ManagedEntry[], changedFor: (entry: ManagedEntry) => FieldSet): void {

@@ -1,0 +1,32 @@
+/** Kontiki and kube-apiserver answer generated writes alike. main.ts runs the same with other seeds and sizes. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { classify } from './exceptions.ts';
+import { compareServers, type Pair } from './run.ts';
+import { type Server, startKontiki, startKubernetes } from './servers.ts';
+
+let servers: Pair<Server> | undefined;
+
+test.before(async () => {
+  const kubernetes = await startKubernetes();
+  servers = [await startKontiki(), kubernetes];
+});
+
+test.after(async () => {
+  await Promise.all(servers?.map((server) => server.close()) ?? []);
+});
+
+test('status, warnings, objects and managedFields agree for every kind, but for the listed exceptions', async () => {
+  const { codes, findings, skipped } = await compareServers(servers!, { seed: 1, stories: 15 });
+  const { explained, known, unexpected } = classify(findings);
+  console.log(`requests by status: ${JSON.stringify(codes)}; differences: ${explained.length} explained, ${known.length} known`);
+  assert.equal([...new Set(unexpected.map(({ line }) => line))], []);
+  for (const code of [200, 201, 400, 409, 422]) assert.ok(codes[code]! >= 50, `too few answers with status ${code}`);
+  // Version 1.34 does not have these as v1, and only Kontiki has ClusterSettings.
+  assert.equal(skipped.sort(), [
+    ...['ClusterSettings', 'ClusterTrustBundle', 'DeviceTaintRule', 'MutatingAdmissionPolicy', 'MutatingAdmissionPolicyBinding'],
+    ...['PodCertificateRequest', 'StorageVersionMigration'],
+  ]);
+});
+
+test.run();
