@@ -29,6 +29,15 @@ const reports: Record<string, Record<string, unknown>> = {
   VolumeAttachment: { attached: true },
 };
 
+/** The second time of a condition, which is served as null when it is not set. */
+const unsetTimes: Record<string, string> = {
+  Deployment: 'lastUpdateTime',
+  Job: 'lastProbeTime',
+  Node: 'lastHeartbeatTime',
+  PersistentVolumeClaim: 'lastProbeTime',
+  Pod: 'lastProbeTime',
+};
+
 let it: ListeningApi;
 test.before(async () => {
   it = await listeningApi({ kinds });
@@ -101,9 +110,11 @@ async function live(kind: KindDefinition): Promise<void> {
 
   if (statusSubresourcesOf(kind).includes('status')) {
     const report = reports[kind.kind] ?? { conditions };
+    const unset = unsetTimes[kind.kind];
+    const expected = unset ? { conditions: conditions.map((condition) => ({ ...condition, [unset]: null })) } : report;
     const reported = async () => {
       const { status = {} } = await ask('GET', `${path}/status`);
-      for (const [field, value] of Object.entries(report)) assert.equal(status[field], value, `status.${field}`);
+      for (const [field, value] of Object.entries(expected)) assert.equal(status[field], value, `status.${field}`);
     };
     await patch(`${path}/status`, made, 'status', report);
     await reported();

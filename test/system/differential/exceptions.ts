@@ -15,8 +15,11 @@ function repeatsKeys({ story }: Finding): boolean {
   const repeats = (value: Json): boolean => {
     if (typeof value !== 'object' || value === null) return false;
     if (/\/(finalizers|ownerReferences|conditions)\/\d+$/.test(value.path)) return true;
-    const keys = (name: string): unknown[] => (Array.isArray(value[name]) ? value[name].map((item) => item?.uid ?? item?.type ?? item) : []);
-    const isRepeated = ['finalizers', 'ownerReferences', 'conditions'].some((name) => new Set(keys(name)).size < keys(name).length);
+    const keys = (name: string): unknown[] =>
+      Array.isArray(value[name]) ? value[name].map((item) => item?.uid ?? item?.type ?? item) : [];
+    const isRepeated = ['finalizers', 'ownerReferences', 'conditions'].some(
+      (name) => new Set(keys(name)).size < keys(name).length,
+    );
     return isRepeated || Object.values(value).some(repeats);
   };
   return story.some(({ body }) => repeats(body));
@@ -28,7 +31,10 @@ const accepts = (rest: string) => new RegExp(`status 20[01] instead of 422 .*(${
 export const explained: Entry[] = [
   [/^CSIDriver .*object .metadata.generation/, 'version skew: CSIDrivers have a generation'],
   [/^ResourceSlice .*(devices: missing instead of null|f:devices: missing)/, 'version skew: devices has omitempty'],
-  [/^ResourceSlice .*(only one of `sharedCounters` or `devices`|must reference a counterSet)/, 'version skew: counters are in slices of their own'],
+  [
+    /^ResourceSlice .*(only one of `sharedCounters` or `devices`|must reference a counterSet)/,
+    'version skew: counters are in slices of their own',
+  ],
   [/f:lifecycle.*f:stopSignal.*(: missing instead|\{\}\}$)/, 'the alpha field stopSignal is dropped before anybody owns it'],
   [/^Lease .*(strategy|preferredHolder)/, 'fields of a feature that is off by default are stored'],
   [/: object \S+: \[\] instead of null$/, 'an empty list stays a list'],
@@ -56,15 +62,33 @@ export const known: Entry[] = [
     accepts('Unsupported value: "":|Invalid value: "": (a lowercase|field is immutable)|updates to reclaimPolicy'),
     'some optional fields take "" as unset',
   ],
-  [/^(EndpointSlice .*(conflict \.ports|f:ports: )|ResourceClaim .*\.spec\.devices\.requests: conflict|NetworkPolicy apply: object .metadata.generation|Secret apply: .*data: Forbidden: field is immutable|CSIStorageCapacity apply: .*f:nodeTopology: |(Role|ClusterRole|CSINode) \w+: object .metadata.managedFields.*"f:(rules|drivers)":\{\}|LimitRange .*"f:limits":\{\})/, 'an empty list or map does not count as a change, or the reverse'],
-  [/^(Shape|Limit) apply\S*: status (409|422) instead of 500 .*expected (map|list|string|numeric|boolean)/, 'both refuse a wrong type in an apply of a custom resource, with other codes'],
-  [/object .*(\.finalizers|ownerReferences|conditions)\b/, 'lists with repeated keys are merged and owned differently', repeatsKeys],
+  [
+    /^(EndpointSlice .*(conflict \.ports|f:ports: )|ResourceClaim .*\.spec\.devices\.requests: conflict|NetworkPolicy apply: object .metadata.generation|Secret apply: .*data: Forbidden: field is immutable|CSIStorageCapacity apply: .*f:nodeTopology: |(Role|ClusterRole|CSINode) \w+: object .metadata.managedFields.*"f:(rules|drivers)":\{\}|LimitRange .*"f:limits":\{\})/,
+    'an empty list or map does not count as a change, or the reverse',
+  ],
+  [
+    /^(Shape|Limit) apply\S*: status (409|422) instead of 500 .*expected (map|list|string|numeric|boolean)/,
+    'both refuse a wrong type in an apply of a custom resource, with other codes',
+  ],
+  [
+    /object .*(\.finalizers|ownerReferences|conditions)\b/,
+    'lists with repeated keys are merged and owned differently',
+    repeatsKeys,
+  ],
   [/\.(f:)?rbd\.(f:)?(keyring|pool|user): missing/, 'volumes of removed drivers have no defaults in pods'],
   [/^CertificateSigningRequest apply\/status: object .metadata.managedFields/, 'an apply to the status owns conditions'],
   [/^Pod \w+\/status: object \S*hostIPs: /, 'hostIPs follows from hostIP'],
-  [/^StatefulSet .*422 instead of 200 spec: Forbidden: updates to statefulset spec/, 'the kind and apiVersion of a claim template count as a change'],
+  [
+    /^StatefulSet .*422 instead of 200 spec: Forbidden: updates to statefulset spec/,
+    'the kind and apiVersion of a claim template count as a change',
+  ],
   [accepts("OpenAPIV3Schema 'schema' is not supported"), 'a CRD may have $schema'],
-  [accepts('status.allocatedResource|status.hostIPs|inlineVolumeSpec|spec.metadata.\\w+: Forbidden: cannot be set|"Cluster": may only be set for externally|allowedTopologies.*Duplicate'), 'rules that are missing'],
+  [
+    accepts(
+      'status.allocatedResource|status.hostIPs|inlineVolumeSpec|spec.metadata.\\w+: Forbidden: cannot be set|"Cluster": may only be set for externally|allowedTopologies.*Duplicate',
+    ),
+    'rules that are missing',
+  ],
   [
     /spec\.dataSource|^PersistentVolumeClaim .*422 instead of 200 spec: Forbidden: spec is immutable/,
     'a dataSource of an unknown kind is kept',

@@ -26,7 +26,9 @@ export function validatePodSecurity(context: PodContext | undefined, path: strin
     ...(fsGroupChangePolicy == null
       ? []
       : checkOneOf(`${path}.fsGroupChangePolicy`, fsGroupChangePolicy, ['Always', 'OnRootMismatch'])),
-    ...(seLinuxChangePolicy == null ? [] : checkOneOf(`${path}.seLinuxChangePolicy`, seLinuxChangePolicy, ['MountOption', 'Recursive'])),
+    ...(seLinuxChangePolicy == null
+      ? []
+      : checkOneOf(`${path}.seLinuxChangePolicy`, seLinuxChangePolicy, ['MountOption', 'Recursive'])),
     ...validateSeccomp(context.seccompProfile, `${path}.seccompProfile`),
     ...validateAppArmor(context.appArmorProfile, `${path}.appArmorProfile`),
     ...(supplementalGroupsPolicy == null

@@ -19,7 +19,8 @@ import {
   volumeModes,
 } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
-import { checkImmutable,
+import {
+  checkImmutable,
   checkName,
   checkOneOf,
   invalidValue,

@@ -233,6 +233,7 @@ test('what cannot be reached, is misnamed or not allowed is told as a Status', a
   agents.ports.set('node-2 default/web:9999', 1);
   const closed = await world.request(`${podPath}/web:9999/proxy/`);
   assert.is(closed.code, 503);
+  assert.is((await world.request(`${podPath}/web:9998/proxy/`)).code, 503, 'the agent refuses with a status of its own');
   assert.is((await world.request(`${podPath}/missing/proxy/`)).code, 404);
   assert.is((await world.request(`${podPath}/web:none/proxy/`)).code, 400);
   assert.is((await world.request(`${podPath}/ftp:web:80/proxy/`)).code, 400);

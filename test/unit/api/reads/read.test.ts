@@ -254,6 +254,7 @@ test('the lease of a node shows its last heartbeat; other leases are stored', as
   const node = await client.create(nodes, { metadata: { name: 'node-1' } });
   const lease = await client.get(leases, 'node-1', inLeases);
   assert.is(lease.metadata.creationTimestamp, node.metadata.creationTimestamp);
+  assert.equal(lease.metadata.ownerReferences, [{ apiVersion: 'v1', kind: 'Node', name: 'node-1', uid: node.metadata.uid }]);
   assert.is(lease.spec?.holderIdentity, 'node-1');
   assert.is(Date.parse(lease.spec?.renewTime ?? ''), clock.wallMs());
   assert.is(lease.spec?.leaseDurationSeconds, 4);
