@@ -50,11 +50,12 @@ export function compare(program: string, directory: string, files: string[], env
   if (converted instanceof ComposeError) return { outcome: 'refused', why: converted.message };
   // Its output is a Compose file again, so dollar signs are doubled.
   const model = JSON.parse(real.stdout.replaceAll('$$', '$'));
+  // It may also warn about PWD, which it sets itself.
   const unset = [...real.stderr.matchAll(/The \\"(\w+)\\" variable is not set/g)].map(([, name]) => name!);
   const { notes, objects, project } = converted;
   const pairs: [of: string, docker: unknown, ours: unknown, alsoNotedAs?: string[]][] = [
     ['name', model.name.replace(/[-_]+$/, ''), project],
-    ['unset variables', [], unset.filter((name) => !notes.some(({ of }) => of === name))],
+    ['unset variables', [], unset.filter((name) => name !== 'PWD' && !notes.some(({ of }) => of === name))],
     [
       'services',
       Object.keys(model.services).map(hostName).sort(),
