@@ -3,9 +3,11 @@
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
 import { configVariable, type NodeKeys } from '../../node/config/config.ts';
+import { endpointOf } from '../../node/config/endpoint.ts';
 import { readGivenToken } from '../../node/members/entering/given-token.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../machines/node-options.ts';
+import { answerOf } from '../machines/reachability.ts';
 import { guardReplicas, reset } from '../machines/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -35,7 +37,11 @@ async function checkAndInstall(join: Joined | undefined, keys: NodeKeys): Promis
   // The service has its own configuration.
   delete process.env[configVariable];
   try {
-    return await install(join, keepsOptions(join) ? keys : await preflight(join, keys, serviceOptions(), reachedAt));
+    const checked = keepsOptions(join) ? keys : await preflight(join, keys, serviceOptions(), reachedAt);
+    // Hosts that are provisioned in parallel may be ready before the first node is.
+    const endpoint = join && reachedAt === undefined ? endpointOf(join.address) : undefined;
+    const isEarly = endpoint !== undefined && (await answerOf(endpoint.host, endpoint.port)) !== 'open';
+    return await install(join, checked, isEarly);
   } catch (error) {
     if (isFirstUnpack && !isInstalled()) await removeUnpackedBuilds('/var/cache/kontiki');
     throw error;

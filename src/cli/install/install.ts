@@ -67,10 +67,10 @@ export function serviceOptions(): string {
 export const keepsOptions = (join: Joined | undefined): boolean => !join && hasOwnOptions(serviceOptions());
 
 /**
- * Starts the daemon, too. If that fails on a host that is no member, the service and its files are taken back. Throws CliError with the
- * daemon's own reason.
+ * Starts the daemon, too. If that fails on a host that is no member, the service and its files are taken back, unless
+ * `keepsTrying`. Throws CliError with the daemon's own reason.
  */
-export async function install(join: Joined | undefined, keys: NodeKeys = {}): Promise<Installed> {
+export async function install(join: Joined | undefined, keys: NodeKeys = {}, keepsTrying = false): Promise<Installed> {
   demandMachine();
   const init = runningInit();
   const environment = environmentText(join, serviceOptions());
@@ -102,6 +102,8 @@ export async function install(join: Joined | undefined, keys: NodeKeys = {}): Pr
     if (isReady || wasMember) return { program, init };
     throw new CliError('NotReady', `the daemon is not ready after ${waitMs / 1_000} s, and keeps trying; see: kontiki logs`);
   }
+  if (keepsTrying && !wasMember)
+    throw new CliError('NotReady', `${failure}\nThe service keeps trying to join; to stop that, run: kontiki uninstall`);
   if (wasMember) await restore(formerOptions);
   if (isKnown && !isMember()) {
     // A service that never started may refuse to stop.

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MemberView } from '../../../src/node/members/voting/administration.ts';
+import { until } from '../agent/support/lab.ts';
 import { type Host, Hosts, password } from './hosts.ts';
 
 const test = suite('member add over SSH');
@@ -114,6 +115,19 @@ test('a witness behind 1:1 NAT that cannot reach the cluster joins: by doas with
   assert.match(await c.run('kontiki config show -o json'), /"nodeExternalIp",\s*"value": "10\.0\.0\.33"/);
   assert.is(await c.run('sha256sum </usr/local/bin/kontiki'), await a.run('sha256sum </run/kontiki'));
   assert.equal((await members()).map(({ name }) => name).sort(), ['pi', 'pi2', 'w']);
+});
+
+test('a host that is installed before the cluster answers joins later by itself', async () => {
+  const early = await hosts.add('early');
+  const token = (await a.run('kontiki token create')).trim();
+  await early.run(`nft 'add table inet wall; add chain inet wall out { type filter hook output priority 0; }
+    add rule inet wall out tcp dport 7420 reject with tcp reset'`);
+  assert.match(
+    await early.refusal(`echo ${token} | sh /run/kontiki install --join 10.0.0.1:7420 --token-file -`),
+    /keeps trying/,
+  );
+  await early.run('nft delete table inet wall');
+  await until('it has joined', async () => (await members()).some(({ name }) => name === 'early'));
 });
 
 test.run();
