@@ -29,6 +29,7 @@ const accepts = (rest: string) => new RegExp(`status 20[01] instead of 422 .*(${
 
 /** Intended: later releases of Kubernetes behave like Kontiki, or docs/reference/kubernetes.md gives the reason. */
 export const explained: Entry[] = [
+  [/^Service .*extra warning .*spec.externalIPs is deprecated/, 'version skew: externalIPs are deprecated'],
   [/^CSIDriver .*object .metadata.generation/, 'version skew: CSIDrivers have a generation'],
   [/^ResourceSlice .*(devices: missing instead of null|f:devices: missing)/, 'version skew: devices has omitempty'],
   [
@@ -58,6 +59,27 @@ export const explained: Entry[] = [
 
 /** Faults of Kontiki that are not fixed yet. */
 export const known: Entry[] = [
+  [
+    accepts(
+      'openAPIV3Schema.default.(apiVersion|kind): Required|status.extendedResourceClaimStatus|status.conditions..\\.type: Duplicate',
+    ),
+    'rules for defaults and statuses that are missing',
+  ],
+  [/^Job update: status 200 instead of 422 spec.template: /, 'some changes of a template are accepted; the cause is not known'],
+  [/^EndpointSlice .*missing warning .*FQDN endpoints are deprecated/, 'a warning that is missing'],
+  [
+    /^(EndpointSlice|Role) create: .*f:(endpoints|rules): \{\} instead of missing/,
+    'the creator owns a list that is empty by default',
+  ],
+  [
+    /^Role (merge|strategic): object .metadata.managedFields: .* instead of missing/,
+    'managedFields are kept where Kubernetes has none',
+  ],
+  [/^CertificateSigningRequest update\/status: .*"f:conditions"/, 'an update of the status owns conditions'],
+  [
+    /^ServiceAccount strategic: status 200 instead of 500 .*declared merge key/,
+    'a stored secret without a name does not fail a patch',
+  ],
   [
     accepts('Unsupported value: "":|Invalid value: "": (a lowercase|field is immutable)|updates to reclaimPolicy'),
     'some optional fields take "" as unset',

@@ -2,7 +2,7 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { Ingress } from '../../../machinery/kind-types.ts';
-import { isDns1035Label, isDns1123Subdomain, isPortName } from '../../../machinery/names.ts';
+import { isDns1123Label, isDns1123Subdomain, isPortName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { classAnnotation } from '../../../routing/class-name.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
@@ -124,7 +124,7 @@ function validateBackend({ service, resource }: Backend, path: string): FieldErr
     const errors = resource.kind ? [] : [required(`${path}.resource.kind`)];
     return resource.name ? errors : [...errors, required(`${path}.resource.name`)];
   }
-  const errors = checkName(`${path}.service.name`, service.name, isDns1035Label);
+  const errors = checkName(`${path}.service.name`, service.name, isDns1123Label);
   const { name, number } = service.port ?? {};
   if (name && number) return [...errors, invalidValue(path, '', 'cannot set both port name & port number')];
   if (name) return [...errors, ...invalidWhen(`${path}.service.port.name`, name, isPortName)];
