@@ -9,7 +9,11 @@ test.before(async () => {
   machines = new TestMachines();
   [one, two, far] = await machines.make(3);
 });
-test.after(() => machines.remove());
+test.after(async () => {
+  // The node in another subnet has made it start WireGuard, which may be a process.
+  await two!.network.stop();
+  await machines.remove();
+});
 
 const wayTo = (podCidr: string) => one!.run('ip', 'route', 'get', podCidr.replace('0/24', '2')).split('\n')[0]!;
 
