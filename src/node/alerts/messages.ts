@@ -65,10 +65,10 @@ export function messageOf({ type, url, token, chat }: Receiver, news: readonly A
   }
 }
 
-/** `signOf` writes a character so that the receiver shows it. */
+/** `signOf` writes a character so that the receiver shows it. `about` is also a label, which keeps its released word for a node. */
 function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string {
   const lines = news.map(({ about, cause, cure, endedMs }) =>
-    endedMs === undefined ? `${cause}\n→ ${cure}` : `Resolved: ${about} (${cause})`,
+    endedMs === undefined ? `${cause}\n→ ${cure}` : `Resolved: ${about.replace(/^machine /, 'node ')} (${cause})`,
   );
   let text = '';
   let bytes = 0;

@@ -282,7 +282,7 @@ test('people get text: what is wrong, what mends it, and that it is over', () =>
   assert.is(bodyOf({ type: 'ntfy', url }, [alert]), 'b does not answer\n→ switch it on');
   assert.is(messageOf({ type: 'ntfy', url }, [over]).headers.priority, 'default');
   const textIn = (type: 'slack' | 'telegram', news: Alert[]): string => JSON.parse(bodyOf({ type, url }, news)).text;
-  assert.is(textIn('slack', [over]), 'Resolved: machine b (b does not answer)');
+  assert.is(textIn('slack', [over]), 'Resolved: node b (b does not answer)');
   const crafty = { ...alert, cause: '<!channel> a && b', cure: '[x](http://example.com)' };
   assert.is(textIn('slack', [crafty]), '&lt;!channel&gt; a &amp;&amp; b\n→ [x](http://example.com)');
   assert.match(JSON.parse(bodyOf({ type: 'discord', url }, [crafty])).content, '→ \\[x\\](http://example.com)');
