@@ -71,7 +71,10 @@ export function readYaml(
   if (json !== undefined) return { value: json, duplicates: [], more: false };
   const { document, nextAt, lines } = parse(text, start);
   const [error] = document.errors;
-  if (error) throw new YamlComplaint(`yaml: ${noBreakSpace(text, start) ?? sentence(error, lines)}`);
+  if (error) {
+    const complaint = new YamlComplaint(`yaml: ${noBreakSpace(text, start) ?? sentence(error, lines)}`);
+    throw Object.assign(complaint, { line: lines.linePos(error.pos[0]).line });
+  }
   const duplicates: string[] = [];
   prepare(document.contents, { lines, duplicates, unquoted }, 0);
   let value: unknown;
@@ -167,7 +170,10 @@ function aliasSentence(message: string): string {
   return message.startsWith('Excessive alias count') ? 'document contains excessive aliasing' : message;
 }
 
-export class YamlComplaint extends Error {}
+export class YamlComplaint extends Error {
+  /** The line of a syntax error. */
+  line?: number;
+}
 
 interface Parsed {
   document: Document.Parsed;

@@ -117,6 +117,7 @@ class Checks {
     const { nodes, claims = [] } = this.#question;
     const { namespace = '' } = pod.metadata;
     const largest = Math.max(0, ...nodes.map(({ status }) => quantityValue(status?.allocatable?.['ephemeral-storage'] ?? '0')));
+    const gibibytes = Math.floor(largest / 2 ** 30);
     for (const name of largest > 0 ? claimNamesOf(pod) : []) {
       const claim =
         claims.find(({ metadata }) => metadata.name === name) ?? (await this.#get(r.persistentVolumeClaims, name, namespace));
@@ -124,7 +125,7 @@ class Checks {
       if (!claim || claim.spec?.volumeName || quantityValue(size) <= largest) continue;
       const className = storageClassOf(claim);
       if (className && (await this.#get(r.storageClasses, className))?.provisioner === localProvisioner)
-        return `PVC ${namespace}/${name} requests ${size}, but the largest disk of a node has ${Math.floor(largest / 2 ** 30)}Gi for volumes`;
+        return `PVC ${namespace}/${name} requests ${size}, but the largest disk of a node has ${gibibytes}Gi for volumes`;
     }
     return undefined;
   }

@@ -1,10 +1,9 @@
 /** The node's registries.yaml, in the format of k3s: mirrors with rewrites, and credentials and TLS settings for each host. */
 import { scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { parseDocument } from 'yaml';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { withoutLastSlashes } from '../../../lib/slashes.ts';
-import { readYaml, Unquoted } from '../../../machinery/bodies/yaml-text.ts';
+import { readYaml, Unquoted, YamlComplaint } from '../../../machinery/bodies/yaml-text.ts';
 import { AgentError } from '../../errors.ts';
 import type { PullCredentials } from '../types.ts';
 import type { RegistryTls } from './registry-connections.ts';
@@ -72,9 +71,9 @@ export function parseRegistries(text: string): Registries {
 function yamlOf(text: string): unknown {
   try {
     return readYaml(text, { unquoted: true }).value;
-  } catch {
+  } catch (error) {
     // The parser's message may quote the text, and ours ends up in the Events of pods.
-    const line = parseDocument(text).errors[0]?.linePos?.[0].line;
+    const line = error instanceof YamlComplaint && error.line;
     throw new Error(`invalid YAML${line ? ` in line ${line}` : ''}; put values with special characters in quotes`);
   }
 }
@@ -134,7 +133,8 @@ function parseTls(value: unknown, path: string): RegistryTls | undefined {
 /** An empty value is an empty mapping. `known`: the allowed keys; left out: any. */
 function fieldsOf(value: unknown, path: string, known?: readonly string[]): Record<string, unknown> {
   if (value === null || value === undefined) return {};
-  if (typeof value !== 'object' || Array.isArray(value) || value instanceof Unquoted) throw new Error(`${path} must be a mapping`);
+  if (typeof value !== 'object' || Array.isArray(value) || value instanceof Unquoted)
+    throw new Error(`${path} must be a mapping`);
   const unknown = known && Object.keys(value).find((key) => !known.includes(key));
   if (unknown) throw new Error(`${path} has the unknown field "${unknown}"; the fields are ${known.join(', ')}`);
   return value as Record<string, unknown>;
