@@ -43,6 +43,7 @@ const checks = Object.entries({
 /** A hint: suites start in this order, and those not listed follow. System suites that mostly wait come first, then the longest. */
 const order = [
   ...['network', 'agent', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster', 'chaos']
+    .concat('sites', 'joining', 'network-probe', 'compose', 'gitops', 'differential')
     .concat('tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery')
     .map((name) => `test/system/${name}`),
   ...['api', 'controllers', 'node', 'simulation', 'transport', 'agent', 'consensus', 'why', 'store', 'machinery']

@@ -38,6 +38,11 @@ export const checklist: readonly Step[] = [
   { name: 'chaos-5', command: long('chaos --minutes 10 --seed $SEED --peers 5') },
   { name: 'chaos-degraded', command: long('chaos --bad all --minutes 4') },
   { name: 'service-faults', command: long('service-faults --minutes 3 --seed $SEED') },
+  { name: 'network-faults', command: long('network-faults --seed $SEED') },
+  {
+    name: 'compose',
+    command: 'COMPOSE_SEED=$SEED COMPOSE_SEEDS=1000 npm run test:system -- test/system/compose/differential.test.ts',
+  },
   { name: 'postgres', command: long('postgres --minutes 5 --seed $SEED') },
   { name: 'postgres-mirrored', command: long('postgres --minutes 5 --seed $SEED --class mirrored') },
   { name: 'applications', command: long('applications --minutes 10') },
