@@ -74,7 +74,7 @@ function yamlOf(text: string): unknown {
   } catch (error) {
     // The parser's message may quote the text, and ours ends up in the Events of pods.
     const line = error instanceof YamlComplaint && error.line;
-    throw new Error('invalid YAML; check the indentation, and put values with special characters in quotes');
+    throw new Error(`invalid YAML${line ? ` in line ${line}` : ''}; put values with special characters in quotes`);
   }
 }
 
