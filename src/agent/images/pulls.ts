@@ -110,12 +110,22 @@ export class Pulls {
 
   #registryOf(reference: Reference, credentials: Keyring): Endpoints {
     const { clock, logger, insecureRegistries, registryMirrors: mirrors = {} } = this.#options;
-    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries: this.#registries.read(), clock, logger });
+    return new Endpoints({
+      reference,
+      mirrors,
+      insecureRegistries,
+      credentials,
+      registries: this.#registries.read(),
+      clock,
+      logger,
+    });
   }
 
   #credentialsFor({ domain }: Reference, credentials: Keyring): (PullCredentials | undefined)[] {
     const { registryMirrors = {}, insecureRegistries } = this.#options;
-    return endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid()).map((one) => one.credentials);
+    return endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid()).map(
+      (one) => one.credentials,
+    );
   }
 
   async #pull(reference: Reference, keyring: Keyring, { pointsTo }: PullOptions, signal: AbortSignal): Promise<PulledImage> {

@@ -5,9 +5,9 @@ import { promisify } from 'node:util';
 import { canonical } from '../../lib/addresses.ts';
 import { type Clock, delay, systemClock } from '../../lib/clock.ts';
 import { NodeError } from '../errors.ts';
-import { endpointOf } from './endpoint.ts';
 import { defaultAddress, isOnContainerBridge, ownAddresses, stableAddress } from './addresses.ts';
 import { type NodeConfig, setNodeIp } from './config.ts';
+import { endpointOf } from './endpoint.ts';
 import { familiesOf } from './ranges.ts';
 import { isContainer, remembered } from './remembered.ts';
 

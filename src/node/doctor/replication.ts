@@ -21,7 +21,11 @@ export interface ReplicaPeer {
 }
 
 /** It reads through the agent's API socket, since a worker node has no kubeconfig. */
-export async function examineReplication(nodeName: string, apiSocket: string, paths: readonly MemberPath[] = []): Promise<Finding[]> {
+export async function examineReplication(
+  nodeName: string,
+  apiSocket: string,
+  paths: readonly MemberPath[] = [],
+): Promise<Finding[]> {
   const client = createHttpClient({ socketPath: apiSocket });
   try {
     const peers = await readReplicaPeers(client, nodeName, AbortSignal.timeout(timeoutMs));
@@ -29,7 +33,9 @@ export async function examineReplication(nodeName: string, apiSocket: string, pa
       const finding = await examineReplicationPort(peer);
       const path = paths.find(({ to }) => to === peer.name);
       const usesPeerLink = finding.state !== 'good' && isAtOtherSite(peer.host, path);
-      return usesPeerLink ? good(finding.about, `TCP ${mirrorPort} is unreachable, so it uses the connection between the daemons`) : finding;
+      return usesPeerLink
+        ? good(finding.about, `TCP ${mirrorPort} is unreachable, so it uses the connection between the daemons`)
+        : finding;
     };
     return await Promise.all(peers.map(examine));
   } catch (error) {

@@ -154,7 +154,13 @@ test('platforms by their names, and what machines run, best first', () => {
   const second = 'cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3'.split(' ');
   assert.equal(platformsFor('x64', [...second, 'avx2'], []), ['linux/amd64', 'linux/amd64/v2', 'linux/386']);
   assert.equal(platformsFor('x64', [], ['aarch64', 's390x']), ['linux/amd64', 'linux/386', 'linux/arm64', 'linux/s390x']);
-  assert.equal(platformsFor('arm64', [], ['arm']), ['linux/arm64', 'linux/arm/v8', 'linux/arm/v7', 'linux/arm/v6', 'linux/arm/v5']);
+  assert.equal(platformsFor('arm64', [], ['arm']), [
+    'linux/arm64',
+    'linux/arm/v8',
+    'linux/arm/v7',
+    'linux/arm/v6',
+    'linux/arm/v5',
+  ]);
   assert.ok(platformsFor('arm64', [], []).includes('linux/arm/v7'));
 });
 

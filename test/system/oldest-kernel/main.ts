@@ -39,7 +39,8 @@ function makeInitramfs(directory: string): string {
 
 await countChecks(45, async (directory, signal, onLine) => {
   const [kernel = ''] = globSync(join(kernelRoot, 'boot/vmlinuz-*'));
-  const hardware = '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 2560 -display none -serial stdio -no-reboot -nic none'.split(' ');
+  const hardware =
+    '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 2560 -display none -serial stdio -no-reboot -nic none'.split(' ');
   const boot = ['-kernel', kernel, '-initrd', makeInitramfs(directory)];
   const append = ['-append', 'console=ttyS0 loglevel=3 panic=-1 mitigations=off no_timer_check'];
   const qemu = spawn('qemu-system-x86_64', [...hardware, ...boot, ...append], { stdio: ['ignore', 'pipe', 'inherit'], signal });

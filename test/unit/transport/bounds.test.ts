@@ -36,7 +36,8 @@ test('64 strangers are let in, members always, and a stranger that says nothing 
     isMember: (peer) => peer === 'b',
     isGuest: (peer) => peer === 'guest',
     nowMs: () => nowMs,
-    onOpen: () => undefined, isLinkDirect: () => false,
+    onOpen: () => undefined,
+    isLinkDirect: () => false,
   });
   const strangers = Array.from({ length: 64 }, (_, n) => connectionOf(`stranger-${n}`));
   for (const stranger of strangers) {

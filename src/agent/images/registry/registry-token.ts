@@ -56,12 +56,15 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
   if (url.protocol !== 'https:' && !(insecure && url.protocol === 'http:')) {
     return { why: `the registry's token service does not use TLS (${url.origin})` };
   }
-  const form = refreshToken && new URLSearchParams({ grant_type: 'refresh_token', refresh_token: refreshToken, client_id: 'kontiki' });
+  const form =
+    refreshToken && new URLSearchParams({ grant_type: 'refresh_token', refresh_token: refreshToken, client_id: 'kontiki' });
   const query = form || url.searchParams;
   if (parameters.service) query.set('service', parameters.service);
   query.set('scope', parameters.scope ?? scope);
   // A redirect would repeat the body, and with it the token, at another server.
-  const init: RequestInit = form ? { method: 'POST', body: form, redirect: 'manual' } : { headers: basic ? { authorization: basic } : {} };
+  const init: RequestInit = form
+    ? { method: 'POST', body: form, redirect: 'manual' }
+    : { headers: basic ? { authorization: basic } : {} };
   const response = await registryFetch(url, { ...init, signal }, tls);
   if (!response.ok) {
     const { status } = response;

@@ -138,7 +138,8 @@ export class Registry {
 
   /** Registries on the machine itself often have no TLS, and need none. False: there is nothing else to try. */
   #takePlainHttp(): boolean {
-    if (this.#options.endpoint.tls?.skipVerify === false || !this.#base.startsWith('https:') || !isLoopback(new URL(this.#base))) return false;
+    if (this.#options.endpoint.tls?.skipVerify === false || !this.#base.startsWith('https:') || !isLoopback(new URL(this.#base)))
+      return false;
     this.#base = this.#base.replace('https:', 'http:');
     this.#api = this.#api.replace('https:', 'http:');
     return true;
@@ -223,7 +224,16 @@ export class Registry {
     const scope = `repository:${this.#repository}:pull`;
     const refreshToken = credentials?.username === identityTokenUser ? credentials.password : undefined;
     const nowMs = this.#options.clock.wallMs();
-    const answer = await requestToken({ parameters: bearer.parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal });
+    const answer = await requestToken({
+      parameters: bearer.parameters,
+      scope,
+      basic,
+      refreshToken,
+      tls,
+      insecure,
+      nowMs,
+      signal,
+    });
     if ('token' in answer) return `Bearer ${answer.token}`;
     throw this.#refuseImage(answer.why);
   }
