@@ -85,15 +85,15 @@ test('under crun: commands with input, exit codes and terminals', async () => {
   assert.is((await terminal.ended).details?.causes?.[0]?.message, '4');
 });
 
-test('a command whose client goes away ends with all that it began, under either', async () => {
+test('a command on a terminal whose client goes away ends with all that it began, under either', async () => {
   for (const runtimeClass of ['fast', 'plain']) {
     const pod = await create(`asleep-${runtimeClass}`, runtimeClass, { containers: [shell('exec sleep 1000')] });
     await lab.running(pod.metadata.name);
     const id = await idOf(pod.metadata.name);
     const processes = async () => (await lab.cgroups.containerProcesses(pod.metadata.uid!, id)).length;
     const stubborn = ['sh', '-c', 'trap "" HUP TERM; echo on; while :; do sleep 1000; done'];
-    const session = await Session.open(socket(), execPath(pod.metadata.name, stubborn, 'stdout=true'));
-    await until('it runs', async () => session.stdout === 'on\n' && (await processes()) === 3);
+    const session = await Session.open(socket(), execPath(pod.metadata.name, stubborn, 'stdout=true&tty=true'));
+    await until('it runs', async () => session.stdout.startsWith('on') && (await processes()) === 3);
     session.hangUp();
     await until('it has gone', async () => (await processes()) === 1);
   }
