@@ -1,5 +1,6 @@
 /** Checks a pod's sysctls: allowed are those that affect no other pod, and those that the machine's administrator allows. Pure. */
-import type { PodSpec } from '../../machinery/types.ts';
+import { composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
+import type { Pod } from '../../machinery/types.ts';
 
 /** Namespaced, and without effect on other pods; the list is Kubernetes' (documentation "Using sysctls"). */
 const safe = [
@@ -32,14 +33,16 @@ function namespaceOf(name: string): 'ipc' | 'net' | undefined {
 }
 
 /** Why the pod may not use its sysctls. `allowed` lists additional names, or prefixes that end in `*`. */
-export function forbiddenSysctl(spec: PodSpec, allowed: readonly string[]): string | undefined {
+export function forbiddenSysctl({ metadata, spec }: Pod, allowed: readonly string[]): string | undefined {
+  // Docker allows every namespaced sysctl. They are in the spec, so Pod Security admission has judged them.
+  const isOfCompose = metadata.labels?.[composeServiceLabel] !== undefined;
   const isAllowed = (name: string) =>
-    [...safe, ...allowed].some((one) => (one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : name === one));
-  for (const { name: given } of spec.securityContext?.sysctls ?? []) {
+    isOfCompose || [...safe, ...allowed].some((one) => (one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : name === one));
+  for (const { name: given } of spec?.securityContext?.sysctls ?? []) {
     const name = sysctlName(given);
     const namespace = namespaceOf(name);
     if (!namespace || !isAllowed(name)) return `"${given}" not allowlisted`;
-    if (namespace === 'ipc' ? spec.hostIPC : spec.hostNetwork) return `"${given}" not allowed with host ${namespace} enabled`;
+    if (namespace === 'ipc' ? spec?.hostIPC : spec?.hostNetwork) return `"${given}" not allowed with host ${namespace} enabled`;
   }
   return undefined;
 }

@@ -98,14 +98,14 @@ class Checks {
 
   async problemOf(pod: Pod, node: string): Promise<string | undefined> {
     const spec = pod.spec as PodSpec;
-    return (await this.#sysctl(spec, node)) ?? (await this.#claims(pod)) ?? this.#objects(spec, pod.metadata.namespace ?? '');
+    return (await this.#sysctl(pod, node)) ?? (await this.#claims(pod)) ?? this.#objects(spec, pod.metadata.namespace ?? '');
   }
 
-  async #sysctl(spec: PodSpec, node: string): Promise<string | undefined> {
-    if (!forbiddenSysctl(spec, [])) return undefined;
+  async #sysctl(pod: Pod, node: string): Promise<string | undefined> {
+    if (!forbiddenSysctl(pod, [])) return undefined;
     try {
       const allowed = await this.#once(`node ${node}`, async () => this.#question.allowedSysctls?.(node));
-      const problem = forbiddenSysctl(spec, allowed ?? []);
+      const problem = forbiddenSysctl(pod, allowed ?? []);
       return problem && `node ${node} forbids a sysctl (see agent.allowedUnsafeSysctls): ${problem}`;
     } catch (error) {
       return `it has an unsafe sysctl, and it is unknown whether its node allows that: ${errorMessage(error)}`;

@@ -1,7 +1,6 @@
 /** Decides whether this machine accepts a pod, with Kubernetes' messages. Pure except for the ledger. */
 
 import type { PortHolder } from '../../../machinery/network/machine-ports.ts';
-import { composeServiceLabel } from '../../../machinery/pods/anonymous-volumes.ts';
 import { matchesRequired } from '../../../machinery/pods/node-affinity.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import { toleratesAll } from '../../../machinery/pods/tolerations.ts';
@@ -42,9 +41,7 @@ export function admit(pod: Pod, context: AdmissionContext): Refusal | undefined 
     const message = "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label";
     return { reason: 'PodOSSelectorNodeLabelDoesNotMatch', message };
   }
-  // Docker allows every namespaced sysctl. They are in the spec, so Pod Security admission has judged them.
-  const isOfCompose = pod.metadata.labels?.[composeServiceLabel] !== undefined;
-  const sysctl = forbiddenSysctl(spec, isOfCompose ? ['*'] : sysctls);
+  const sysctl = forbiddenSysctl(pod, sysctls);
   if (sysctl) return { reason: 'SysctlForbidden', message: `forbidden sysctl: ${sysctl}` };
   const shortage = ledger.reserve(uid, podRequests(spec), scalars);
   if (shortage) {
