@@ -2,7 +2,6 @@
  * The libp2p node (TCP, TLS, yamux, identify, gossipsub) with settings for one cluster of known members. `isMember` and `admit`
  * decide what strangers may do. Only the links dial members.
  */
-import { yamux } from '@chainsafe/libp2p-yamux';
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
 import { identify } from '@libp2p/identify';
 import type { Connection, Libp2p, Logger, PrivateKey, Stream, Topology, Upgrader } from '@libp2p/interface';
@@ -12,8 +11,9 @@ import { assert } from '../lib/assert.ts';
 import { eagerTcp } from './eager-tcp.ts';
 import { envelopeId } from './envelope.ts';
 import { TransportError } from './errors.ts';
+import { muxerFactory } from './muxer.ts';
 import { nativeTls } from './native-tls.ts';
-import { updateWindowByHalves, windowBytesMax } from './stream-window.ts';
+import { updateWindowByHalves } from './stream-window.ts';
 
 export type Node = Libp2p<{ pubsub: GossipSub }>;
 
@@ -71,15 +71,7 @@ export async function createNode(options: NodeOptions): Promise<CreatedNode> {
       }),
     ],
     connectionEncrypters: [nativeTls()],
-    streamMuxers: [
-      yamux({
-        maxInboundStreams: 4096,
-        maxOutboundStreams: 4096,
-        // Windows depend on pings (stream-window.ts). The first one of a connection meets a busy machine.
-        keepAliveInterval: 10_000,
-        streamOptions: { maxStreamWindowSize: windowBytesMax },
-      }),
-    ],
+    streamMuxers: [muxerFactory],
     connectionManager: {
       // Twice as many as members, because two may dial each other at the same time.
       maxConnections: 2_560,
