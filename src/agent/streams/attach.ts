@@ -16,6 +16,8 @@ import type { StreamFlags } from './sessions.ts';
 import type { RunningContainer } from './targets.ts';
 import { conmonSize, TerminalSize } from './terminal-size.ts';
 
+/** The output still flows for this long after the end of the input, so that a script sees the answer to its last line. */
+const answerMs = 1_000;
 const inputProgram = fileURLToPath(new URL('./attach-input.pl', import.meta.url));
 
 /**
@@ -35,7 +37,7 @@ export async function serveAttach(found: RunningContainer, flags: StreamFlags, s
       : undefined;
   relay?.on('error', () => gone.abort());
   relay?.on('exit', () => {
-    if (relay.stdin.writableEnded && (!container.stdinOnce || container.tty)) gone.abort();
+    if (relay.stdin.writableEnded && (!container.stdinOnce || container.tty)) setTimeout(() => gone.abort(), answerMs).unref();
   });
   relay?.stdin.on('error', () => {}); // The container ended: what still comes for it is dropped.
   relay?.stdin.on('drain', () => socket.resume());

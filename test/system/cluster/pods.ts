@@ -71,7 +71,12 @@ export function addPodTests(test: AddTest, lab: Lab): void {
       /sleep.4321/.test(await lab.ok(['logs', 'debugged', '-c', 'look'])) ? true : undefined,
     );
     const talk = [...debug, '--container=talk', '-i', '--', 'sh', '-c', 'read word; echo got $word'];
-    assert.match(await lab.ok(talk, { version: '1.33', input: 'xyz\n' }), 'got xyz');
+    // attach returns soon after the end of its input, so a slow answer is only in the log.
+    await lab.ok(talk, { version: '1.33', input: 'xyz\n' });
+    await lab.eventually(
+      'its answer',
+      async () => (await lab.ok(['logs', 'debugged', '-c', 'talk'])).includes('got xyz') || undefined,
+    );
     await endPods(lab, 'debugged');
   });
 

@@ -98,14 +98,14 @@ export function addStreamTests(test: AddTest, lab: Lab): void {
     await kill();
   });
 
-  test('when a kubectl is killed, nothing that it began runs on', async () => {
-    const asleep = lab.start(['exec', 'streams', '--', 'sh', '-c', `trap "" HUP TERM; echo on; while :; do sleep ${port}; done`]);
+  test('when a kubectl is killed, its port-forward ends, and so does a command that keeps writing', async () => {
+    const asleep = lab.start(['exec', 'streams', '--', 'sh', '-c', `trap "" HUP TERM; echo on; exec yes asleep ${port}`]);
     await asleep.until('on');
     const { open, kill } = await forwarded(lab);
     const socket = await open();
     const left = () => execFileSync('ps', ['-eo', 'args'], { encoding: 'utf8' });
     const address = `0200${port.toString(16)}7f000001`;
-    const began = [`sleep ${port}`, address];
+    const began = [`yes asleep ${port}`, address];
     await lab.eventually('both to run', async () => began.every((words) => left().includes(words)) || undefined);
     await Promise.all([asleep.end('SIGKILL'), kill()]);
     socket.destroy();

@@ -7,7 +7,7 @@ import { movedTags } from '../../../../src/agent/streams/moved-tags.ts';
 
 const digest = (name: string, digit: string) => `docker.io/library/${name}@sha256:${digit.repeat(64)}`;
 
-test('only running containers with a pulled tag count, each tag once, by any digest of its image', async () => {
+test('containers with a pulled tag count, also exited ones, each tag once, by any digest of its image', async () => {
   const run = (wantedImage: string, imageId: string, state = 'running') => ({ current: { wantedImage, imageId, state } });
   const containers = {
     moved: run('web:1', digest('web', '1')),
@@ -31,8 +31,11 @@ test('only running containers with a pulled tag count, each tag once, by any dig
   };
   const { signal } = new AbortController();
   const address = { namespace: 'default', pod: 'a' };
-  assert.equal(await movedTags({ manager, images }, address, signal), [{ image: 'web:1', digest: digest('web', '2') }]);
-  assert.equal(asked, ['web:1', 'db:1', 'cache:1']);
+  assert.equal(await movedTags({ manager, images }, address, signal), [
+    { image: 'web:1', digest: digest('web', '2') },
+    { image: 'job:1', digest: digest('job', '2') },
+  ]);
+  assert.equal(asked, ['web:1', 'db:1', 'cache:1', 'job:1']);
   const gone = await movedTags({ manager, images }, { ...address, pod: 'b' }, signal).catch(({ code }) => code);
   assert.is(gone, 404);
 });
