@@ -38,6 +38,7 @@ export const checklist: readonly Step[] = [
   { name: 'chaos-5', command: long('chaos --minutes 10 --seed $SEED --peers 5') },
   { name: 'chaos-degraded', command: long('chaos --bad all --minutes 4') },
   { name: 'service-faults', command: long('service-faults --minutes 3 --seed $SEED') },
+  { name: 'differential', command: long('differential --seed $SEED --stories 450') },
   { name: 'network-faults', command: long('network-faults --seed $SEED') },
   {
     name: 'compose',
