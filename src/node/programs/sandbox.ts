@@ -52,8 +52,10 @@ put('/proc/self/oom_score_adj', 1000);
 # Mount, PID and IPC namespaces. Without root also a user namespace.
 call('unshare', $unshare, 0x28020000 | ($isolate ? 0x40000000 : 0) | ($uid ? 0x10000000 : 0));
 if ($uid) { put("/proc/self/$_->[0]", $_->[1]) for ['setgroups', 'deny'], ['uid_map', "$uid $uid 1"], ['gid_map', "$gid $gid 1"] }
+pipe(my $parent_gone, my $parent_alive) or die "pipe: $!\n";
 my $child = fork() // die "fork: $!\n";
 if ($child) { waitpid($child, 0); exit status() }
+close($parent_alive);
 call('make the mounts private', $mount, 0, '/', 0, 0x44000, 0);
 # Every host has /proc, and nothing in it is needed from here on.
 call('mount', $mount, 'tmpfs', '/proc', 'tmpfs', 6, "size=$size,mode=1777");
@@ -70,6 +72,9 @@ call('umount', $umount, '.', 2);
 chdir('/');
 if (!$uid) { call('setgroups', $setgroups, 0, 0); $( = $) = 65534; ($<, $>) = (65534, 65534); $< && $> or die "setuid: $!\n" }
 die_with_parent();
+# A parent that was killed before that call sends no signal, and the commands would run without a time limit.
+vec(my $readable = '', fileno($parent_gone), 1) = 1;
+exit 1 if select($readable, undef, undef, 0) > 0;
 call('no_new_privs', $prctl, 38, 1, 0, 0, 0);
 mkdir('/tmp');
 my %files = fields();

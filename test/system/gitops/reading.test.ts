@@ -142,6 +142,13 @@ test('the sandbox limits time and memory, and ends with its signal', async () =>
   assert.match(await run(['no-such-program']), 'no-such-program is not installed');
 });
 
+test('a sandbox that is aborted while it starts leaves no process behind', async () => {
+  const job: SandboxJob = { commands: [['sleep', '600']], files: new Map(), hasNetwork: false, timeoutMs: 600_000 };
+  // The result comes when the last process has closed its output. The delays spread the aborts over the start.
+  for (let delayMs = 0; delayMs < 40; delayMs++)
+    assert.is(await sandboxWith(systemClock)(job, AbortSignal.timeout(delayMs)).catch(({ name }) => name), 'TimeoutError');
+});
+
 test('helmCharts renders a chart of the source', async () => {
   const kustomization = 'helmCharts: [{name: demo, releaseName: local, valuesInline: {b: inline}}]\n';
   const [map] = await read({ 'kustomization.yaml': kustomization, ...chartFiles('charts/demo') });
