@@ -27,7 +27,7 @@ export interface Joining extends Omit<Expected, 'architecture'> {
   token: string;
 }
 
-/** `targets`: as `sshDestination` takes them. `file`: the one file for their processor. Resolves with the names of the new nodes. Throws CliError for all that failed. */
+/** `targets`: as `sshDestination` takes them. `file`: the release binary for their CPU. Resolves with the names of the new nodes. Throws CliError for all that failed. */
 export async function addBySsh(
   targets: readonly string[],
   file: string | undefined,
