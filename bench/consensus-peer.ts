@@ -4,13 +4,13 @@
  */
 import http2 from 'node:http2';
 import { join } from 'node:path';
+import { ConsensusStore } from '../src/cluster/state/consensus-store.ts';
 import type { MembershipChange } from '../src/consensus/types.ts';
 import { systemClock } from '../src/lib/clock.ts';
 import { errorCode, errorMessage } from '../src/lib/errors.ts';
 import { systemRandom } from '../src/lib/random.ts';
-import type { Member } from '../src/node/peer/peer-protocol.ts';
-import { PeerThread } from '../src/node/peer/peer-thread-handle.ts';
-import { ConsensusStore } from '../src/node/state/consensus-store.ts';
+import type { Member } from '../src/peer/peer-protocol.ts';
+import { PeerThread } from '../src/peer/peer-thread-handle.ts';
 import { Store } from '../src/store/index.ts';
 import { fields, framed, message, paths, read, Unframer } from './kv-wire.ts';
 

@@ -16,9 +16,9 @@ export async function buildProgram(out: string): Promise<string[]> {
   const lines = new SourceLineTable();
   const { late, files } = await bundlePrograms(
     {
-      machine: 'src/node/machine.ts',
-      'peer-thread': 'src/node/peer/peer-thread.ts',
-      'control-loops': 'src/node/leader/control-loops.ts',
+      machine: 'src/daemon/daemon.ts',
+      'peer-thread': 'src/peer/peer-thread.ts',
+      'control-loops': 'src/daemon/leader/control-loops.ts',
       agent: 'src/agent/main.ts',
       dns: 'src/agent/dns/main.ts',
       mirror: 'src/agent/mirror/main.ts',
@@ -32,8 +32,8 @@ export async function buildProgram(out: string): Promise<string[]> {
     {
       ...late,
       // Not one of the programs above: compiled code takes memory.
-      witness: 'src/node/witness/start.ts',
-      backup: 'src/node/backup/backup-process.ts',
+      witness: 'src/daemon/witness/start.ts',
+      backup: 'src/cluster/backup/backup-process.ts',
       'volume-backup': 'src/agent/volumes/local/backup-process.ts',
       unpack: 'src/agent/images/layers/unpack-process.ts',
       main: 'src/cli/main.ts',
@@ -55,7 +55,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/streams/pod-connection.pl',
     'agent/volumes/local/disk-guard.pl',
     'agent/volumes/local/volume-room.pl',
-    'node/witness/return-pages.pl',
+    'daemon/witness/return-pages.pl',
     'agent/ingress/body-limit.lua',
     'agent/ingress/error-pages.lua',
     'agent/ingress/mirror.lua',

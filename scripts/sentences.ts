@@ -26,10 +26,10 @@ export const edges: Record<string, string> = {
   'src/lib/corruption.ts': 'LevelDB',
   'src/lib/system-trust.ts': 'OpenSSL',
   'src/machinery/bodies/yaml-text.ts': 'the YAML parser',
-  'src/node/doctor/firewall.ts': 'the languages of nftables and iptables',
-  'src/node/leader/certificate-requests.ts': "Kubernetes' names for what a certificate may be used for",
-  'src/node/manifests/tools.ts': 'kustomize',
-  'src/node/programs/sandbox.ts': "Go's runtime",
+  'src/doctor/firewall.ts': 'the languages of nftables and iptables',
+  'src/cluster/pki/certificate-requests.ts': "Kubernetes' names for what a certificate may be used for",
+  'src/cluster/gitops/tools.ts': 'kustomize',
+  'src/cluster/gitops/programs/sandbox.ts': "Go's runtime",
 };
 
 const search = '(?:includes|startsWith|endsWith|match|matchAll|split|replace|replaceAll|search|indexOf|lastIndexOf)';

@@ -46,7 +46,20 @@ const order = [
     .concat('sites', 'joining', 'network-probe', 'compose', 'gitops', 'differential')
     .concat('tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery')
     .map((name) => `test/system/${name}`),
-  ...['api', 'controllers', 'node', 'simulation', 'transport', 'agent', 'consensus', 'why', 'store', 'machinery']
+  ...[
+    'api',
+    'controllers',
+    'cluster',
+    'daemon',
+    'peer',
+    'simulation',
+    'transport',
+    'agent',
+    'consensus',
+    'why',
+    'store',
+    'machinery',
+  ]
     .concat('scheduler', 'cli', 'lib')
     .map((name) => `test/unit/${name}`),
 ];

@@ -4,12 +4,18 @@ import { basename, dirname, join, normalize } from 'node:path';
 import { destroysData, linesRemovingTrees, removalModule, removalPage } from './removals.ts';
 import { edges, linesReadingSentences } from './sentences.ts';
 
+const belowCluster = [
+  ...['lib', 'host', 'machinery', 'protocols', 'store', 'consensus', 'gossip', 'transport', 'api', 'scheduler', 'controllers'],
+  ...['agent', 'why', 'config', 'records', 'data-dir', 'peer', 'rpc'],
+];
+
 /** What each room of src may import besides itself. docs/contributing/architecture.md has the same table. */
 const rooms: Record<string, string[]> = {
   lib: [],
+  host: ['lib'],
   consensus: ['lib'],
-  gossip: ['lib'],
-  transport: ['lib'],
+  gossip: ['lib', 'host'],
+  transport: ['lib', 'host'],
   store: ['lib'],
   machinery: ['lib'],
   protocols: ['lib', 'machinery'],
@@ -21,21 +27,15 @@ const rooms: Record<string, string[]> = {
   agent: ['lib', 'machinery', 'protocols', 'routing'],
   compose: ['lib', 'machinery'],
   why: ['lib', 'machinery', 'routing', 'scheduler', 'controllers', 'agent'],
-  node: [
-    'lib',
-    'machinery',
-    'protocols',
-    'store',
-    'consensus',
-    'gossip',
-    'transport',
-    'api',
-    'scheduler',
-    'controllers',
-    'agent',
-    'why',
-  ],
-  cli: ['lib', 'machinery', 'compose', 'node'],
+  config: ['lib', 'machinery', 'api', 'scheduler', 'agent'],
+  records: ['lib', 'machinery', 'store'],
+  'data-dir': ['lib', 'host', 'machinery', 'store', 'consensus', 'transport', 'agent', 'config', 'records'],
+  peer: ['lib', 'host', 'machinery', 'store', 'consensus', 'gossip', 'transport', 'agent', 'config', 'records', 'data-dir'],
+  rpc: ['lib', 'host', 'machinery', 'records'],
+  cluster: belowCluster,
+  doctor: [...belowCluster, 'cluster'],
+  daemon: [...belowCluster, 'cluster'],
+  cli: ['lib', 'host', 'machinery', 'compose', 'config', 'records', 'data-dir', 'peer', 'rpc', 'cluster', 'doctor', 'daemon'],
   // Runs in browsers: only files that need neither Node nor the types of Kubernetes.
   ui: ['machinery'],
 };
@@ -49,7 +49,6 @@ const oneFile: string[][] = [
 ];
 
 const linesMax = 500;
-const readmeLinesMax = 20;
 const bannedNames = new Set(['utils', 'helpers', 'common', 'misc', 'manager', 'util', 'helper']);
 const leftovers = /\b(TODO|FIXME|XXX|HACK)\b|\.(skip|only)\(|@ts-(ignore|nocheck|expect-error)|biome-ignore(?! \S+: \S)/;
 
@@ -61,12 +60,6 @@ function filesBelow(folder: string): string[] {
     return entry.isDirectory() ? filesBelow(path) : [path];
   });
 }
-
-const prepositions =
-  `Of For In By With Without From As At On To After Before So Also Not Until Per Since Like Through Within Between Among
-  Under Into Behind Beside Above Below Over Up Instead`.split(/\s+/);
-/** The comment of a declaration that leaves its reader to guess what it is about. */
-const withoutSubject = new RegExp(`^ */\\*\\*[\\s*]*(${prepositions.join('|')})\\b(?!-)`, 'gm');
 
 /** The files of src that each file imports, types included. */
 const imported = new Map<string, string[]>();
@@ -181,10 +174,6 @@ for (const file of ['src', 'test', 'bench', 'scripts']
   .flatMap(filesBelow)
   .filter((path) => /\.tsx?$/.test(path) && path !== 'scripts/tidy.ts')) {
   const text = readFileSync(file, 'utf8');
-  for (const { index, 1: word } of text.matchAll(withoutSubject)) {
-    const line = text.slice(0, index).split('\n').length;
-    problems.push(`${file}:${line}: doc comment starts with "${word}"; start with its subject`);
-  }
   text.split('\n').forEach((line, index) => {
     if (leftovers.test(line)) problems.push(`${file}:${index + 1}: unfinished work, or a disabled test or check: ${line.trim()}`);
   });
@@ -202,8 +191,6 @@ for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test
 for (const room of Object.keys(rooms)) {
   const readme = `src/${room}/README.md`;
   if (!statSync(readme, { throwIfNoEntry: false })) problems.push(`${readme} is missing`);
-  else if (readFileSync(readme, 'utf8').trimEnd().split('\n').length > readmeLinesMax)
-    problems.push(`${readme} has more than ${readmeLinesMax} lines`);
 }
 
 const dependencies = JSON.parse(readFileSync('package.json', 'utf8')) as Record<

@@ -1,9 +1,9 @@
 /** The files that are made from the program itself, so that they are never out of date. Pure. */
 import type { Command, Option } from 'commander';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
+import { configHelp } from '../config/config.ts';
+import { configurationPage, exampleFile } from '../config/reference.ts';
 import { metricsPage } from '../machinery/metrics/page.ts';
-import { configHelp } from '../node/config/config.ts';
-import { configurationPage, exampleFile } from '../node/config/reference.ts';
 import { accessHelp } from './client/api-access.ts';
 import { kontikiProgram } from './program.ts';
 import { closedPipeExitCode } from './terminal/closed-pipe.ts';

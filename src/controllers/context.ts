@@ -43,7 +43,7 @@ type MaybeLater<T> = T | Promise<T>;
 export interface ApiAddress {
   ip: string;
   port: number;
-  /** 'restarts': it leaves the service `kubernetes` itself, and comes back when it serves (src/node/members/api-service.ts). */
+  /** 'restarts': it leaves the service `kubernetes` itself, and comes back when it serves (src/cluster/membership/api-service.ts). */
   state?: 'lost' | 'restarts';
 }
 

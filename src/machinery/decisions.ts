@@ -1,6 +1,6 @@
 /**
  * What the cluster has decided about its objects, with the numbers that it decided on: `kontiki why` tells them. Whoever decides records it
- * through a RecordDecision, which costs about as much as a line in a log; src/node/state/decision-journal.ts keeps the latest.
+ * through a RecordDecision, which costs about as much as a line in a log; src/cluster/state/decision-journal.ts keeps the latest.
  */
 import type { PortHolder } from './network/machine-ports.ts';
 import type { Resource } from './resources.ts';

@@ -117,7 +117,7 @@ export interface StoreReader {
   watch(prefix: string, afterRevision: number, listener: WatchListener): Watch;
 }
 
-/** Reads and writes of the cluster's state, as one peer offers them. node/state/consensus-store.ts implements it. */
+/** Reads and writes of the cluster's state, as one peer offers them. cluster/state/consensus-store.ts implements it. */
 export interface ClusterStore extends StoreReader {
   /**
    * What this peer has applied, even while it does not serve. Use it for indexes that follow the store, never for answers to

@@ -2,9 +2,10 @@
  * Makes a cluster large: COUNT machines join as workers, and are off from then on. Arguments: COUNT ADDRESS JOIN TOKEN, with the address from which
  * they ask, and host:port of a member.
  */
+
+import { joinCluster } from '../../src/cluster/membership/entering/join.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
-import { joinCluster } from '../../src/node/members/entering/join.ts';
-import type { MemberRecord } from '../../src/node/records/cluster-records.ts';
+import type { MemberRecord } from '../../src/records/cluster-records.ts';
 import { createTransport, generateIdentity } from '../../src/transport/index.ts';
 
 const [count = '0', apiAddress = '', address = '', token = ''] = process.argv.slice(2);

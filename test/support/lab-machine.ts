@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { signalPeer, trySignal } from '../../src/cli/lab/peers.ts';
 import { healSyncs, slowSyncs } from '../../src/cli/lab/slow-disk.ts';
 import { peerOf } from '../../src/cli/lab-state/state.ts';
+import { clearMachine } from '../../src/cluster/membership/leaving/machine-reset.ts';
+import { loadConfig, pathsOf } from '../../src/config/config.ts';
 import { errorCode } from '../../src/lib/errors.ts';
-import { loadConfig, pathsOf } from '../../src/node/config/config.ts';
-import { clearMachine } from '../../src/node/members/leaving/machine-reset.ts';
 import type { Lab } from './lab.ts';
 
 export class Machine {

@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
+import type { NodeConfig } from '../../src/config/config.ts';
 import { leases } from '../../src/machinery/resources.ts';
 import type { Lease } from '../../src/machinery/types.ts';
-import type { NodeConfig } from '../../src/node/config/config.ts';
 import { when } from './by-request.ts';
 import { execute, type Lab } from './lab.ts';
 

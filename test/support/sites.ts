@@ -18,8 +18,8 @@ import { writePeerConfig } from '../../src/cli/lab/peers.ts';
 import type { Setting } from '../../src/cli/lab/settings.ts';
 import { run } from '../../src/cli/lab-state/commands.ts';
 import { kubeconfigOf, type LabPeer, labId, peerApiPort, peerOf, peerPort, saveLab } from '../../src/cli/lab-state/state.ts';
-import { pathsOf } from '../../src/node/config/config.ts';
-import { writeDurably } from '../../src/node/disk/durable-file.ts';
+import { pathsOf } from '../../src/config/config.ts';
+import { writeDurably } from '../../src/data-dir/durable-file.ts';
 import { Lab } from './lab.ts';
 
 export interface SiteNode {

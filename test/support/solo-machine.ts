@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { callDaemon } from '../../src/cli/client/control-client.ts';
+import { pathsOf } from '../../src/config/config.ts';
 import { delay, systemClock } from '../../src/lib/clock.ts';
-import { pathsOf } from '../../src/node/config/config.ts';
 import { execute, type Outcome } from './lab.ts';
 
 /** Much longer than it takes, however busy the machine is. */

@@ -10,7 +10,7 @@ export const replicationService = 'replication';
 /** Where the daemon passes such streams. `dataDir` is the agent's. */
 export const replicationSocketIn = (dataDir: string) => join(dataDir, 'copies.sock');
 
-/** `streamsSocket`: see src/node/peer/streams-server.ts. The signal ends only the attempt. */
+/** `streamsSocket`: see src/peer/streams-server.ts. The signal ends only the attempt. */
 export async function openPeerLink(streamsSocket: string, node: string, signal: AbortSignal): Promise<Socket> {
   const socket = connect({ path: streamsSocket });
   // Whoever reads gets the same error.

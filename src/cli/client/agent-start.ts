@@ -1,9 +1,9 @@
 /** Waits for the agent of this machine, which listens a moment after its daemon. */
 import { connect } from 'node:net';
+import { loadConfig, type NodePaths, pathsOf } from '../../config/config.ts';
+import { runningDaemon } from '../../data-dir/lock.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { loadConfig, type NodePaths, pathsOf } from '../../node/config/config.ts';
-import { runningDaemon } from '../../node/machine-lock.ts';
 import { CliError } from '../terminal/errors.ts';
 
 /** An agent that starts or crashes for longer has a fault that its log tells. */

@@ -2,12 +2,12 @@
 import { accessSync, constants } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
+import { loadConfig, pathsOf } from '../../config/config.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
 import { isReason } from '../../machinery/status.ts';
-import { loadConfig, pathsOf } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 import { withConfig } from '../terminal/output.ts';
 import {

@@ -4,9 +4,9 @@
  */
 
 import { existsSync } from 'node:fs';
+import { loadConfig, pathsOf } from '../../config/config.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { isReason } from '../../machinery/status.ts';
-import { loadConfig, pathsOf } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, type Api, accessError, namesPerson, openApi, sourceOfPerson } from './api-access.ts';

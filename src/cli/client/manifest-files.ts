@@ -2,9 +2,9 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { findProgram, kustomizeCommand } from '../../cluster/gitops/programs/find-program.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
 import { isManifestFile, type Manifest, manifestsIn } from '../../machinery/manifests/reading.ts';
-import { findProgram, kustomizeCommand } from '../../node/programs/find-program.ts';
 
 const standardInput = 0;
 

@@ -3,9 +3,9 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { readIfExists } from '../../data-dir/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import * as r from '../../machinery/resources.ts';
-import { readIfExists } from '../../node/disk/durable-file.ts';
 import { withApi } from '../client/api-access.ts';
 import { refuseExisting } from '../lab-state/ownership.ts';
 import { CliError } from '../terminal/errors.ts';

@@ -3,9 +3,9 @@
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { daemonTree } from '../../node/agent/process-tree.ts';
-import { configVariable, pathsOf } from '../../node/config/config.ts';
-import { readGivenToken } from '../../node/members/entering/given-token.ts';
+import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
+import { configVariable, pathsOf } from '../../config/config.ts';
+import { daemonTree } from '../../daemon/agent/process-tree.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';
 import { fillDisk, freeDisk } from '../lab/disk.ts';

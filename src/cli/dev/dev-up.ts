@@ -2,13 +2,13 @@
 
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { lockOpen } from '../../data-dir/lock.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { NodeError } from '../../lib/node-error.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { nodes } from '../../machinery/resources.ts';
 import type { Node } from '../../machinery/types.ts';
-import { NodeError } from '../../node/errors.ts';
-import { lockOpen } from '../../node/machine-lock.ts';
 import { labClient } from '../lab/api.ts';
 import { diskMiBMax, diskMiBMin } from '../lab/disk.ts';
 import { startForwarder } from '../lab/forwarder.ts';

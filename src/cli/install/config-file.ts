@@ -1,7 +1,7 @@
 /** Writes the options of `kontiki install` into the configuration file, where the daemon and all other commands find them. Pure. */
 import { isDeepStrictEqual } from 'node:util';
+import type { NodeKeys } from '../../config/config.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import type { NodeKeys } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 
 /** The file's text with `keys` set. All other lines are kept. Throws CliError if the file cannot be edited line by line. */

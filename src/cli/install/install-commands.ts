@@ -2,9 +2,9 @@
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { configVariable, type NodeKeys } from '../../node/config/config.ts';
-import { endpointOf } from '../../node/config/endpoint.ts';
-import { readGivenToken } from '../../node/members/entering/given-token.ts';
+import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
+import { configVariable, type NodeKeys } from '../../config/config.ts';
+import { endpointOf } from '../../config/endpoint.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../machines/node-options.ts';
 import { answerOf } from '../machines/reachability.ts';

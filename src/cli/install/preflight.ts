@@ -1,15 +1,16 @@
 /** What `kontiki install` checks before it changes anything. */
+
+import { checkFamilies } from '../../cluster/membership/entering/founding-check.ts';
+import { checkStart } from '../../cluster/membership/start-checks.ts';
+import { ownAddresses } from '../../config/addresses.ts';
+import { loadDaemonConfig, type NodeConfig, type NodeKeys, pathsOf } from '../../config/config.ts';
+import { endpointOf } from '../../config/endpoint.ts';
+import { addressesOf, chooseNodeIp } from '../../config/node-ip.ts';
+import { type Remembered, remembered } from '../../config/remembered.ts';
+import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
+import { runningDaemon } from '../../data-dir/lock.ts';
 import { canonical } from '../../lib/addresses.ts';
-import { ownAddresses } from '../../node/config/addresses.ts';
-import { loadDaemonConfig, type NodeConfig, type NodeKeys, pathsOf } from '../../node/config/config.ts';
-import { endpointOf } from '../../node/config/endpoint.ts';
-import { addressesOf, chooseNodeIp } from '../../node/config/node-ip.ts';
-import { type Remembered, remembered } from '../../node/config/remembered.ts';
-import { readIdentity, removedMessage } from '../../node/identity.ts';
-import { runningDaemon } from '../../node/machine-lock.ts';
-import { checkFamilies } from '../../node/members/entering/founding-check.ts';
-import { parseToken } from '../../node/records/join-token.ts';
-import { checkStart } from '../../node/start-checks.ts';
+import { parseToken } from '../../records/join-token.ts';
 import { answerOf } from '../machines/reachability.ts';
 import { CliError } from '../terminal/errors.ts';
 import type { Joined } from './service-files.ts';

@@ -6,8 +6,8 @@
  */
 
 import { BlockList, isIPv4 } from 'node:net';
+import { readIfExists } from '../../data-dir/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { readIfExists } from '../../node/disk/durable-file.ts';
 import { run } from './commands.ts';
 
 const base = '10.77.0.0';

@@ -3,10 +3,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { pathsOf } from '../../config/config.ts';
+import { writeDurably } from '../../data-dir/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { pathsOf } from '../../node/config/config.ts';
-import { writeDurably } from '../../node/disk/durable-file.ts';
 import { commandOf, kubeconfigOf, type LabState, peerApiPort, saveLab } from '../lab-state/state.ts';
 import { LabNetwork } from './network.ts';
 

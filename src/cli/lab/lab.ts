@@ -2,15 +2,15 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { resetMachine } from '../../cluster/membership/leaving/machine-reset.ts';
+import { loadConfig, pathsOf } from '../../config/config.ts';
+import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
+import { readIdentity } from '../../data-dir/identity.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger, silentLogger } from '../../lib/logger.ts';
 import { destroy, removeScratchSync } from '../../lib/removal.ts';
 import { namespaces } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
-import { loadConfig, pathsOf } from '../../node/config/config.ts';
-import { readIfExists, writeDurably } from '../../node/disk/durable-file.ts';
-import { readIdentity } from '../../node/identity.ts';
-import { resetMachine } from '../../node/members/leaving/machine-reset.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { refuseExisting } from '../lab-state/ownership.ts';
 import { isAlive, kubeconfigOf, type LabPeer, type LabState, labId, peerPort, saveLab } from '../lab-state/state.ts';

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
+import { loadConfig } from '../../config/config.ts';
+import { keysOf, valueAt } from '../../config/reference.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { loadConfig } from '../../node/config/config.ts';
-import { keysOf, valueAt } from '../../node/config/reference.ts';
 import { CliError } from '../terminal/errors.ts';
 
 /** One key of the configuration that the file names. */

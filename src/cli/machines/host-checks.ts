@@ -1,5 +1,5 @@
 /** What `member add` checks before it uploads anything to a host. Pure. */
-import type { NodeKeys } from '../../node/config/config.ts';
+import type { NodeKeys } from '../../config/config.ts';
 
 /** Tokens and certificates tolerate more, but a cluster raises an alert much earlier. A host that is further off is refused. */
 const clockOffsetMsMax = 60_000;

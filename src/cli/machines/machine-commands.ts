@@ -3,15 +3,15 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
+import { tokenVariable } from '../../cluster/membership/entering/given-token.ts';
+import type { MemberView } from '../../cluster/membership/voting/administration.ts';
+import { configHelp, loadConfig, loadDaemonConfig, type NodePaths, pathsOf } from '../../config/config.ts';
+import { isContainer } from '../../config/remembered.ts';
+import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
+import { replacedCode } from '../../data-dir/own-program.ts';
 import { formatVariable } from '../../lib/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { configHelp, loadConfig, loadDaemonConfig, type NodePaths, pathsOf } from '../../node/config/config.ts';
-import { isContainer } from '../../node/config/remembered.ts';
-import { replacedCode } from '../../node/disk/own-program.ts';
-import { readIdentity, removedMessage } from '../../node/identity.ts';
-import { tokenVariable } from '../../node/members/entering/given-token.ts';
-import type { MemberView } from '../../node/members/voting/administration.ts';
-import { loadAhead } from '../../node/peer/loading-thread.ts';
+import { loadAhead } from '../../peer/loading-thread.ts';
 import type { FailuresAnswer } from '../../why/index.ts';
 import { sourceHere, sourceOfPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
@@ -132,12 +132,12 @@ async function up(options: UpOptions): Promise<void> {
   if (options.witness || config.witness || readIdentity(pathsOf(config.dataDir))?.witness) {
     if (options.newCluster)
       throw new CliError('Usage', '--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
-    return (await import('../../node/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
+    return (await import('../../daemon/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
   // This comes after the changes of the environment, of which a thread gets a copy.
   const peerThread = loadAhead();
-  const { createLogger, setDaemonOptions, startDaemon } = await import('../../node/machine.ts');
+  const { createLogger, setDaemonOptions, startDaemon } = await import('../../daemon/daemon.ts');
   setDaemonOptions();
   const logger = createLogger('node', config.log.level);
   if (options.token !== undefined) {

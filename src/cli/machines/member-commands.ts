@@ -1,10 +1,10 @@
 /** Commands about the cluster's members and join tokens. They work on every machine of the cluster, and elsewhere by a kubeconfig. */
 import type { Command } from 'commander';
+import type { TokenView } from '../../cluster/membership/tokens.ts';
+import type { MemberView } from '../../cluster/membership/voting/administration.ts';
+import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
-import type { NodeKeys } from '../../node/config/config.ts';
-import type { TokenView } from '../../node/members/tokens.ts';
-import type { MemberView } from '../../node/members/voting/administration.ts';
-import { parseToken } from '../../node/records/join-token.ts';
+import { parseToken } from '../../records/join-token.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';

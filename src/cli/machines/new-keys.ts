@@ -1,7 +1,8 @@
 /** Commands that replace all keys of the cluster, and what they tell people to do themselves. */
+
+import type { TakenBack } from '../../cluster/pki/rotation/orders.ts';
+import type { RotationStep } from '../../daemon/control/member-routes.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
-import type { RotationStep } from '../../node/control/member-routes.ts';
-import type { TakenBack } from '../../node/rotation/orders.ts';
 import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';

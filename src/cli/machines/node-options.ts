@@ -1,8 +1,8 @@
 /** The options of `up`, `install` and `member add` that set a node's name and addresses. Each stands for a configuration key. */
 import type { Command } from 'commander';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
+import type { NodeKeys } from '../../config/config.ts';
 import { checkSchema, problemText } from '../../machinery/settings/schema-check.ts';
-import type { NodeKeys } from '../../node/config/config.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface NodeOptions {

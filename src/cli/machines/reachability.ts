@@ -1,8 +1,9 @@
 /** Whether a new host and the cluster can connect to each other. One direction is enough. */
+
+import { addressesOf } from '../../config/node-ip.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { knock } from '../../lib/knock.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';
-import { addressesOf } from '../../node/config/node-ip.ts';
 import { sshHostname } from './ssh-session.ts';
 
 const peerPort = 7420;

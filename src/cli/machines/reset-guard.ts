@@ -2,6 +2,11 @@
  * Keeps `kontiki reset` from taking the last in-sync replica of a volume. The daemon is stopped by then, so the other nodes are asked. A reset
  * that keeps the volumes is part of disaster recovery and continues without an answer; one that deletes them does not.
  */
+
+import { readNote } from '../../cluster/membership/membership-note.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import type { StoredVolume } from '../../doctor/left-volumes.ts';
+import { placeOf } from '../../doctor/peers.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -11,10 +16,6 @@ import { copiesOf } from '../../machinery/volumes/copies.ts';
 import { claimKeyOf, isInSyncOn, lastReplicasOn, lastReplicaText } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { listed } from '../../machinery/words.ts';
-import { type NodeConfig, pathsOf } from '../../node/config/config.ts';
-import type { StoredVolume } from '../../node/doctor/left-volumes.ts';
-import { placeOf } from '../../node/doctor/peers.ts';
-import { readNote } from '../../node/members/membership-note.ts';
 import { openApi, type Source, sourceOfMachine, sourceOfPerson } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 

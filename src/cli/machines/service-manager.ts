@@ -1,8 +1,8 @@
 /** What systemd and the daemon that it has started tell each other (sd_notify(3)). */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import type { NodePaths } from '../../config/config.ts';
 import { errorCode } from '../../lib/errors.ts';
-import type { NodePaths } from '../../node/config/config.ts';
 import { startedAgent } from '../client/agent-start.ts';
 
 const run = promisify(execFile);

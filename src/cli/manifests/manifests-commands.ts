@@ -1,11 +1,11 @@
 /** `kontiki manifests prune`: lists the dropped objects that wait for a confirmation, and has exactly these pruned. */
 import type { Command } from 'commander';
+import { sourceName } from '../../cluster/gitops/applied-sources.ts';
+import { reasonText } from '../../cluster/gitops/pruning/reasons.ts';
+import type { PendingObject, PruneReport, PruneResult } from '../../cluster/gitops/pruning/records.ts';
+import { confirmationTimeoutMs } from '../../cluster/gitops/pruning/routes.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { counted } from '../../machinery/words.ts';
-import { sourceName } from '../../node/manifests/applied-sources.ts';
-import { reasonText } from '../../node/manifests/pruning/reasons.ts';
-import type { PendingObject, PruneReport, PruneResult } from '../../node/manifests/pruning/records.ts';
-import { confirmationTimeoutMs } from '../../node/manifests/pruning/routes.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { confirmed } from '../terminal/confirmation.ts';

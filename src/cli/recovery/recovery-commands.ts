@@ -4,16 +4,16 @@ import { existsSync } from 'node:fs';
 import { stderr, stdin, stdout } from 'node:process';
 import type { Writable } from 'node:stream';
 import type { Command } from 'commander';
+import type { LastBackup } from '../../cluster/backup/book.ts';
+import type { EncryptedSnapshot, VerifiedSnapshot } from '../../cluster/backup/recovery/backup.ts';
+import { RecoveryError } from '../../cluster/backup/recovery/errors.ts';
+import type { LonePeer } from '../../cluster/backup/recovery/lone-peer.ts';
+import { knownBackup } from '../../cluster/settings/place-note.ts';
+import { loadConfig, pathsOf } from '../../config/config.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/output.ts';
 import { readable } from '../../lib/places/encryption.ts';
 import { isBucket } from '../../lib/places/place.ts';
-import type { LastBackup } from '../../node/backup/book.ts';
-import { loadConfig, pathsOf } from '../../node/config/config.ts';
-import type { EncryptedSnapshot, VerifiedSnapshot } from '../../node/recovery/backup.ts';
-import { RecoveryError } from '../../node/recovery/errors.ts';
-import type { LonePeer } from '../../node/recovery/lone-peer.ts';
-import { knownBackup } from '../../node/settings/place-note.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
@@ -102,7 +102,7 @@ export function addRecoveryCommands(program: Command): void {
 async function save(file: string, options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
   const { clusterKey } = pathsOf(loadConfig(options.config).dataDir);
-  const { saveSnapshotFile } = await import('../../node/recovery/backup.ts');
+  const { saveSnapshotFile } = await import('../../cluster/backup/recovery/backup.ts');
   const to = isStandardOutput(file) ? stderr : stdout;
   const saving = saveSnapshotFile(file, () => streamFromCluster(options, 'POST', '/snapshot'));
   const saved = await withProgress('saving a backup', saving);
@@ -144,7 +144,7 @@ async function list(place: string | undefined, { config, ...output }: SnapshotOp
 async function verify(named: string, options: SnapshotOptions): Promise<void> {
   const isJson = wantsJson(options);
   const secrets = recoveryKeys(options);
-  const { verifySnapshot, verifySnapshotFile } = await import('../../node/recovery/backup.ts');
+  const { verifySnapshot, verifySnapshotFile } = await import('../../cluster/backup/recovery/backup.ts');
   let file = named;
   try {
     const { snapshotSource } = await import('./snapshot-source.ts');
@@ -171,15 +171,15 @@ function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJs
 async function restore(named: string, options: SnapshotOptions): Promise<void> {
   await showOutcome(options, async (found, tell, confirm) => {
     const config = loadConfig(options.config);
-    const { verifySnapshotFile } = await import('../../node/recovery/backup.ts');
-    const { checkRestorable, restoreSnapshot, withSnapshotFile } = await import('../../node/recovery/restore.ts');
+    const { verifySnapshotFile } = await import('../../cluster/backup/recovery/backup.ts');
+    const { checkRestorable, restoreSnapshot, withSnapshotFile } = await import('../../cluster/backup/recovery/restore.ts');
     checkRestorable(config);
     const { snapshotSource } = await import('./snapshot-source.ts');
     const origin = await snapshotSource(named, config);
     const { name: source, read } = origin;
     const secrets = recoveryKeys(options);
     await unlock(origin, secrets, options);
-    const { answering } = await import('../../node/members/reachable.ts');
+    const { answering } = await import('../../cluster/membership/reachable.ts');
     const fromFile = async (file: string) => {
       const snapshot = { ...(await withProgress(`reading ${source}`, verifySnapshotFile(file, secrets))), file: source };
       found.snapshot = snapshot;
@@ -207,7 +207,7 @@ async function recoverHere(options: RecoverCommandOptions): Promise<void> {
     const backup = from.find((each) => isBucket(each) || each.endsWith('.snapshot'));
     if (backup) throw new CliError('Usage', `--from takes data directories; for a backup: kontiki backup restore ${backup}`);
     const config = loadConfig(options.config);
-    const { recover } = await import('../../node/recovery/recover.ts');
+    const { recover } = await import('../../cluster/backup/recovery/recover.ts');
     return recover({
       config,
       from,

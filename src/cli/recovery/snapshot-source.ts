@@ -1,13 +1,13 @@
 /** Finds the snapshot that a person names: a file, a folder or bucket with backups, one of these, or `latest`. */
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { backupOf } from '../../cluster/backup/names.ts';
+import { placeAt } from '../../cluster/backup/settings.ts';
+import { knownBackup } from '../../cluster/settings/place-note.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { type BackupPlace, isBucket, openPlace } from '../../lib/places/index.ts';
 import { trustSystemAuthorities } from '../../lib/system-trust.ts';
-import { backupOf } from '../../node/backup/names.ts';
-import { placeAt } from '../../node/backup/settings.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
-import { knownBackup } from '../../node/settings/place-note.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface SnapshotSource {

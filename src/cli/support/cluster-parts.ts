@@ -1,14 +1,14 @@
 /** The parts of a support bundle that come from this node's daemon and API server. */
 import { existsSync } from 'node:fs';
+import type { AlertBook } from '../../cluster/alerts/alert.ts';
+import type { SettingsReport } from '../../cluster/settings/in-force.ts';
+import { withCluster } from '../../cluster/settings/shown.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import type { Setting } from '../../config/reference.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { events, nodes, persistentVolumeClaims, persistentVolumes, pods, type Resource } from '../../machinery/resources.ts';
 import type { Event, KubeObject } from '../../machinery/types.ts';
-import type { AlertBook } from '../../node/alerts/alert.ts';
-import { type NodeConfig, pathsOf } from '../../node/config/config.ts';
-import type { Setting } from '../../node/config/reference.ts';
-import type { SettingsReport } from '../../node/settings/in-force.ts';
-import { withCluster } from '../../node/settings/shown.ts';
 import { sourceOfMachine, withApi } from '../client/api-access.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { stringsIn } from './allow-list.ts';

@@ -1,9 +1,9 @@
 /** `kontiki doctor --bundle`: writes what a bug report needs into one file, without secrets. */
 import { resolve } from 'node:path';
+import type { NodeConfig } from '../../config/config.ts';
+import type { Setting } from '../../config/reference.ts';
+import type { Finding } from '../../doctor/finding.ts';
 import { systemClock } from '../../lib/clock.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
-import type { Setting } from '../../node/config/reference.ts';
-import type { Finding } from '../../node/doctor/finding.ts';
 import { print } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { checkTarget, tarGz, writeNewFile } from './archive.ts';

@@ -1,11 +1,11 @@
 /** Asks the machines for volumes that only their disks know, for `kontiki volume list`. */
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
-import type { StoredVolume } from '../../node/doctor/left-volumes.ts';
 import type { Api } from '../client/api-access.ts';
 import type { ListedCopies } from './volume-copies-text.ts';
 

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createZstdCompress } from 'node:zlib';
+import type { NodeConfig } from '../../config/config.ts';
 import { archiveKind, openedList, readArchive, readBlockList } from '../../lib/places/block-archive.ts';
 import type { Secrets } from '../../lib/places/encryption.ts';
 import type { BackupPlace } from '../../lib/places/index.ts';
 import { readTimedName } from '../../lib/places/timed-name.ts';
 import { backupsFolder, claimFolder } from '../../machinery/volumes/backups.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
 import { openedPlace } from '../recovery/snapshot-source.ts';
 import { CliError } from '../terminal/errors.ts';
 import { volumeFile } from './volume-file.ts';

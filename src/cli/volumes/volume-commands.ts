@@ -2,6 +2,8 @@
 
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { loadConfig } from '../../config/config.ts';
+import { leftMeaning } from '../../doctor/left-volumes.ts';
 import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/output.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { backedUp } from '../../machinery/volumes/backups.ts';
@@ -9,8 +11,6 @@ import { localClassName, localVolumeOf, usedSize } from '../../machinery/volumes
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { copiesMoveOf, moveOf, moveTarget, noMove } from '../../machinery/volumes/moving.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
-import { loadConfig } from '../../node/config/config.ts';
-import { leftMeaning } from '../../node/doctor/left-volumes.ts';
 import { type Api, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';

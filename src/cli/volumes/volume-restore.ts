@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Readable } from 'node:stream';
+import { loadConfig } from '../../config/config.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from '../../machinery/resources.ts';
@@ -19,7 +20,6 @@ import {
 } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { copiesWanted } from '../../machinery/volumes/mirrored.ts';
-import { loadConfig } from '../../node/config/config.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';

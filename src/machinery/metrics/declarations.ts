@@ -1,6 +1,6 @@
 /**
  * Every metric of Kontiki, by where it is read. A new one: its line here, then the code that measures it and takes name, type, text and labels
- * from here (daemon: src/api/http/metrics, src/node/state/metrics.ts; machine and pods: src/agent/stats), then `npm run generate`
+ * from here (daemon: src/api/http/metrics, src/cluster/state/metrics.ts; machine and pods: src/agent/stats), then `npm run generate`
  * for docs/reference/metrics.md.
  */
 

@@ -1,7 +1,7 @@
 /**
  * The settings that are true for a whole cluster. They have the same keys in the object ClusterSettings as in a machine's configuration file, by
  * the same schema, so that people can copy between them. Pure. A new section: its keys in the schema and its name in
- * `clusterSections`; what follows its changes is in src/node/settings/applied.ts.
+ * `clusterSections`; what follows its changes is in src/daemon/apply-settings.ts.
  */
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import { AddressPool, isPoolRange } from '../network/address-pool.ts';
@@ -27,7 +27,7 @@ export const clusterSections: readonly ClusterSection[] = [
 /** The only object of its kind has this name. */
 export const settingsName = 'cluster';
 
-/** An annotation of that object: the mark of the files' section `backup` that was taken over (see backupMark in src/node/settings/in-force.ts). */
+/** An annotation of that object: the mark of the files' section `backup` that was taken over (see backupMark in src/cluster/settings/in-force.ts). */
 export const backupOfFiles = 'kontiki.io/backup-of-files';
 
 const { properties } = schema as unknown as { properties: Record<ClusterSection, JsonSchema> };

@@ -11,7 +11,7 @@ import { httpProbe, portComplaint, portNumber, tcpProbe } from '../../../src/age
 
 import { systemClock } from '../../../src/lib/clock.ts';
 import type { Container } from '../../../src/machinery/types.ts';
-import { createAuthority, issueCertificate } from '../../../src/node/records/pki.ts';
+import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
 import { until } from './support/lab.ts';
 
 const codes: Record<string, number> = { '/ok': 200, '/bad': 500 };

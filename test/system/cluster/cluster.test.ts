@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { busyboxImage, nginxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import type { Finding } from '../../../src/node/doctor/finding.ts';
+import type { Finding } from '../../../src/doctor/finding.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { addAccessTests } from './access.ts';
 import { addBackupPlaceTests } from './backup-places.ts';

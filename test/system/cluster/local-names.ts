@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import type { Explanation } from '../../../src/why/explanation.ts';
 import type { Lab } from '../../support/lab.ts';
 import { AvahiMachine, unpackAvahi } from '../network/avahi-machine.ts';

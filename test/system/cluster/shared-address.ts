@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import type { MachineStatus } from '../../../src/cli/machines/status-text.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

@@ -10,6 +10,7 @@ import type { ContainerRecord, PodRecord } from '../../../src/agent/pod-facts/re
 import { computePodStatus } from '../../../src/agent/pod-facts/status.ts';
 import { kubeletVersion, runtimeVersion } from '../../../src/agent/version.ts';
 import { kinds } from '../../../src/api/kinds/index.ts';
+import { certificateSigner } from '../../../src/cluster/pki/certificate-requests.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';
@@ -20,9 +21,8 @@ import * as r from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
 import { timestamp } from '../../../src/machinery/timestamps.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { certificateSigner } from '../../../src/node/leader/certificate-requests.ts';
-import { createAuthority } from '../../../src/node/records/pki.ts';
 import { channels } from '../../../src/protocols/streams/stream-frames.ts';
+import { createAuthority } from '../../../src/records/pki.ts';
 import { startScheduler } from '../../../src/scheduler/index.ts';
 import { testAuthority } from '../../unit/api/certificates.ts';
 import { definingApi } from '../../unit/api/crd-support.ts';

@@ -1,6 +1,6 @@
 /**
  * Accidents with manifests on a real node: none of them deletes data. These tests use only files, Git, the API and `kontiki status`, so they
- * also run against earlier releases. test/unit/node/manifests/pruning has the variants.
+ * also run against earlier releases. test/unit/cluster/gitops/pruning has the variants.
  */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,9 +8,9 @@ import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { statusOf } from '../../../src/cli/lab/peers.ts';
+import type { ManifestStatus } from '../../../src/cluster/gitops/report.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { ifFound } from '../../../src/machinery/status.ts';
-import type { ManifestStatus } from '../../../src/node/manifests/report.ts';
 import { Lab } from '../../support/lab.ts';
 
 const lab = new Lab();

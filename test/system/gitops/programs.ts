@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gitOpsPrograms } from '../../../scripts/package/gitops-programs.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
-import { createAuthority, issueCertificate } from '../../../src/node/records/pki.ts';
+import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
 import { condaPrograms } from '../../support/conda.ts';
 
 /** Puts them first on PATH, also for the nodes that start afterwards. */

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { parseConfig } from '../../../src/node/config/config.ts';
-import { examineKernel } from '../../../src/node/doctor/machine.ts';
-import type { Identity } from '../../../src/node/identity.ts';
-import { probeKernel } from '../../../src/node/kernel-features.ts';
-import { checkStart } from '../../../src/node/start-checks.ts';
+import { probeKernel } from '../../../src/agent/kernel-features.ts';
+import { checkStart } from '../../../src/cluster/membership/start-checks.ts';
+import { parseConfig } from '../../../src/config/config.ts';
+import type { Identity } from '../../../src/data-dir/identity.ts';
+import { examineKernel } from '../../../src/doctor/machine.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'kontiki-kernel-'));
 const { PATH } = process.env;

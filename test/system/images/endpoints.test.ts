@@ -10,8 +10,8 @@ import type { Executor } from '../../../src/agent/host/types.ts';
 import { createImageStore } from '../../../src/agent/images/image-store.ts';
 import { endpointsOf } from '../../../src/agent/images/registry/endpoints.ts';
 import type { PullCredentials } from '../../../src/agent/images/types.ts';
+import { mirrorProblems, mirrorSettings } from '../../../src/config/mirror-settings.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { mirrorProblems, mirrorSettings } from '../../../src/node/config/mirror-settings.ts';
 import { emptied, entry, image, layer } from './image-fixtures.ts';
 import { hurriedClock, TestRegistry } from './test-registry.ts';
 

@@ -11,7 +11,7 @@ import { OtherMachines } from '../../../src/agent/images/sharing/other-machines.
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { hasImage } from '../../../src/node/peer/images/image-streams.ts';
+import { hasImage } from '../../../src/peer/images/image-streams.ts';
 
 export interface TestMachine extends Machine {
   store: OwnImageStore;

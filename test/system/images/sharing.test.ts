@@ -9,7 +9,7 @@ import { createExecutor } from '../../../src/agent/host/executor.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import type { PullCredentials } from '../../../src/agent/images/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { hasImage } from '../../../src/node/peer/images/image-streams.ts';
+import { hasImage } from '../../../src/peer/images/image-streams.ts';
 import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
 import { SharingMachines, type TestMachine } from './sharing-machines.ts';
 import { TestRegistry } from './test-registry.ts';

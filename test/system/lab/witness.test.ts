@@ -6,10 +6,10 @@ import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { peerOf, pidOf } from '../../../src/cli/lab-state/state.ts';
+import { pathsOf } from '../../../src/config/config.ts';
+import { daemonTree } from '../../../src/daemon/agent/process-tree.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { configMaps, nodes } from '../../../src/machinery/resources.ts';
-import { daemonTree } from '../../../src/node/agent/process-tree.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { delayMs, delays } from '../chaos/conditions.ts';
 

@@ -4,10 +4,10 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import type { PodRoutes } from '../../../src/agent/network/types.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import { probeCondition } from '../../../src/machinery/network-probe.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { Node } from '../../../src/machinery/types.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import type { Fault } from './faults.ts';
 

@@ -10,8 +10,8 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { startedAgent } from '../../../src/cli/client/agent-start.ts';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { importImage } from '../../../src/cli/images/image-commands.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
 import { execute } from '../../support/lab.ts';
 import { type TestMachine, TestMachines } from './test-machines.ts';
 

@@ -5,10 +5,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AddressAnnouncer } from '../../../src/agent/network/address-announcer.ts';
 import type { ServiceBackend, ServiceFrontend } from '../../../src/agent/network/types.ts';
+import { Wire } from '../../../src/cluster/vip/wire.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
-import { Wire } from '../../../src/node/shared-address/wire.ts';
 import { Speakers } from './programs.ts';
 import { type TestMachine, TestMachines } from './test-machines.ts';
 

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
-import type { DiskState } from '../../../src/node/disk/disk-space.ts';
+import { pathsOf } from '../../../src/config/config.ts';
+import type { DiskState } from '../../../src/data-dir/disk-space.ts';
 import { Lab } from '../../support/lab.ts';
 
 const test = suite('a full disk');

@@ -1,4 +1,4 @@
-/** A machine that is alone writes its log in two threads by turns (src/node/peer/log/log-loan.ts). */
+/** A machine that is alone writes its log in two threads by turns (src/peer/log/log-loan.ts). */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { configMaps } from '../../../src/machinery/resources.ts';

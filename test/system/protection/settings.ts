@@ -1,6 +1,7 @@
 /** The ConfigMap `settings`, whose record changes on the disk of a dead machine, as failing hardware would change it. */
+
+import { pathsOf } from '../../../src/config/config.ts';
 import { configMaps } from '../../../src/machinery/resources.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
 import type { Lab } from '../../support/lab.ts';
 import { damageRecord } from '../../unit/store/damage.ts';
 

@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsensusStatus, Entry } from '../../../src/consensus/types.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
-import { PeerThread } from '../../../src/node/peer/peer-thread-handle.ts';
+import { PeerThread } from '../../../src/peer/peer-thread-handle.ts';
 import { encodeTransaction, Store } from '../../../src/store/index.ts';
 import { generateIdentity } from '../../../src/transport/index.ts';
 

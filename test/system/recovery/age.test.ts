@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decrypted, encrypted, newRecoveryKey, secretsIn } from '../../../src/lib/places/encryption.ts';
-import { withFolder } from '../../unit/node/recovery/cluster-files.ts';
+import { withFolder } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 const age = (...words: string[]) => execFileSync('age', words, { maxBuffer: 1 << 24 });
 

@@ -4,7 +4,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { clusterRecords, empty, snapshotPieces, withFolder, write, writePeer } from '../../unit/node/recovery/cluster-files.ts';
+import {
+  clusterRecords,
+  empty,
+  snapshotPieces,
+  withFolder,
+  write,
+  writePeer,
+} from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 const members = ['one', 'two', 'three'];
 const entries = [write(1, 1, clusterRecords('old', members)), empty(2, 2)];

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { restoreSnapshot } from '../../../src/node/recovery/restore.ts';
-import { finishStaging } from '../../../src/node/recovery/staging.ts';
+import { restoreSnapshot } from '../../../src/cluster/backup/recovery/restore.ts';
+import { finishStaging } from '../../../src/cluster/backup/recovery/staging.ts';
 import { Store } from '../../../src/store/index.ts';
 import {
   clusterRecords,
@@ -15,7 +15,7 @@ import {
   snapshotPieces,
   withFolder,
   write,
-} from '../../unit/node/recovery/cluster-files.ts';
+} from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 /** Killed as soon as this is there, below the data folder; wherever it has come to by then. */
 const moments = ['recovery.new', 'recovery.new/store', 'recovery.new/raft', 'recovery.new/plan.json', 'recovery.ready', 'raft'];

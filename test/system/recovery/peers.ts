@@ -10,9 +10,9 @@ import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { statusOf } from '../../../src/cli/lab/peers.ts';
 import { isAlive, type LabPeer, peerPort } from '../../../src/cli/lab-state/state.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import { configMaps, nodes, pods } from '../../../src/machinery/resources.ts';
 import type { ConfigMap } from '../../../src/machinery/types.ts';
-import { pathsOf } from '../../../src/node/config/config.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 
 /** Tests for a cluster of three that has the image busybox:1 and the Deployment `steady`. Leaves two machines with other names. */

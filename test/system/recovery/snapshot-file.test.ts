@@ -4,11 +4,11 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { verifySnapshotFile } from '../../../src/cluster/backup/recovery/backup.ts';
+import { withSnapshotFile } from '../../../src/cluster/backup/recovery/restore.ts';
+import { readSnapshotFile } from '../../../src/cluster/backup/recovery/snapshot-file.ts';
 import { encrypted, newRecoveryKey } from '../../../src/lib/places/encryption.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { verifySnapshotFile } from '../../../src/node/recovery/backup.ts';
-import { withSnapshotFile } from '../../../src/node/recovery/restore.ts';
-import { readSnapshotFile } from '../../../src/node/recovery/snapshot-file.ts';
 import { readImage } from '../../../src/store/index.ts';
 import {
   clusterRecords,
@@ -18,7 +18,7 @@ import {
   snapshotPieces,
   withFolder,
   write,
-} from '../../unit/node/recovery/cluster-files.ts';
+} from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 async function* pieces(bytes: Uint8Array, length = bytes.length): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += length) yield bytes.subarray(at, at + length);

@@ -7,20 +7,28 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { streamFromDaemon } from '../../../src/cli/client/control-client.ts';
+import { backupName } from '../../../src/cluster/backup/names.ts';
+import { SnapshotSource, verifySnapshotFile } from '../../../src/cluster/backup/recovery/backup.ts';
+import { restoreSnapshot } from '../../../src/cluster/backup/recovery/restore.ts';
+import { saveBackup } from '../../../src/cluster/backup/tasks.ts';
+import { marked, unmarked } from '../../../src/cluster/backup/whole-input.ts';
+import { answering } from '../../../src/cluster/membership/reachable.ts';
+import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { newRecoveryKey } from '../../../src/lib/places/encryption.ts';
 import { FolderPlace } from '../../../src/lib/places/folder-place.ts';
-import { backupName } from '../../../src/node/backup/names.ts';
-import { saveBackup } from '../../../src/node/backup/tasks.ts';
-import { marked, unmarked } from '../../../src/node/backup/whole-input.ts';
-import { ControlServer } from '../../../src/node/control-server.ts';
-import { readClusterKeys } from '../../../src/node/disk/cluster-key-file.ts';
-import { answering } from '../../../src/node/members/reachable.ts';
-import { SnapshotSource, verifySnapshotFile } from '../../../src/node/recovery/backup.ts';
-import { restoreSnapshot } from '../../../src/node/recovery/restore.ts';
+import { ControlServer } from '../../../src/rpc/control-server.ts';
 import { encodeKeys, encryptionKeysKey, firstKeys, Store } from '../../../src/store/index.ts';
-import { clusterRecords, codeOf, configOf, put, saveOpenly, withFolder, write } from '../../unit/node/recovery/cluster-files.ts';
+import {
+  clusterRecords,
+  codeOf,
+  configOf,
+  put,
+  saveOpenly,
+  withFolder,
+  write,
+} from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 const clusterKey = randomBytes(32);
 

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import aws4 from 'aws4';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { backupName } from '../../../src/cluster/backup/names.ts';
+import { removeOld, saveBackup } from '../../../src/cluster/backup/tasks.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { archiveFile, openedList, readArchive, readBlockList, removeOldArchives } from '../../../src/lib/places/block-archive.ts';
 import { encrypted, newRecoveryKey } from '../../../src/lib/places/encryption.ts';
 import { type BackupPlace, openPlace } from '../../../src/lib/places/index.ts';
-import { backupName } from '../../../src/node/backup/names.ts';
-import { removeOld, saveBackup } from '../../../src/node/backup/tasks.ts';
 
 const account = { accessKeyId: 'an-administrator', secretAccessKey: 'a-long-password' };
 const day = 86_400_000;

@@ -9,8 +9,8 @@ import * as assert from 'uvu/assert';
 import { convertToNocow, cowReason } from '../../../src/agent/host/copy-on-write.ts';
 import { CopyFiles } from '../../../src/agent/mirror/copy-files.ts';
 import { isPaused, thawPausedVolumes } from '../../../src/agent/volumes/local/disk-guard.ts';
+import { examineVolumeDisk } from '../../../src/doctor/volume-disk.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { examineVolumeDisk } from '../../../src/node/doctor/volume-disk.ts';
 import { until } from '../agent/support/lab.ts';
 import { mebibyte, run, TestDisk } from './test-disk.ts';
 

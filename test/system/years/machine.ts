@@ -3,9 +3,9 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
 import { onPeer } from '../../../src/cli/lab/peers.ts';
 import { isAlive, type LabPeer, peerOf } from '../../../src/cli/lab-state/state.ts';
+import { clearMachine } from '../../../src/cluster/membership/leaving/machine-reset.ts';
+import { loadConfig, type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
-import { loadConfig, type NodeConfig, pathsOf } from '../../../src/node/config/config.ts';
-import { clearMachine } from '../../../src/node/members/leaving/machine-reset.ts';
 import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 
 /** The pause is as in the unit for systemd. */

@@ -2,10 +2,10 @@
 
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { type ControllerOptions, startControllers } from '../../../src/controllers/index.ts';
+import { listed } from '../../../src/daemon/leader/control-loops-handle.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';
-import { listed } from '../../../src/node/leader/control-loops-handle.ts';
 import { settledCluster } from '../controllers/whole-cluster.ts';
 import { type ListeningApi, listeningApi } from './listening.ts';
 import { loopsClient } from './loops-client.ts';

@@ -14,7 +14,7 @@ import type { Client } from '../../../src/machinery/client/client.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { ClusterRole } from '../../../src/machinery/types.ts';
-import { createAuthority } from '../../../src/node/records/pki.ts';
+import { createAuthority } from '../../../src/records/pki.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { authority as rootCertificate } from '../api/kinds/examples.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';

@@ -5,9 +5,9 @@ import type { ConsensusStatus, PeerId } from '../../../src/consensus/types.ts';
 import { FailureDetector, type Heartbeat, type VerdictChange } from '../../../src/gossip/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { RepeatingTask } from '../../../src/lib/repeating-task.ts';
-import { linkHandover } from '../../../src/node/peer/hand-over/lost-link.ts';
-import { diskHandover } from '../../../src/node/peer/hand-over/slow-disk.ts';
-import { fencedAfterMs, isLeaseEnding, LeaseKeeper } from '../../../src/node/peer/lease/lease.ts';
+import { linkHandover } from '../../../src/peer/hand-over/lost-link.ts';
+import { diskHandover } from '../../../src/peer/hand-over/slow-disk.ts';
+import { fencedAfterMs, isLeaseEnding, LeaseKeeper } from '../../../src/peer/lease/lease.ts';
 import { attempt } from './attempt.ts';
 import type { Links } from './links.ts';
 import type { Image } from './machine.ts';
@@ -28,7 +28,7 @@ export interface DaemonOptions {
   syncMs: () => number;
 }
 
-/** The time is as in src/node/peer/heartbeats/gossip-loop.ts. */
+/** The time is as in src/peer/heartbeats/gossip-loop.ts. */
 const heartbeatMs = 500;
 const tickMs = 250;
 const linkingMs = 500;

@@ -5,12 +5,12 @@ import { createServer } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KubeletPort, type KubeletPortOptions } from '../../../../src/agent/kubelet/kubelet-port.ts';
+import type { NodeConfig } from '../../../../src/config/config.ts';
+import { examineKubeletPort } from '../../../../src/doctor/kubelet-port.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { SubjectAccessReview, TokenReview } from '../../../../src/machinery/types.ts';
-import type { NodeConfig } from '../../../../src/node/config/config.ts';
-import { examineKubeletPort } from '../../../../src/node/doctor/kubelet-port.ts';
-import { createAuthority, type IssuedCertificate, issueCertificate } from '../../../../src/node/records/pki.ts';
+import { createAuthority, type IssuedCertificate, issueCertificate } from '../../../../src/records/pki.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 

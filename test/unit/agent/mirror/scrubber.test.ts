@@ -1,6 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Scrubber } from '../../../../src/agent/mirror/scrubber.ts';
+import { replicasInDoubt } from '../../../../src/cluster/alerts/volume-rules.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
@@ -12,7 +13,6 @@ import {
   scrubOf,
   scrubRequest,
 } from '../../../../src/machinery/volumes/replica-status.ts';
-import { replicasInDoubt } from '../../../../src/node/alerts/volume-rules.ts';
 import { EventClock } from './event-clock.ts';
 
 const test = suite('scrubbing');

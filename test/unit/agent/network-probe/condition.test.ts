@@ -8,11 +8,11 @@ import {
   statusPatch,
   withoutNetworkCondition,
 } from '../../../../src/agent/node-status/node-object.ts';
+import { brokenPodNetworks } from '../../../../src/cluster/alerts/pod-network-rules.ts';
 import { planTaints, withoutStaleProbe } from '../../../../src/controllers/node-lifecycle/plan.ts';
 import { networkPart } from '../../../../src/machinery/network/network-part.ts';
 import { probeAnnotation } from '../../../../src/machinery/network-probe.ts';
 import type { Node, NodeCondition } from '../../../../src/machinery/types.ts';
-import { brokenPodNetworks } from '../../../../src/node/alerts/pod-network-rules.ts';
 
 const test = suite('the condition NetworkUnavailable');
 const cutOff = { isUnavailable: true, reason: 'FirewallDrop', message: 'chain FORWARD drops them' };

@@ -8,8 +8,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AuditEvent } from '../../../../src/api/audit/audit.ts';
 import { parsePolicy } from '../../../../src/api/audit/policy.ts';
+import { ClientPassage } from '../../../../src/daemon/api-proxy.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { ClientPassage } from '../../../../src/node/client-passage.ts';
 import { testAuthority } from '../certificates.ts';
 import { listeningApi } from '../listening.ts';
 

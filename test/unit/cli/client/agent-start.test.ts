@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { startedAgent } from '../../../../src/cli/client/agent-start.ts';
-import { pathsOf } from '../../../../src/node/config/config.ts';
+import { pathsOf } from '../../../../src/config/config.ts';
 
 /** Holds the folder as a daemon does, and has an agent once it is told to. */
 const daemon = `const [, , run, socket] = process.argv;

@@ -3,9 +3,9 @@ import * as assert from 'uvu/assert';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
 import { pick } from '../../../../src/cli/support/allow-list.ts';
 import * as summaries from '../../../../src/cli/support/summaries.ts';
+import { parseConfig } from '../../../../src/config/config.ts';
+import { settingsOf } from '../../../../src/config/reference.ts';
 import type { Event, Pod } from '../../../../src/machinery/types.ts';
-import { parseConfig } from '../../../../src/node/config/config.ts';
-import { settingsOf } from '../../../../src/node/config/reference.ts';
 
 const test = suite('support bundle allow-lists');
 

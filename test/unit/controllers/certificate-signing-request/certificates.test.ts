@@ -6,6 +6,7 @@ import https from 'node:https';
 import * as x509 from '@peculiar/x509';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
 import {
   approvalNeeds,
   clientSigner,
@@ -21,8 +22,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import type { CertificateSigningRequest } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
-import { certificateSigner } from '../../../../src/node/leader/certificate-requests.ts';
-import { createAuthority, issueCertificate } from '../../../../src/node/records/pki.ts';
+import { createAuthority, issueCertificate } from '../../../../src/records/pki.ts';
 import { listeningApi } from '../../api/listening.ts';
 import { TestHealth } from '../../api/widgets.ts';
 

@@ -17,7 +17,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
 import { systemdUnit } from '../../../../src/cli/install/service-files.ts';
-import { parseConfig, pathsOf } from '../../../../src/node/config/config.ts';
+import { parseConfig, pathsOf } from '../../../../src/config/config.ts';
 import { asRoot } from '../../../support/as-root.ts';
 
 const test = suite('package files');

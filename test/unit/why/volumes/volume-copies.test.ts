@@ -2,10 +2,10 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { choicesOf } from '../../../../src/cli/volumes/replica-checks.ts';
 import { importedCopy, listedCopies, lossOffer } from '../../../../src/cli/volumes/volume-copies-text.ts';
+import { replicasInDoubt } from '../../../../src/cluster/alerts/volume-rules.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { type Copies, copiesAnnotation, copiesText, isOnHold } from '../../../../src/machinery/volumes/copies.ts';
 import { unreachableReplicas } from '../../../../src/machinery/volumes/replica-status.ts';
-import { replicasInDoubt } from '../../../../src/node/alerts/volume-rules.ts';
 import { copiesWords } from '../../../../src/why/volumes/volume-copies.ts';
 
 const test = suite('replicas that need a person');

@@ -18,8 +18,8 @@ import * as assert from 'uvu/assert';
 import { storedVolumes } from '../../../../../src/agent/volumes/local/stored-volumes.ts';
 import { trashFloor } from '../../../../../src/agent/volumes/local/trash-space.ts';
 import { VolumeTrash } from '../../../../../src/agent/volumes/local/volume-trash.ts';
+import { DiskSpace } from '../../../../../src/data-dir/disk-space.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { DiskSpace } from '../../../../../src/node/disk/disk-space.ts';
 import { asRoot } from '../../../../support/as-root.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 

@@ -13,7 +13,7 @@ import type { User } from '../../../../../src/api/requests/user.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { fingerprintOf, userIn } from '../../../../../src/machinery/access/credentials.ts';
-import { createAuthority, issueCertificate } from '../../../../../src/node/records/pki.ts';
+import { createAuthority, issueCertificate } from '../../../../../src/records/pki.ts';
 import type { Identity } from '../../certificates.ts';
 import { listeningApi } from '../../listening.ts';
 import { MemoryCluster } from '../../memory-cluster.ts';

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { CertificateRegistry } from '../../../../../src/api/access/certificates/registry.ts';
 import { authenticated } from '../../../../../src/api/requests/user.ts';
 import { authorityId, fingerprintOf, userIn } from '../../../../../src/machinery/access/credentials.ts';
-import { createAuthority, issueCertificate, renewAuthority } from '../../../../../src/node/records/pki.ts';
+import { createAuthority, issueCertificate, renewAuthority } from '../../../../../src/records/pki.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../memory-cluster.ts';
 

@@ -1,0 +1,209 @@
+/** Looks at the cluster for the rules: on the leader, from its own copy of the state where possible. */
+import { X509Certificate } from 'node:crypto';
+import { objectOf } from '../../api/objects/stored-objects.ts';
+import type { Api } from '../../api/types.ts';
+import { asBuffer } from '../../lib/bytes.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { Turns } from '../../lib/turns.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import { daemonSets, deployments, ingresses, persistentVolumes, secrets, statefulSets } from '../../machinery/resources.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import { copiesOf } from '../../machinery/volumes/copies.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { backupReport } from '../backup/report.ts';
+import type { ManifestStatus } from '../gitops/report.ts';
+import type { MemberView } from '../membership/voting/administration.ts';
+import { fillingUp } from './filling-up.ts';
+import { ioFaults } from './io-fault-rules.ts';
+import type { Look } from './ledger.ts';
+import { failingManifests } from './manifest-rules.ts';
+import { brokenPodNetworks, nodePrefix } from './pod-network-rules.ts';
+import {
+  endingAccess,
+  failingWorkloads,
+  fullDisks,
+  lateBackups,
+  lostMachines,
+  oldCertificates,
+  openBackups,
+  quorumAtRisk,
+  type ShownCertificate,
+  type Workload,
+  wrongClocks,
+} from './rules.ts';
+import { slowDisks, slowNetwork } from './slow-network.ts';
+import { loneCopies, type MirroredVolume, replicasInDoubt } from './volume-rules.ts';
+
+export interface FactsOptions {
+  store: StoreReader;
+  api: Pick<Api, 'client' | 'askAgent' | 'certificates'>;
+  members: () => Promise<MemberView[]>;
+  health: NodeHealth;
+  manifests: () => readonly ManifestStatus[];
+  clock: Clock;
+}
+
+/** Certificates and clocks change slowly, and cost more to look at. */
+const slowMs = 10 * 60_000;
+const askMs = 5_000;
+/** A container that ended more often, and lately, crashes again and again. */
+const restartsMin = 3;
+const lately = 6 * 60_000;
+const noneEnded: { revision: number; keys: ReadonlySet<string> } = { revision: 0, keys: new Set() };
+
+export class Facts {
+  readonly #options: FactsOptions;
+  readonly #turns: Turns;
+  #slow: { look: Look; atMs: number } | undefined;
+  /** The pods that had a container that ended, at a revision. */
+  #ended = noneEnded;
+
+  constructor(options: FactsOptions) {
+    this.#options = options;
+    this.#turns = new Turns(options.clock);
+  }
+
+  async look(): Promise<Look> {
+    const { store, api, members, health, manifests, clock } = this.#options;
+    const known = await members();
+    const machines = health.list().filter((view) => !view.isWitness);
+    const client = api.client();
+    const low = health.list().flatMap(({ nodeName, diskLow }) => (diskLow ? [nodeName] : []));
+    if (!this.#slow || clock.monotonicMs() - this.#slow.atMs >= slowMs) {
+      const look = {
+        certificates: oldCertificates(await this.#certificates(), clock.wallMs()),
+        access: endingAccess(api.certificates.live(), clock.wallMs()),
+        clocks: await this.#clocks(known),
+      };
+      this.#slow = { look, atMs: clock.monotonicMs() };
+    }
+    const backups = await backupReport(store, client, clock);
+    const { items: volumes } = await client.list(persistentVolumes, { resourceVersion: '0' });
+    const mirrored = mirroredAmong(volumes);
+    return {
+      ...this.#slow.look,
+      machines: lostMachines(known),
+      quorum: quorumAtRisk(known),
+      network: slowNetwork(machines, new Set(known.filter(votes).map(({ name }) => name))),
+      'pod-network': brokenPodNetworks(this.#nodesWithLosses()),
+      'slow-disks': slowDisks(machines),
+      disks: fullDisks(await fillingUp(client, clock), low),
+      copies: [...loneCopies(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...replicasInDoubt(mirrored)],
+      'volume-io': ioFaults(volumes),
+      workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
+      manifests: failingManifests(manifests()),
+      backups: [...lateBackups(backups), ...openBackups(backups)],
+    };
+  }
+
+  /** Nodes are large, so only those are parsed that have the condition, but not the reason of a working network. */
+  #nodesWithLosses(): Node[] {
+    return this.#options.store.list(nodePrefix).records.flatMap((record) => {
+      const bytes = asBuffer(record.value);
+      return bytes.includes('"NetworkUnavailable"') && !bytes.includes('"PodNetworkReady"') ? (objectOf(record) as Node) : [];
+    });
+  }
+
+  async #workloads(): Promise<Workload[]> {
+    const client = this.#options.api.client();
+    const all = [deployments, statefulSets, daemonSets].map(async (resource) => {
+      const { items } = await client.list(resource as typeof deployments, { resourceVersion: '0' });
+      return items.map((item) => ({ ...item, kind: resource.kind }));
+    });
+    return (await Promise.all(all)).flat();
+  }
+
+  /** The bytes tell which pods had a container that ended; only these are parsed. Those that have not changed since the last look stay as they are. */
+  async #crashing(): Promise<Set<string>> {
+    const { store, clock } = this.#options;
+    const { records, revision } = store.list('/registry/core/pods/');
+    // A restored state may be older.
+    const known = revision < this.#ended.revision ? noneEnded : this.#ended;
+    const ended = new Set<string>();
+    const found = new Set<string>();
+    for (const [index, record] of records.entries()) {
+      if (index % 100 === 0) await this.#turns.next();
+      const hasEnded =
+        record.modRevision > known.revision
+          ? asBuffer(record.value).includes('"lastState":{"terminated"')
+          : known.keys.has(record.key);
+      if (!hasEnded) continue;
+      ended.add(record.key);
+      const pod = objectOf(record) as Pod;
+      if (crashes(pod, clock.wallMs())) found.add(ownerOf(pod));
+    }
+    this.#ended = { revision, keys: ended };
+    return found;
+  }
+
+  async #certificates(): Promise<ShownCertificate[]> {
+    const client = this.#options.api.client();
+    const { items } = await client.list(ingresses, { resourceVersion: '0' });
+    const names = new Set(
+      items.flatMap(({ metadata, spec }) =>
+        (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${metadata.namespace}/${secretName}`] : [])),
+      ),
+    );
+    const found: ShownCertificate[] = [];
+    for (const secret of names) {
+      const [namespace = '', name = ''] = secret.split('/');
+      // One that is missing shows in the Ingress' events.
+      const object = await client.get(secrets, name, { namespace }).catch(() => undefined);
+      const shown = certificateIn(object?.data?.['tls.crt']);
+      if (shown) found.push({ secret, ...shown });
+    }
+    return found;
+  }
+
+  async #clocks(members: readonly MemberView[]) {
+    const { api, clock } = this.#options;
+    const ahead = new Map<string, number>();
+    const ask = async (nodeName: string) => {
+      const path = '/stats/summary?only_cpu_and_memory=true';
+      const { node } = (await api.askAgent({ nodeName, path, timeoutMs: askMs })) as { node?: { cpu?: { time?: string } } };
+      const thereMs = Date.parse(node?.cpu?.time ?? '');
+      if (!Number.isNaN(thereMs)) ahead.set(nodeName, thereMs - clock.wallMs());
+    };
+    const living = members.filter(({ verdict, witness }) => verdict === 'alive' && !witness);
+    // Machines that do not answer are told of elsewhere.
+    for (const { name } of living) await ask(name).catch(() => undefined);
+    return ahead.size === living.length ? wrongClocks(ahead) : undefined;
+  }
+}
+
+function mirroredAmong(volumes: readonly PersistentVolume[]): MirroredVolume[] {
+  return volumes.flatMap((volume) => {
+    const copies = copiesOf(volume);
+    const { namespace, name } = volume.spec?.claimRef ?? {};
+    return copies && name && !volume.metadata.deletionTimestamp ? [{ claim: `${namespace}/${name}`, copies, volume }] : [];
+  });
+}
+
+const votes = ({ role }: MemberView) => role === 'leader' || role === 'voter';
+
+function crashes({ status }: Pod, nowMs: number): boolean {
+  return (status?.containerStatuses ?? []).some(({ restartCount, state, lastState }) => {
+    const endedMs = Date.parse(String(lastState?.terminated?.finishedAt ?? ''));
+    return restartCount >= restartsMin && (state?.waiting?.reason === 'CrashLoopBackOff' || nowMs - endedMs < lately);
+  });
+}
+
+/** KIND/NAMESPACE/NAME of the workload that has made the pod. */
+function ownerOf({ metadata }: Pod): string {
+  const owner = metadata.ownerReferences?.find(({ controller }) => controller);
+  const hash = metadata.labels?.['pod-template-hash'];
+  const isDeployment = owner?.kind === 'ReplicaSet' && hash !== undefined;
+  const name = isDeployment ? owner.name.slice(0, -hash.length - 1) : owner?.name;
+  return `${isDeployment ? 'Deployment' : owner?.kind}/${metadata.namespace}/${name}`;
+}
+
+function certificateIn(encoded: string | undefined): { fromMs: number; toMs: number } | undefined {
+  try {
+    const { validFrom, validTo } = new X509Certificate(Buffer.from(encoded ?? '', 'base64'));
+    return { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
+  } catch {
+    // It is no certificate, as the Ingress' events say.
+    return undefined;
+  }
+}

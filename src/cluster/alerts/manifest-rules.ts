@@ -1,0 +1,47 @@
+/** Alerts about GitOps sources. Pure. */
+import { listed } from '../../machinery/words.ts';
+import type { ManifestStatus } from '../gitops/report.ts';
+import type { Trouble } from './alert.ts';
+
+/** Whoever has just saved a file or pushed a commit looks for himself. */
+const manifestsMs = 10 * 60_000;
+
+export const failingManifests = (all: readonly ManifestStatus[]): Trouble[] =>
+  all.flatMap((source) => [...notApplied(source), ...notPruned(source)]);
+
+function notApplied({ name, kind, problems, trouble, pause, unread }: ManifestStatus): Trouble[] {
+  const isHidden = pause !== undefined && pause !== 'skip';
+  const why = problems[0] ?? trouble ?? unread?.[0] ?? (isHidden ? 'its file is unreadable or missing' : undefined);
+  if (why === undefined) return [];
+  return [
+    {
+      id: `manifests/${kind}/${name}`,
+      name: 'ManifestsNotApplied',
+      about: `manifests of ${name}`,
+      cause: `failed to apply the manifests of ${name}: ${why}`,
+      cure: 'fix the errors that kontiki status lists',
+      afterMs: manifestsMs,
+    },
+  ];
+}
+
+function notPruned({ name, kind, pending = [], pruneErrors = [] }: ManifestStatus): Trouble[] {
+  // An object that stays for a kept, wanted or skipped one needs no action.
+  const open = pending.filter(({ reason }) => reason !== 'needed' && reason !== 'skipped');
+  const [first] = open;
+  if (!first) return [];
+  const [error] = pruneErrors;
+  const isWaiting = error === undefined && first.action !== 'stay';
+  return [
+    {
+      id: `manifests-pruning/${kind}/${name}`,
+      name: 'ManifestsNotPruned',
+      about: `manifests of ${name}`,
+      cause: `objects removed from ${name} have not been pruned (${listed(open.map(({ object }) => object))}): ${error ?? first.why}`,
+      cure: isWaiting
+        ? 'restore the manifests, or review and confirm with: kontiki manifests prune'
+        : 'fix the errors that kontiki status lists',
+      afterMs: manifestsMs,
+    },
+  ];
+}

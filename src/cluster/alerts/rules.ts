@@ -1,0 +1,202 @@
+/**
+ * What counts as trouble. Few things do: each needs somebody, soon. Pure. A new alert: its rule here, what the rule must know in facts.ts, and
+ * its row in docs/user/monitoring.md.
+ */
+import { endsSoon } from '../../api/access/certificates/expiry.ts';
+import { type KnownCertificate, lifeMs } from '../../api/access/certificates/records.ts';
+import type { DaemonSet, StatefulSet } from '../../machinery/kind-types.ts';
+import type { Deployment } from '../../machinery/types.ts';
+import { type BackupStatus, isKeyMissing } from '../backup/plan.ts';
+import type { MemberView } from '../membership/voting/administration.ts';
+import type { Trouble } from './alert.ts';
+import { type Filling, fillingText } from './filling-up.ts';
+
+const minute = 60_000;
+/** A restart of a machine takes less. */
+const lostMs = 2 * minute;
+const workloadMs = 10 * minute;
+
+const lost = ({ verdict, wanted }: MemberView) => verdict === 'dead' && wanted !== 'gone';
+
+export function lostMachines(members: readonly MemberView[]): Trouble[] {
+  return members.filter(lost).map(({ name, witness }) => ({
+    id: `machines/${name}`,
+    name: 'MachineLost',
+    about: `machine ${name}`,
+    cause: witness
+      ? `witness ${name} is unreachable, so the cluster tolerates one node failure fewer`
+      : `node ${name} is unreachable; its pods are rescheduled to other nodes where possible`,
+    cure: `power it on or fix its network; if it is permanently lost: kontiki member remove ${name}`,
+    afterMs: lostMs,
+  }));
+}
+
+/** One voter alone cannot lose another one, so nobody needs to be told. */
+export function quorumAtRisk(members: readonly MemberView[]): Trouble[] {
+  const voters = members.filter(({ role }) => role === 'leader' || role === 'voter');
+  const living = voters.filter((member) => !lost(member));
+  const majority = Math.floor(voters.length / 2) + 1;
+  if (voters.length < 3 || living.length > majority) return [];
+  const silent = voters.filter(lost).map(({ name }) => name);
+  return [
+    {
+      id: 'quorum/voters',
+      name: 'QuorumAtRisk',
+      about: 'the cluster',
+      cause: `quorum is at risk with ${silent.join(' and ')} unreachable: if one more of the ${voters.length} voters fails, the control plane stops`,
+      cure: `bring ${silent.length === 1 ? 'it' : 'them'} back online, or add a node: kontiki member add`,
+      afterMs: lostMs,
+    },
+  ];
+}
+
+export type Workload = (Deployment | StatefulSet | DaemonSet) & { kind?: string };
+
+/** `crashing`: the workloads with a pod that crashes again and again, as KIND/NAMESPACE/NAME. */
+export function failingWorkloads(workloads: readonly Workload[], crashing: ReadonlySet<string>): Trouble[] {
+  return workloads.flatMap(({ kind = '', metadata: { namespace = '', name, deletionTimestamp }, spec, status }) => {
+    const key = `${kind}/${namespace}/${name}`;
+    const { desiredNumberScheduled, numberReady, readyReplicas = 0 } = (status ?? {}) as Partial<Record<string, number>>;
+    const wanted = desiredNumberScheduled ?? (spec as { replicas?: number } | undefined)?.replicas ?? 0;
+    const ready = numberReady ?? readyReplicas;
+    const crashes = crashing.has(key);
+    if (deletionTimestamp || (ready >= wanted && !crashes)) return [];
+    const about = `${kind} ${namespace}/${name}`;
+    return [
+      {
+        id: `workloads/${key}`,
+        name: crashes ? 'WorkloadCrashes' : 'WorkloadNotReady',
+        about,
+        cause: `${about}${crashes ? ' is crash-looping;' : ':'} ${ready} of ${wanted} pods are ready`,
+        cure: `kontiki why ${kind.toLowerCase()}/${name} -n ${namespace}`,
+        afterMs: workloadMs,
+      },
+    ];
+  });
+}
+
+export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: BackupStatus): Trouble[] {
+  const trouble = (id: string, about: string, cause: string): Trouble => ({
+    id: `backups/${id}`,
+    name: 'BackupOverdue',
+    about,
+    cause,
+    cure: 'see kontiki status for the cause; to back up now: kontiki backup create',
+    afterMs: 0,
+  });
+  const problem = makers.find((maker) => (maker.problem?.atMs ?? 0) > (last?.savedMs ?? 0))?.problem?.message;
+  const state = `the cluster backup is overdue${problem ? `: ${problem}` : ''}`;
+  return [
+    ...(isOverdue ? [trouble('state', 'the cluster', state)] : []),
+    ...overdueVolumes.map(({ claim, nodeName, isUnconfigured }) => ({
+      ...trouble(`volume/${claim}`, `volume ${claim}`, `the backup of volume ${claim} on ${nodeName} is overdue`),
+      cure: isUnconfigured ? 'set backup.to: kubectl edit clustersettings' : 'see kubectl describe pvc for the cause',
+    })),
+  ];
+}
+
+/** Whoever sets up backups makes the key soon. */
+const keyMs = 10 * minute;
+
+export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Trouble[] {
+  if (!isKeyMissing(status)) return [];
+  return [
+    {
+      id: 'backups/encryption',
+      name: 'BackupsNotEncrypted',
+      about: 'the cluster',
+      cause: 'backups are not encrypted: anyone with access to them can read volumes and all objects except Secrets',
+      cure: 'kontiki backup key create; or, to keep backups unencrypted: kontiki backup key off',
+      afterMs: keyMs,
+    },
+  ];
+}
+
+const day = 24 * 60 * minute;
+
+/** `low`: machines whose disk is nearly full. */
+export function fullDisks(filling: readonly Filling[], low: readonly string[]): Trouble[] {
+  const trouble = ({ what, name }: Pick<Filling, 'what' | 'name'>, cause: string): Trouble => {
+    const about = what === 'disk' ? `disk of ${name}` : `volume ${name}`;
+    const cure =
+      what === 'volume'
+        ? 'delete unneeded data, or increase resources.requests.storage of the PVC'
+        : 'free up space (kontiki image prune, kontiki volume list), or use a larger disk';
+    return { id: `disks/${about}`, name: 'DiskFillsUp', about, cause, cure, afterMs: 0 };
+  };
+  const full = low.map((name) => trouble({ what: 'disk', name }, `the disk of ${name} is nearly full`));
+  const soon = filling.filter(({ inMs }) => inMs <= day).map((each) => trouble(each, fillingText(each)));
+  return [...full, ...soon.filter(({ id }) => !full.some((each) => each.id === id))];
+}
+
+/** A certificate that an Ingress shows. */
+export interface ShownCertificate {
+  /** NAMESPACE/NAME of its Secret. */
+  secret: string;
+  fromMs: number;
+  toMs: number;
+}
+
+/** Whoever renews certificates has done so long before a tenth of their time is left. */
+const leftShare = 0.1;
+
+export function oldCertificates(certificates: readonly ShownCertificate[], nowMs: number): Trouble[] {
+  return certificates.flatMap(({ secret, fromMs, toMs }) => {
+    const leftMs = toMs - nowMs;
+    if (leftMs > Math.min(7 * day, (toMs - fromMs) * leftShare)) return [];
+    const [namespace = '', name = ''] = secret.split('/');
+    const state = leftMs <= 0 ? 'has expired' : `expires on ${new Date(toMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+    return [
+      {
+        id: `certificates/${secret}`,
+        name: 'CertificateOverdue',
+        about: `certificate ${secret}`,
+        cause: `the Ingress TLS certificate in Secret ${secret} ${state} and has not been renewed`,
+        cure: `find the cause: kubectl describe secret,ingress -n ${namespace}; or replace the certificate in ${name}`,
+        afterMs: 0,
+      },
+    ];
+  });
+}
+
+/** Somebody who has not used a certificate for so long does not need it. */
+const unusedMs = 7 * day;
+
+/** `live`: the certificates of people and programs that are good now. Machines renew those on their disks. */
+export function endingAccess(live: readonly KnownCertificate[], nowMs: number): Trouble[] {
+  return live
+    .filter(({ purpose, usedMs = 0 }) => purpose !== 'machine' && nowMs - usedMs < unusedMs)
+    .filter((one) => endsSoon(lifeMs(one), one.untilMs, nowMs))
+    .map(({ id, name, untilMs }) => ({
+      id: `access/${id.slice(0, 10)}`,
+      name: 'AccessEnds',
+      about: `access of ${name}`,
+      cause: `the client certificate of ${name} is in use and expires on ${new Date(untilMs).toISOString().slice(0, 10)}`,
+      cure: `issue a new kubeconfig: kontiki access renew ${name}`,
+      afterMs: 0,
+    }));
+}
+
+/** A measurement takes some seconds. */
+const apartMsMax = 15_000;
+
+/** `ahead`: by how many milliseconds the clock of each machine is ahead of the leader's. */
+export function wrongClocks(ahead: ReadonlyMap<string, number>): Trouble[] {
+  const sorted = [...ahead.values()].sort((a, b) => a - b);
+  // Most clocks are right: if the leader's is wrong, all others differ from it.
+  const right = sorted[Math.floor(sorted.length / 2)] ?? 0;
+  return [...ahead].flatMap(([name, aheadMs]) => {
+    const offMs = aheadMs - right;
+    if (Math.abs(offMs) <= apartMsMax) return [];
+    return [
+      {
+        id: `clocks/${name}`,
+        name: 'ClockWrong',
+        about: `clock of ${name}`,
+        cause: `the clock of ${name} is ${Math.round(Math.abs(offMs) / 1_000)} s ${offMs > 0 ? 'ahead' : 'behind'}`,
+        cure: `on ${name}: apt install chrony; certificates and tokens depend on correct time`,
+        afterMs: 0,
+      },
+    ];
+  });
+}

@@ -1,0 +1,93 @@
+/** Changes the store for a machine that goes on alone, after a restore or when the others were lost. Pure. */
+import { pagePrefix } from '../../../api/access/tokens/page-sessions.ts';
+import { decodeJson } from '../../../lib/bytes.ts';
+import {
+  type AuthorityRecord,
+  authorityKey,
+  encodeRecord,
+  type MemberRecord,
+  memberKey,
+  memberPrefix,
+  type SettingsRecord,
+  settingsKey,
+  tokenPrefix,
+} from '../../../records/cluster-records.ts';
+import { encryptedBy, encryptionKeysKey, type StoreImage, type StoreRevision } from '../../../store/index.ts';
+import { RecoveryError } from './errors.ts';
+
+/** More than any cluster can write. Revisions have 48 bits, which last until the year 2109. */
+const revisionsPerMs = 64;
+const clockTrustedUntilMs = Date.UTC(2100, 0);
+/** Where the clock does not help, because clients may have seen later writes than the recovered ones: ten years of three writes a second. */
+export const revisionMargin = 1_000_000_000;
+
+/**
+ * The first revision of a cluster that is founded anew from a state with revision `known`. It comes from the time, as nothing else tells an empty
+ * machine what clients saw since that state was saved, such as an earlier recovery. It also grows when the clock is behind or absurd.
+ */
+export function revisionOfFounding(known: number, nowMs: number): number {
+  const byClock = nowMs < clockTrustedUntilMs ? Math.floor(nowMs) * revisionsPerMs : 0;
+  return byClock > known ? byClock : known + revisionMargin;
+}
+
+const nodeNamePrefix = '/kontiki/node-names/';
+const nodePrefix = '/registry/core/nodes/';
+
+export interface Refounding extends StoreRevision {
+  /** Machines whose records are deleted. They never come back under their old identity. */
+  fenced: MemberRecord[];
+  /** The names of their Node objects, which are deleted too. */
+  nodes: string[];
+  formerClusterId: string;
+}
+
+/**
+ * Makes `self` the only member of a cluster with a new id. Deletes the former member records, node names and join tokens, and the
+ * Node objects of the other members, whose pods are then replaced like those of any deleted node. With `discardEncrypted`, for
+ * when the cluster key is lost, it also deletes encrypted values and their keys. These include the certificate authority, which
+ * `authority` replaces; everybody who trusted the former one must get the new certificate. Throws RecoveryError
+ * 'NothingToRecover' when the image has no founded cluster.
+ */
+export function refound(
+  image: StoreImage,
+  self: MemberRecord,
+  clusterId: string,
+  nowMs: number,
+  { discardEncrypted = false, authority }: { discardEncrypted?: boolean; authority?: AuthorityRecord | undefined } = {},
+): Refounding {
+  const members: MemberRecord[] = [];
+  const keys = new Set<string>();
+  const discarded = new Set(discardEncrypted ? [encryptionKeysKey] : []);
+  let settings: SettingsRecord | undefined;
+  for (const chunk of image.records) {
+    for (const { key, value } of chunk) {
+      keys.add(key);
+      if (discardEncrypted && encryptedBy(value) !== undefined) discarded.add(key);
+      if (key.startsWith(memberPrefix)) members.push(decodeJson(value));
+      if (key === settingsKey) settings = decodeJson(value);
+    }
+  }
+  if (!settings || !keys.has(authorityKey)) {
+    throw new RecoveryError('NothingToRecover', 'invalid cluster state: the settings or the CA are missing');
+  }
+  const fenced = members.filter(({ id }) => id !== self.id);
+  const others = new Set(fenced.map(({ nodeName }) => nodeName).filter((name) => name !== self.nodeName));
+  const nodes = [...others].filter((name) => keys.has(`${nodePrefix}${name}`));
+  const gone = new Set(nodes.map((name) => `${nodePrefix}${name}`));
+  return {
+    revision: revisionOfFounding(image.revision, nowMs),
+    drops: (key) =>
+      [memberPrefix, nodeNamePrefix, tokenPrefix, pagePrefix].some((prefix) => key.startsWith(prefix)) ||
+      gone.has(key) ||
+      discarded.has(key),
+    puts: new Map([
+      [settingsKey, encodeRecord({ ...settings, clusterId })],
+      ...(authority && discarded.has(authorityKey) ? [[authorityKey, encodeRecord(authority)] as const] : []),
+      [memberKey(self.id), encodeRecord(self)],
+      [`${nodeNamePrefix}${self.nodeName}`, Buffer.from(JSON.stringify(self.id))],
+    ]),
+    fenced,
+    nodes,
+    formerClusterId: settings.clusterId,
+  };
+}

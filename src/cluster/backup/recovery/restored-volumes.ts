@@ -1,0 +1,36 @@
+/** Marks the records of replicated volumes that may be older than the volumes' disks, so that no pod starts on outdated data. Pure. */
+import { encodeObject } from '../../../api/objects/stored-objects.ts';
+import { decodeJson } from '../../../lib/bytes.ts';
+import type { PersistentVolume } from '../../../machinery/kind-types.ts';
+import { changedCopies, copiesAnnotation, copiesOf, copiesText, holdersOf } from '../../../machinery/volumes/copies.ts';
+import type { StoreImage } from '../../../store/index.ts';
+
+/**
+ * How current a recovered state is. `complete`: it has every acknowledged write. `minority`: it lacks writes only if its node was cut off from
+ * the others, and then the replicas on that node are outdated, too. `snapshot`: anything may have happened since.
+ */
+export type Currency = { type: 'complete' } | { type: 'minority'; node: string } | { type: 'snapshot' };
+
+const volumePrefix = '/registry/core/persistentvolumes/';
+
+export interface UnverifiedVolume {
+  key: string;
+  value: Uint8Array;
+  /** NAMESPACE/NAME of its PVC, or else its own name. */
+  name: string;
+}
+
+export function unverifiedVolumes(image: StoreImage, currency: Currency): UnverifiedVolume[] {
+  if (currency.type === 'complete') return [];
+  const records = image.records.flatMap((chunk) => chunk.filter(({ key }) => key.startsWith(volumePrefix)));
+  return records.flatMap(({ key, value }) => {
+    const volume = decodeJson<PersistentVolume>(value);
+    const copies = copiesOf(volume);
+    const next = copies && changedCopies(copies, { type: 'restore' });
+    if (!next || (currency.type === 'minority' && !holdersOf(copies).includes(currency.node))) return [];
+    const { metadata, spec } = volume;
+    const annotations = { ...metadata.annotations, [copiesAnnotation]: copiesText(next) };
+    const name = spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
+    return { key, value: encodeObject({ ...volume, metadata: { ...metadata, annotations } }), name };
+  });
+}

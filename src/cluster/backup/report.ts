@@ -1,0 +1,22 @@
+/** How the cluster's backups are, for people and metrics. */
+
+import type { NodeConfig } from '../../config/config.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { clusterSettings, persistentVolumes } from '../../machinery/resources.ts';
+import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { backupNews } from './book.ts';
+import { type BackupStatus, backupStatus, overdueVolumes } from './plan.ts';
+import { backupSettings } from './settings.ts';
+
+/** Makes the report on a machine that holds the state. Without a quorum it tells what this machine knows. */
+export async function backupReport(store: StoreReader, client: Client, clock: Clock): Promise<BackupStatus> {
+  const news = backupNews(store);
+  const stored = { resourceVersion: '0' };
+  const [{ items }, settings] = await Promise.all([client.list(persistentVolumes, stored), client.list(clusterSettings, stored)]);
+  const { backup } = checkSettings(settings.items[0]?.spec ?? {}).value as Pick<NodeConfig, 'backup'>;
+  const nowMs = clock.wallMs();
+  const overdue = overdueVolumes(items, news.makers, nowMs, backupSettings({ backup })?.everyMs);
+  return { ...backupStatus(news, nowMs), overdueVolumes: overdue };
+}

@@ -1,0 +1,30 @@
+/** Where a machine makes backups, and how often. */
+
+import type { NodeConfig } from '../../config/config.ts';
+import type { BackupSettings, PlaceSettings } from '../../lib/places/index.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resources.ts';
+import { periodMs } from '../../machinery/settings/schema-check.ts';
+import { backupWanted } from '../../machinery/volumes/backups.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+
+/** Undefined when this machine makes no backups. */
+export function backupSettings({ backup }: Pick<NodeConfig, 'backup'>): BackupSettings | undefined {
+  const { to, every, keep } = backup;
+  return to === undefined ? undefined : { place: placeAt(to, backup), everyMs: periodMs(every)!, keep };
+}
+
+export const placeAt = (to: string, { onRootDisk, s3 }: NodeConfig['backup']): PlaceSettings => ({ to, onRootDisk, s3 });
+
+/** Whether this machine has a volume to save, for which it needs the keys of a bucket. */
+export async function savesVolumes(client: Client, nodeName: string): Promise<boolean> {
+  const stored = { resourceVersion: '0' };
+  const [volumes, claims] = await Promise.all([
+    client.list(persistentVolumes, stored),
+    client.list(persistentVolumeClaims, stored),
+  ]);
+  // Whoever has stolen a machine can write the annotations of its volumes, but not those of claims.
+  const wanted = claims.items.filter(({ metadata }) => metadata.annotations?.[backupWanted] === 'true');
+  const names = new Set(wanted.map(({ spec }) => spec?.volumeName));
+  return volumes.items.some((volume) => names.has(volume.metadata.name) && localVolumeOf(volume)?.node === nodeName);
+}

@@ -1,0 +1,89 @@
+/** Lets one machine at a time make backups. Whoever has the turn renews it, and gives its work up before others may take the turn over. */
+import { randomUUID } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../lib/clock.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+import type { BackupBook, Turn } from './book.ts';
+
+const renewEveryMs = 10_000;
+/** The work is given up after this long without a renewal. */
+const holdMs = 40_000;
+/** A turn that was not renewed for this long is over, and others take it. */
+export const overMs = 90_000;
+
+export class BackupTurn {
+  readonly #book: BackupBook;
+  readonly #nodeName: string;
+  readonly #clock: Clock;
+  /** The turn of another machine, and since when it is unchanged (monotonic time). */
+  #seen: { turn: Turn; sinceMs: number } | undefined;
+
+  constructor(book: BackupBook, nodeName: string, clock: Clock) {
+    this.#book = book;
+    this.#nodeName = nodeName;
+    this.#clock = clock;
+  }
+
+  /** Whether this machine may take the turn that it has read. */
+  isFree(turn: Turn | undefined): boolean {
+    // This machine's own is left from a daemon that was killed.
+    if (!turn || turn.nodeName === this.#nodeName) return true;
+    const nowMs = this.#clock.monotonicMs();
+    if (!isDeepStrictEqual(this.#seen?.turn, turn)) this.#seen = { turn, sinceMs: nowMs };
+    return nowMs - this.#seen!.sinceMs >= overMs;
+  }
+
+  /**
+   * Runs `work` if the turn is still `from`; undefined if not. `work` gets a signal that aborts when the turn may be lost, and `confirm`, which
+   * rejects unless the cluster knows that this machine still has it.
+   */
+  async hold<T>(
+    from: Turn | undefined,
+    work: (signal: AbortSignal, confirm: () => Promise<void>) => Promise<T>,
+    stop: AbortSignal,
+  ): Promise<{ result: T } | undefined> {
+    let turn: Turn = { nodeName: this.#nodeName, id: randomUUID(), beat: 0 };
+    if (!(await this.#book.moveTurn({ ...(from ? { from } : {}), to: turn }, stop))) return undefined;
+    const lost = new AbortController();
+    const signal = AbortSignal.any([stop, lost.signal]);
+    let renewedMs = this.#clock.monotonicMs();
+    const renew = async () => {
+      const askedMs = this.#clock.monotonicMs();
+      const next = { ...turn, beat: turn.beat + 1 };
+      if (!(await this.#book.moveTurn({ from: turn, to: next }, signal))) {
+        lost.abort(new NodeError('BackupFailed', 'another node has taken over the backup'));
+        signal.throwIfAborted();
+      }
+      [turn, renewedMs] = [next, askedMs];
+    };
+    // One at a time, since each goes on from the one before.
+    let last: Promise<void> = Promise.resolve();
+    const confirm = () => {
+      last = last.catch(() => undefined).then(renew);
+      return last;
+    };
+    const renewal = new RepeatingTask({ clock: this.#clock, intervalMs: renewEveryMs, run: confirm, onError: () => undefined });
+    const watch = new RepeatingTask({
+      clock: this.#clock,
+      intervalMs: 1_000,
+      run: () => {
+        if (this.#clock.monotonicMs() - renewedMs < holdMs) return;
+        lost.abort(
+          new NodeError('BackupFailed', 'backup aborted: the control plane is unreachable, so another node may take over'),
+        );
+      },
+      onError: () => undefined,
+    });
+    renewal.start();
+    watch.start();
+    try {
+      return { result: await work(signal, confirm) };
+    } finally {
+      await watch.stop();
+      await renewal.stop();
+      // Where this fails the others wait until it is over.
+      await this.#book.moveTurn({ from: turn }, stop).catch(() => false);
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/** The inventory of each file and repository, in the replicated state, so that the next leader knows what was applied and what was dropped. */
+import type { Suspect } from '../../machinery/manifests/below.ts';
+import type { Resource } from '../../machinery/resources.ts';
+import { manifestsPrefix } from '../../records/cluster-records.ts';
+import type { ClusterStore, StoreReader } from '../../store/types.ts';
+
+const prefix = `${manifestsPrefix}applied/`;
+
+export const gitPrefix = 'git/';
+export const fileId = (name: string): string => `file/${name}`;
+export const isRepository = (id: string): boolean => id.startsWith(gitPrefix);
+export const sourceName = (id: string): string => id.slice(id.indexOf('/') + 1);
+
+export interface ObjectName {
+  resource: Pick<Resource, 'group' | 'kind'>;
+  namespace?: string | undefined;
+  name: string;
+}
+
+export const keyOf = ({ resource, namespace = '', name }: ObjectName): string =>
+  `${resource.group}/${resource.kind}/${namespace}/${name}`;
+
+export const nameOf = ({ resource: { kind }, namespace, name }: ObjectName): string =>
+  `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
+
+export interface MadeObject extends ObjectName {
+  resource: Pick<Resource, 'group' | 'version' | 'resource' | 'kind' | 'namespaced'>;
+  /** The UID of the object that the manifest was applied to. */
+  uid?: string;
+  /** Whether a source created the object with that UID. Missing: unknown, after a crash or in an inventory of release 0.2.0. */
+  isCreated?: boolean;
+  /** The store revision at which the object entered an inventory. */
+  addedAt?: number;
+  /** The hash of its manifest. Missing: it was not applied yet. */
+  manifest?: string;
+  /** The hash of the fields that belonged to us afterwards: another one if somebody has changed some. */
+  owned?: string;
+  /** What somebody has changed since: fields, or the whole object, which is gone. */
+  changed?: string[] | 'deleted';
+}
+
+/** A reason to suspect that an object was dropped by accident. It sticks to the object until that is pruned or returns. */
+export type Doubt = Suspect['doubt'] | 'bulk' | 'older-file' | 'other-origin' | 'rebuilt' | 'restored';
+
+export interface DroppedObject extends MadeObject {
+  /** The store revision at which its source dropped it. */
+  droppedAt: number;
+  doubt?: Doubt;
+}
+
+/** Where the version that was applied last came from. */
+export interface Provenance {
+  /** The cluster gets a new id when it is restored or recovered. */
+  clusterId: string;
+  /** The nodes that have the file, or a hash of the repository's URL, branch and path. */
+  origins: string[];
+  /** The modification time of a file. */
+  mtimeMs?: number;
+  suspects: Suspect[];
+  /** The version, if kustomize has built it. */
+  built?: string;
+}
+
+export interface AppliedSource {
+  /** `file/NAME` or `git/NAME`. */
+  id: string;
+  /** Another one with each content. Empty: the source is gone, or was never read. */
+  version: string;
+  /** When this version was first seen. Wall time. */
+  sinceMs: number;
+  /** Whether all of it is applied. */
+  isDone: boolean;
+  objects: MadeObject[];
+  /** The objects that wait to be pruned. They are not in `objects`, where a leader of release 0.2.0 would delete them unasked. */
+  dropped: DroppedObject[];
+  provenance?: Provenance;
+  /** What is wrong, each with its place. Left out: nothing. */
+  problems?: string[];
+  /** Entries of a repository that may hold manifests and were not read. */
+  unread?: string[];
+  /** The YAML and JSON files that are no manifests. */
+  ignored?: string[];
+  /** What people are told of the version, such as the commit. */
+  title?: string;
+  /** Why its repository cannot be read now. */
+  trouble?: string;
+}
+
+export interface Inventory {
+  source: AppliedSource;
+  revision: number;
+}
+
+export function appliedSources(store: StoreReader): Inventory[] {
+  return store.list(prefix).records.map(({ value, modRevision }) => ({ source: decode(value), revision: modRevision }));
+}
+
+/** Release 0.2.0 has no `dropped`: it marks such objects as `leaving`. */
+type StoredSource = Omit<AppliedSource, 'objects' | 'dropped'> & {
+  objects: (MadeObject & { leaving?: true })[];
+  dropped?: DroppedObject[];
+};
+
+function decode(value: Uint8Array): AppliedSource {
+  const { objects, dropped = [], ...rest } = JSON.parse(Buffer.from(value).toString()) as StoredSource;
+  const leaving = objects.flatMap(({ leaving, ...object }) => (leaving ? [{ ...object, droppedAt: 0 }] : []));
+  return { ...rest, objects: objects.filter(({ leaving }) => !leaving), dropped: [...dropped, ...leaving] };
+}
+
+/** `revision`: that of the record that it replaces; 0 for none. Undefined when another machine has written it meanwhile: that one leads now. */
+export async function noteApplied(
+  store: ClusterStore,
+  id: string,
+  source: AppliedSource | undefined,
+  revision: number,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const key = prefix + id;
+  const operation = source
+    ? { type: 'put' as const, key, value: Buffer.from(JSON.stringify(source)) }
+    : { type: 'delete' as const, key };
+  const written = await store.write({ conditions: [{ key, modRevision: revision }], operations: [operation] }, signal);
+  return written.ok ? written.revision : undefined;
+}

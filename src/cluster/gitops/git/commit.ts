@@ -1,0 +1,110 @@
+/** Finds and reads the latest commit of a branch or tag. Nothing of it is checked out, so no file of it means anything to git or to this machine. */
+
+import { NodeError } from '../../../lib/node-error.ts';
+import { type Files, filesOf, type Gap } from '../../../machinery/manifests/files.ts';
+import { isManifestFile } from '../../../machinery/manifests/reading.ts';
+import type { Git } from './program.ts';
+
+export interface Head {
+  branch: string;
+  hash: string;
+  /** What to fetch. */
+  ref: string;
+}
+
+export interface Commit extends Omit<Head, 'ref'> {
+  subject: string;
+  files: Files;
+}
+
+/** Larger files are not read, nor those that exceed the total. The source reports them if they may hold its manifests. */
+const fileBytesMax = 16 << 20;
+const allBytesMax = 32 << 20;
+/** Files up to this size are read first, so that a few large ones cannot crowd them out. */
+const smallBytesMax = 1 << 20;
+const lfsPointer = Buffer.from('version https://git-lfs.github.com/spec/');
+const subjectMax = 72;
+
+/** `branch` is a branch, else a tag, else a full commit hash. Without it, the default branch is used. */
+export async function latestHead(git: Git, url: string, branch: string | undefined, signal: AbortSignal): Promise<Head> {
+  // The name with ^{} gives the commit of an annotated tag.
+  const refs = branch === undefined ? ['HEAD'] : [`refs/heads/${branch}`, `refs/tags/${branch}^{}`, `refs/tags/${branch}`];
+  const listing = (await git.run(['ls-remote', '--symref', '--', url, ...refs], signal)).toString();
+  const link = /^ref: refs\/heads\/(\S+)\tHEAD$/m.exec(listing)?.[1];
+  const hashes = new Map([...listing.matchAll(/^([0-9a-f]{40,64})\t(.*)$/gm)].map(([, hash = '', ref = '']) => [ref, hash]));
+  const ref = refs.find((one) => hashes.has(one));
+  if (ref) return { branch: branch ?? link ?? 'HEAD', hash: hashes.get(ref)!, ref: ref.replace('^{}', '') };
+  if (branch === undefined) throw new NodeError('GitFailed', 'the repository is empty');
+  if (/^[0-9a-f]{40}$/i.test(branch)) return { branch: 'commit', hash: branch.toLowerCase(), ref: branch };
+  const hint = /^[0-9a-f]{7,}$/i.test(branch) ? '; a commit needs all 40 digits of its hash' : '';
+  throw new NodeError('GitFailed', `branch ${branch} not found${hint}`);
+}
+
+export async function fetchCommit(git: Git, url: string, { branch, ref }: Head, signal: AbortSignal): Promise<Commit> {
+  const here = ['--git-dir=repository'];
+  await git.run(['init', '--quiet', '--bare', 'repository'], signal);
+  await git.run([...here, 'fetch', '--quiet', '--depth=1', '--no-tags', url, `+${ref}:refs/kontiki/head`], signal);
+  const about = (await git.run([...here, 'log', '-1', '--format=%H %s', 'refs/kontiki/head'], signal)).toString();
+  const [, hash = '', subject = ''] = /^(\S+) (.*)$/m.exec(about) ?? [];
+  const tree = (await git.run([...here, 'ls-tree', '-r', '-l', '-z', '--full-tree', hash], signal)).toString();
+  const { entries, gaps } = chosen(tree);
+  const names = entries.map(({ blob }) => `${blob}\n`).join('');
+  const blobs = blobsIn(await git.run([...here, 'cat-file', '--batch'], signal, names));
+  if (blobs.length !== entries.length)
+    throw new NodeError('GitFailed', `git returned ${blobs.length} of ${entries.length} files`);
+  const contents = new Map<string, Buffer>();
+  for (const [index, { path }] of entries.entries()) {
+    const blob = blobs[index]!;
+    if (blob.subarray(0, lfsPointer.length).equals(lfsPointer))
+      gaps.set(path, { why: 'is stored in Git LFS', mayBeDirectory: false });
+    else contents.set(path, blob);
+  }
+  const shown = subject.replace(/\p{Cc}/gu, ' ').slice(0, subjectMax);
+  return { branch, hash, subject: shown, files: filesOf(contents, gaps) };
+}
+
+interface Entry {
+  path: string;
+  blob: string;
+  bytes: number;
+}
+
+/** Splits the output of `ls-tree` into the files to read and the rest. */
+function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
+  const gaps = new Map<string, Gap>();
+  const files: Entry[] = [];
+  for (const line of tree.split('\0').filter(Boolean)) {
+    const [, mode, blob = '', size, path = ''] = /^(\d+) \S+ (\S+) +(\S+)\t([\s\S]*)$/.exec(line) ?? [];
+    const bytes = Number(size);
+    if (mode === '120000') gaps.set(path, { why: 'is a symlink', mayBeDirectory: true });
+    else if (mode === '160000') gaps.set(path, { why: 'is a submodule', mayBeDirectory: true });
+    else if (!Number.isInteger(bytes)) throw new NodeError('GitFailed', `git failed to list a file in the commit: ${line}`);
+    else if (bytes > fileBytesMax) gaps.set(path, { why: `is larger than ${fileBytesMax >> 20} MiB`, mayBeDirectory: false });
+    else files.push({ path, blob, bytes });
+  }
+  const rank = ({ path, bytes }: Entry) => 2 * Number(bytes > smallBytesMax) + Number(!isManifestFile(path));
+  const entries: Entry[] = [];
+  let free = allBytesMax;
+  for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
+    if (file.bytes > free) {
+      gaps.set(file.path, { why: `exceeds the limit of ${allBytesMax >> 20} MiB per commit`, mayBeDirectory: false });
+      continue;
+    }
+    free -= file.bytes;
+    entries.push(file);
+  }
+  return { entries, gaps };
+}
+
+/** `HASH blob SIZE`, a line break, the content and another line break for each. */
+function blobsIn(output: Buffer): Buffer[] {
+  const blobs: Buffer[] = [];
+  for (let at = 0; at < output.length; ) {
+    const end = output.indexOf(10, at);
+    const size = Number(output.toString('latin1', at, end).split(' ')[2]);
+    if (end < 0 || !Number.isInteger(size)) throw new NodeError('GitFailed', 'git failed to read a file in the commit');
+    blobs.push(output.subarray(end + 1, end + 1 + size));
+    at = end + 1 + size + 1;
+  }
+  return blobs;
+}

@@ -1,0 +1,121 @@
+/** Turns a HelmChart into the commands and files for Helm, with the meaning that k3s gives its fields. Pure. */
+
+import { NodeError } from '../../../lib/node-error.ts';
+import { type HelmChart, type HelmValues, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
+import type { SandboxJob } from '../programs/sandbox.ts';
+
+/** What a HelmChart refers to. */
+export interface Referenced {
+  config: HelmValues;
+  /** The values files, the weakest first. */
+  values: readonly string[];
+  /** The data of `authSecret`. */
+  auth: Readonly<Record<string, string>>;
+  dockerConfig: string | undefined;
+  authorities: readonly string[];
+}
+
+/** Helm's timeout applies to each hook. A whole run is killed after three times as long. */
+const timeoutFactor = 3;
+const unitMs: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
+
+function jobOf(
+  chart: HelmChart,
+  kubeconfig: string,
+  commands: string[][],
+  files = new Map<string, Uint8Array | string>(),
+): SandboxJob {
+  const { timeout = '5m', driver = 'secret' } = chart.spec ?? {};
+  const parts = [...timeout.matchAll(/([\d.]+)(ms|h|m|s)/g)].map(([, count, unit = '']) => Number(count) * unitMs[unit]!);
+  commands.at(-1)?.push(`--namespace=${targetNamespaceOf(chart)}`, `--timeout=${timeout}`);
+  return {
+    commands: commands.map((words) => ['helm', ...words]),
+    files: files.set('/helm/kubeconfig', kubeconfig),
+    environment: { KUBECONFIG: '/helm/kubeconfig', HELM_CONFIG_HOME: '/helm', HELM_DRIVER: driver },
+    hasNetwork: true,
+    directHost: /server: https:\/\/(\S+)/.exec(kubeconfig)?.[1],
+    timeoutMs:
+      timeoutFactor *
+      Math.max(
+        unitMs.m!,
+        parts.reduce((sum, ms) => sum + ms, 0),
+      ),
+  };
+}
+
+export const uninstallJob = (chart: HelmChart, kubeconfig: string): SandboxJob =>
+  jobOf(chart, kubeconfig, [['uninstall', chart.metadata.name, '--ignore-not-found']]);
+
+/** Credentials go into files, since everybody on the node can read arguments. Throws NodeError 'InvalidConfig'. */
+export function installJob(
+  chart: HelmChart,
+  referenced: Referenced,
+  kubeconfig: string,
+  labels: Record<string, string>,
+): SandboxJob {
+  const spec = chart.spec ?? {};
+  const { config, values, auth, authorities } = referenced;
+  const files = new Map<string, Uint8Array | string>();
+  const file = (name: string, content: Uint8Array | string | undefined) => {
+    if (content) files.set(`/helm/${name}`, content);
+    return content ? `/helm/${name}` : undefined;
+  };
+  const caFile = file('ca.pem', authorities.join('\n'));
+  const [certFile, keyFile] = ['tls.crt', 'tls.key'].map((name) => file(name, auth[name]));
+  const commands: string[][] = [];
+  let source = file('chart.tgz', spec.chartContent && Buffer.from(spec.chartContent, 'base64'));
+  const { repo = '', chart: name = '' } = spec;
+  if (!source && `${repo}${name}`.includes('%{KUBERNETES_API}%'))
+    throw new NodeError(
+      'InvalidConfig',
+      'this chart is packaged with k3s, and only k3s serves it: remove this HelmChart, or set repo and chart',
+    );
+  if (!source && name === '') throw new NodeError('InvalidConfig', 'spec.chart or spec.chartContent is required');
+  if (!source && repo !== '' && !repo.startsWith('oci://') && !name.includes('://')) {
+    const { username, password } = auth;
+    const options = { insecure_skip_tls_verify: spec.insecureSkipTLSVerify, pass_credentials_all: spec.authPassCredentials };
+    const repository = { name: 'repo', url: repo, username, password, caFile, certFile, keyFile, ...options };
+    file('repositories.yaml', JSON.stringify({ repositories: [repository] }));
+    commands.push(['repo', 'update']);
+    source = `repo/${name}`;
+  }
+  source ??= name.includes('://') || repo === '' ? name : `${repo.replace(/\/$/, '')}/${name}`;
+  const registry = /^oci:\/\/([^/]+)/.exec(source)?.[1];
+  const login = registry &&
+    auth.password && { auths: { [registry]: { auth: Buffer.from(`${auth.username}:${auth.password}`).toString('base64') } } };
+  file('registry/config.json', referenced.dockerConfig ?? (login ? JSON.stringify(login) : undefined));
+  const options = {
+    version: spec.chartContent ? undefined : spec.version,
+    'ca-file': caFile,
+    'cert-file': certFile,
+    'key-file': keyFile,
+    'insecure-skip-tls-verify': spec.insecureSkipTLSVerify,
+    'plain-http': spec.plainHTTP,
+    'create-namespace': spec.createNamespace,
+    'take-ownership': spec.takeOwnership,
+    // Helm refuses `auto` for a first install, and it is the default.
+    'server-side': (config.serverSide ?? spec.serverSide)?.replace('auto', ''),
+    'force-conflicts': config.forceConflicts ?? spec.forceConflicts,
+    labels: Object.entries(labels)
+      .map((pair) => pair.join('='))
+      .join(),
+  };
+  // Helm reads a source that starts with a dash as an option.
+  if (source.startsWith('-')) throw new NodeError('InvalidConfig', 'spec.chart must not start with a dash');
+  commands.push([
+    // Without --reset-values, removing the last value would keep the old ones.
+    ...['upgrade', '--install', chart.metadata.name, source, '--reset-values'],
+    ...Object.entries(options).flatMap(([option, value]) => (value ? [`--${option}=${value}`] : [])),
+    ...values.map((text, index) => `--values=${file(`values-${index}.yaml`, text || '{}')}`),
+    ...Object.entries(spec.set ?? {})
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(setOption),
+  ]);
+  return jobOf(chart, kubeconfig, commands, files);
+}
+
+function setOption([key, value]: [string, string | number]): string {
+  if (typeof value !== 'string' || /^(?:true|false|null)$/i.test(value)) return `--set=${key}=${value}`;
+  // Helm splits at commas that are not escaped.
+  return `--set-string=${key}=${value.replace(/\\*,/g, (run) => (run.length % 2 === 1 ? `\\${run}` : run))}`;
+}

@@ -1,0 +1,216 @@
+/** The leader's controller for HelmCharts. Only the deletion of a HelmChart uninstalls its release (docs/adr/0051-real-gitops-programs.md). */
+import { servesHelmCharts } from '../../../api/helm-chart-access.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { cutText } from '../../../lib/cut-text.ts';
+import { errorCode, errorMessage } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { destroy } from '../../../lib/removal.ts';
+import { RepeatingTask } from '../../../lib/repeating-task.ts';
+import type { Client } from '../../../machinery/client/client.ts';
+import type { EventRecorder } from '../../../machinery/client/events.ts';
+import { type HelmChart, helmCharts, helmGroup, helmWarnings, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
+import { sameJson } from '../../../machinery/same-json.ts';
+import { ifFound, isReason } from '../../../machinery/status.ts';
+import { followRecords } from '../../../records/followed-records.ts';
+import type { StoreReader } from '../../../store/types.ts';
+import type { Sandbox } from '../programs/sandbox.ts';
+import { installJob, uninstallJob } from './commands.ts';
+import { referencesOf } from './references.ts';
+import { latestRelease, markFailed, nextLabels } from './releases.ts';
+
+/** A change of a referenced Secret is noticed after this time. */
+const roundMs = 10_000;
+/** A failure is retried after this time, doubled each time. A change is tried at once. */
+const retryMsMin = 10_000;
+const retryMsMax = 300_000;
+/** Further charts wait until a run of Helm has ended. */
+const runsMax = 2;
+const messageLengthMax = 1_000;
+
+const prefix = `/registry/${helmGroup}/`;
+const finalizer = 'kontiki.io/helm-release';
+/** The real helm-controller respects these two annotations as well. */
+const managedBy = 'helmcharts.cattle.io/managed-by';
+const unmanaged = 'helmcharts.helm.cattle.io/unmanaged';
+const self = 'kontiki';
+
+export interface HelmControllerOptions {
+  client: Client;
+  store: StoreReader;
+  sandbox: Sandbox;
+  /** Returns an administrator's kubeconfig for this node's API server. */
+  kubeconfig(): Promise<string>;
+  events: Pick<EventRecorder, 'record'>;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class HelmController {
+  readonly #options: HelmControllerOptions;
+  readonly #task: RepeatingTask;
+  /** Both are keyed by the UID of the HelmChart. */
+  readonly #runs = new Map<string, Promise<void>>();
+  readonly #failures = new Map<string, { attempt: string; againMs: number; waitMs: number }>();
+  #unfollow = () => {};
+
+  constructor(options: HelmControllerOptions) {
+    this.#options = options;
+    this.#task = new RepeatingTask({
+      clock: options.clock,
+      intervalMs: roundMs,
+      run: (signal) => this.#round(signal),
+      onError: (error) => options.logger.warn({ error }, 'failed to sync HelmCharts; retrying'),
+    });
+  }
+
+  start(): void {
+    this.#unfollow = followRecords(this.#options.store, [prefix], () => this.#task.now());
+    this.#task.start();
+  }
+
+  /** Kills Helm. The next leader resumes its work. */
+  async stop(): Promise<void> {
+    this.#unfollow();
+    await this.#task.stop();
+    await Promise.all(this.#runs.values());
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const { client, store, logger } = this.#options;
+    if (store.list(prefix, { limit: 1 }).records.length === 0) return;
+    // A run that ends during the list may have written a newer status.
+    const running = new Set(this.#runs.keys());
+    const { items } = await client.list(helmCharts, { signal });
+    for (const uid of this.#failures.keys()) if (!items.some(({ metadata }) => metadata.uid === uid)) this.#failures.delete(uid);
+    for (const chart of items.filter(({ metadata }) => !running.has(metadata.uid ?? ''))) {
+      try {
+        await this.#sync(chart, items, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        // A change of the chart starts another round.
+        if (!isReason(error, 'Conflict') && !isReason(error, 'NotFound'))
+          logger.warn({ error, chart: chart.metadata.name }, 'failed to sync a HelmChart; retrying');
+      }
+    }
+  }
+
+  async #sync(chart: HelmChart, all: readonly HelmChart[], signal: AbortSignal): Promise<void> {
+    const { client, store } = this.#options;
+    const { annotations = {}, finalizers = [], deletionTimestamp } = chart.metadata;
+    const isClaimed = finalizers.includes(finalizer);
+    const isServed = servesHelmCharts(store);
+    if (!isServed || !isManaged(chart)) {
+      if (isClaimed) return this.#claim(chart, false, signal);
+      const why = `remove the annotation ${unmanaged in annotations ? unmanaged : managedBy} to have Kontiki install this chart`;
+      // The status of a chart that another controller has worked on is not ours to overwrite.
+      if (isServed && !chart.status) await this.#report(chart, 'Unmanaged', why, undefined, signal);
+      return;
+    }
+    if (deletionTimestamp) return void (isClaimed && this.#run(chart, 'uninstall', signal, () => this.#uninstall(chart, signal)));
+    if (!isClaimed) return this.#claim(chart, true, signal);
+    let referenced: Awaited<ReturnType<typeof referencesOf>>;
+    try {
+      refuseDuplicate(chart, all);
+      referenced = await referencesOf(client, chart, signal);
+    } catch (error) {
+      if (errorCode(error) !== 'InvalidConfig' && !isReason(error, 'NotFound')) throw error;
+      return this.#report(chart, 'Failed', errorMessage(error), undefined, signal);
+    }
+    const { configHash, config } = referenced;
+    const state = chart.status?.configHash === configHash ? chart.status.conditions?.[0]?.reason : undefined;
+    if (state === 'Deployed' || state === 'Aborted') return;
+    this.#run(chart, configHash, signal, async () => {
+      const { sandbox, kubeconfig, events } = this.#options;
+      if (state === undefined) {
+        for (const text of [chart.spec, config].flatMap((spec) => helmWarnings(spec)))
+          events.record(chart, 'Warning', 'FieldIgnored', text);
+        await this.#report(chart, 'Installing', 'Helm is running', configHash, signal);
+      }
+      const latest = await latestRelease(client, chart, signal);
+      if (latest?.isInterrupted) await markFailed(client, chart, latest, signal);
+      try {
+        await sandbox(installJob(chart, referenced, await kubeconfig(), nextLabels(chart, latest)), signal);
+      } catch (error) {
+        // A chart that cannot be downloaded leaves no failed release, and is retried with any policy.
+        const isAborted =
+          (config.failurePolicy ?? chart.spec?.failurePolicy) === 'abort' &&
+          (await latestRelease(client, chart, signal))?.revision !== latest?.revision;
+        if (!isAborted) throw error;
+        return this.#report(chart, 'Aborted', errorMessage(error), configHash, signal);
+      }
+      await this.#report(chart, 'Deployed', `the release is deployed in ${targetNamespaceOf(chart)}`, configHash, signal);
+    });
+  }
+
+  /** Starts `work` unless too much is running, or the same attempt has failed recently. */
+  #run(chart: HelmChart, attempt: string, signal: AbortSignal, work: () => Promise<void>): void {
+    const { clock, logger } = this.#options;
+    const { uid = '', name } = chart.metadata;
+    const last = this.#failures.get(uid);
+    const failure = last?.attempt === attempt ? last : undefined;
+    if (this.#runs.size >= runsMax || clock.monotonicMs() < (failure?.againMs ?? 0)) return;
+    const run = work()
+      .catch((error: unknown) => {
+        const waitMs = failure ? Math.min(retryMsMax, 2 * failure.waitMs) : retryMsMin;
+        this.#failures.set(uid, { attempt, againMs: clock.monotonicMs() + waitMs, waitMs });
+        // Helm's message may quote values, so it is not logged.
+        return signal.aborted ? undefined : this.#report(chart, 'Failed', errorMessage(error), attempt, signal);
+      })
+      .catch((error: unknown) => logger.warn({ error, chart: name }, 'failed to update the status of a HelmChart; retrying'))
+      .finally(() => {
+        this.#runs.delete(uid);
+        this.#task.now();
+      });
+    this.#runs.set(uid, run);
+  }
+
+  async #uninstall(chart: HelmChart, signal: AbortSignal): Promise<void> {
+    const { client, sandbox, kubeconfig, logger } = this.#options;
+    const { name, namespace } = chart.metadata;
+    if ((await latestRelease(client, chart, signal))?.isOwned) {
+      const job = uninstallJob(chart, await kubeconfig());
+      const reason = { type: 'object-deleted', kind: helmCharts.kind, name: `${namespace}/${name}` } as const;
+      await destroy(`Helm release ${targetNamespaceOf(chart)}/${name}`, { reason, logger }, () => sandbox(job, signal));
+    }
+    const current = await ifFound(client.get(helmCharts, name, { namespace: namespace ?? '', signal }));
+    if (current && current.metadata.uid === chart.metadata.uid) await this.#claim(current, false, signal);
+  }
+
+  async #claim({ metadata }: HelmChart, isOurs: boolean, signal: AbortSignal): Promise<void> {
+    const { name, namespace = '', resourceVersion, annotations = {} } = metadata;
+    const finalizers = [...(metadata.finalizers ?? []).filter((one) => one !== finalizer), ...(isOurs ? [finalizer] : [])];
+    const mark = isOurs || annotations[managedBy] === self ? { annotations: { [managedBy]: isOurs ? self : null } } : {};
+    const patch = { metadata: { resourceVersion, finalizers, ...mark } };
+    await this.#options.client.patch(helmCharts, name, 'merge', patch, { namespace, signal });
+  }
+
+  async #report(chart: HelmChart, reason: string, text: string, hash: string | undefined, signal: AbortSignal): Promise<void> {
+    const { client, events } = this.#options;
+    const message = cutText(text, messageLengthMax);
+    const isFailed = reason === 'Failed' || reason === 'Aborted';
+    const condition = (type: string, holds: boolean) => ({ type, status: holds ? 'True' : 'False', reason, message });
+    const status = {
+      configHash: hash ?? '',
+      conditions: [condition('Ready', reason === 'Deployed'), condition('Failed', isFailed)],
+    };
+    if (sameJson(status, chart.status)) return;
+    const { name, namespace = '', uid } = chart.metadata;
+    await ifFound(
+      client.patch(helmCharts, name, 'merge', { metadata: { uid }, status }, { namespace, subresource: 'status', signal }),
+    );
+    if (reason !== 'Installing') events.record(chart, reason === 'Deployed' ? 'Normal' : 'Warning', reason, message);
+  }
+}
+
+const isManaged = ({ metadata: { annotations = {} } }: HelmChart) =>
+  !(unmanaged in annotations) && (annotations[managedBy] ?? self) === self;
+
+/** HelmCharts of the same name in two namespaces can mean one release. The older one has it. */
+function refuseDuplicate(chart: HelmChart, all: readonly HelmChart[]): void {
+  const order = ({ metadata }: HelmChart) => `${metadata.creationTimestamp} ${metadata.namespace}`;
+  const isSame = (one: HelmChart) =>
+    one.metadata.name === chart.metadata.name && targetNamespaceOf(one) === targetNamespaceOf(chart);
+  const other = all.find((one) => isSame(one) && isManaged(one) && order(one) < order(chart));
+  if (other) throw new NodeError('InvalidConfig', `the HelmChart in ${other.metadata.namespace} installs the same release`);
+}

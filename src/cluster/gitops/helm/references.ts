@@ -1,0 +1,46 @@
+/** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
+import { hash } from 'node:crypto';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { Client } from '../../../machinery/client/client.ts';
+import { type HelmChart, type HelmValues, helmChartConfigs } from '../../../machinery/helm-charts.ts';
+import { configMaps, secrets } from '../../../machinery/resources.ts';
+import { ifFound } from '../../../machinery/status.ts';
+import type { Referenced } from './commands.ts';
+
+/** `configHash` changes with everything that calls for an upgrade. Rejects if something is missing. */
+export async function referencesOf(
+  client: Client,
+  { metadata, spec = {} }: HelmChart,
+  signal: AbortSignal,
+): Promise<Referenced & { configHash: string }> {
+  const options = { namespace: metadata.namespace ?? '', signal };
+  const secret = async (name: string | undefined): Promise<Record<string, string>> => {
+    const { data = {} } = name ? await client.get(secrets, name, options) : {};
+    return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]));
+  };
+  const config = (await ifFound(client.get(helmChartConfigs, metadata.name, options)))?.spec ?? {};
+  const values: string[] = [];
+  const watched: string[] = [];
+  for (const { valuesContent, values: structured, valuesSecrets = [] } of [spec, config] as HelmValues[]) {
+    values.push(valuesContent ?? '', JSON.stringify(structured ?? {}));
+    for (const { name, keys = [], ignoreUpdates } of valuesSecrets.filter((one) => one.keys?.length)) {
+      const data = ignoreUpdates ? await ifFound(secret(name)) : await secret(name);
+      for (const key of keys) {
+        const text = data?.[key];
+        if (text === undefined && !ignoreUpdates) throw new NodeError('InvalidConfig', `the Secret ${name} has no key ${key}`);
+        values.push(text ?? '');
+        if (!ignoreUpdates) watched.push(text ?? '');
+      }
+    }
+  }
+  const caName = spec.repoCAConfigMap?.name;
+  const { data: authorities = {} } = caName ? await client.get(configMaps, caName, options) : {};
+  return {
+    config,
+    values,
+    auth: await secret(spec.authSecret?.name),
+    dockerConfig: (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'],
+    authorities: [spec.repoCA ?? '', ...Object.values(authorities)].filter(Boolean),
+    configHash: hash('sha256', JSON.stringify([metadata.uid, spec, config, watched])).slice(0, 32),
+  };
+}

@@ -1,0 +1,87 @@
+/**
+ * What the machines of the control plane have in their folders of manifests, in the replicated state: so a file counts while its machine is
+ * away. Values are encrypted, since files may have Secrets.
+ */
+import { createHash } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { manifestsPrefix } from '../../records/cluster-records.ts';
+import type { Operation, StoreReader, StoreRecord } from '../../store/types.ts';
+
+export const filesPrefix = `${manifestsPrefix}files/`;
+export const directoriesPrefix = `${manifestsPrefix}directories/`;
+
+/**
+ * Why a file is not followed now: somebody wants it so (`NAME.skip`), it cannot be read, it is too large, anybody on its machine could write it, or
+ * the folder that had it is missing or another one.
+ */
+export type Pause = 'skip' | 'unreadable' | 'large' | 'open' | 'missing';
+
+export interface SavedFile {
+  nodeName: string;
+  /** Its path in the folder, such as `apps/web.yaml`. */
+  name: string;
+  /** The hash of its content. */
+  hash: string;
+  /** When it was written, as its machine says. */
+  mtimeMs: number;
+  /** The folders that lead to it, by which a removed file is told from a disk that is not mounted. */
+  folders: readonly string[];
+  pause?: Pause;
+  /** The file now belongs to a kustomization or chart, and is no source. The record stays, paused, since an older leader would prune at once. */
+  isAbsorbed?: true;
+  /** Compressed, in base64. */
+  content: string;
+}
+
+export const hashOf = (source: Uint8Array): string => createHash('sha256').update(source).digest('hex').slice(0, 32);
+export const packed = (source: Uint8Array): string => gzipSync(source).toString('base64');
+
+/** More would not fit into memory well; a file that claims so is refused. */
+const sourceBytesMax = 32 << 20;
+export const sourceOf = ({ content }: Pick<SavedFile, 'content'>): Buffer =>
+  gunzipSync(Buffer.from(content, 'base64'), { maxOutputLength: sourceBytesMax });
+
+const keyOf = ({ nodeName, name }: Pick<SavedFile, 'nodeName' | 'name'>) => `${filesPrefix}${nodeName}/${name}`;
+
+/** The files of all machines, or of one. */
+export function savedFiles(store: StoreReader, nodeName?: string): SavedFile[] {
+  return store.list(nodeName === undefined ? filesPrefix : `${filesPrefix}${nodeName}/`).records.map(decode);
+}
+
+export const saving = (file: SavedFile): Operation => ({
+  type: 'put',
+  key: keyOf(file),
+  value: Buffer.from(JSON.stringify(file)),
+});
+
+export const forgetting = (file: SavedFile): Operation => ({ type: 'delete', key: keyOf(file) });
+
+/** What a node's files alone do not show. The record is missing while there is nothing to report. */
+export interface SavedDirectory {
+  nodeName: string;
+  /** Whether the node has seen changes that it has not saved yet. */
+  isChanging: boolean;
+  /** Why the directory may have manifests that were not read. */
+  problems: string[];
+  /** Removed files that seem to live on under a name that is ignored. */
+  renamed: string[];
+}
+
+export const savedDirectories = (store: StoreReader): SavedDirectory[] =>
+  store.list(directoriesPrefix).records.map(({ value }) => JSON.parse(Buffer.from(value).toString()) as SavedDirectory);
+
+export function savingDirectory(directory: SavedDirectory): Operation {
+  const { nodeName, isChanging, problems, renamed } = directory;
+  const key = directoriesPrefix + nodeName;
+  const isNeeded = isChanging || problems.length + renamed.length > 0;
+  return isNeeded ? { type: 'put', key, value: Buffer.from(JSON.stringify(directory)) } : { type: 'delete', key };
+}
+
+/** They are looked at every few seconds. */
+const decoded = new WeakMap<StoreRecord, SavedFile>();
+
+function decode(record: StoreRecord): SavedFile {
+  const file = decoded.get(record) ?? (JSON.parse(Buffer.from(record.value).toString()) as SavedFile);
+  decoded.set(record, file);
+  return file;
+}

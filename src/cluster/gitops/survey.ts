@@ -1,0 +1,201 @@
+/** Gathers what is known of all files and repositories, for applying and for pruning. */
+import { errorMessage } from '../../lib/errors.ts';
+import { ManifestMistake } from '../../machinery/errors.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
+import { type Contents, contentsAt, type Tools } from '../../machinery/manifests/below.ts';
+import { filesOf } from '../../machinery/manifests/files.ts';
+import type { PruneMode } from '../../machinery/settings/repositories.ts';
+import { holdsState, type SettingsRecord, settingsKey } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { StoreReader } from '../../store/types.ts';
+import {
+  appliedSources,
+  type DroppedObject,
+  fileId,
+  type Inventory,
+  type MadeObject,
+  type ObjectName,
+  sourceName,
+} from './applied-sources.ts';
+import { madeOf, type Summary, type WantedSource } from './applying.ts';
+import { type FileSource, fileSources } from './file-sources.ts';
+import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
+import { type Pause, savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
+
+export interface RepositoryState {
+  id: string;
+  mode: PruneMode;
+  /** Undefined until it was read once: then its objects stay as they are. */
+  wanted?: WantedSource;
+  /** When the last successful fetch began. Monotonic time. */
+  fetchedMs?: number;
+  /** Why it cannot be read now. */
+  trouble?: string;
+}
+
+/** The machines that hold the state. */
+export function controlPlane(store: StoreReader): Set<string> {
+  const members = membersIn(store);
+  return new Set(members.filter(holdsState).map(({ nodeName }) => nodeName));
+}
+
+export function clusterIdOf(store: StoreReader): string {
+  const record = store.get(settingsKey);
+  return record ? (JSON.parse(Buffer.from(record.value).toString()) as SettingsRecord).clusterId : '';
+}
+
+export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
+  id: fileId(name),
+  version: file.hash,
+  program: name,
+  origins: on,
+  mtimeMs: file.mtimeMs,
+  open() {
+    const content = sourceOf(file);
+    if (!isKustomization(name)) return { files: filesOf(new Map([[name, content]])), path: name };
+    const inputs = unbundled(content);
+    if (!inputs) throw new ManifestMistake({ file: name }, `upgrade Kontiki on ${file.nodeName} to use a kustomization here`);
+    return { files: filesOf(inputs), path: directoryOf(name) };
+  },
+});
+
+type Reading = { version: string } & (
+  | { summary: Summary; contents?: Contents; mistake?: undefined }
+  | { mistake: ManifestMistake; summary?: undefined; contents?: undefined }
+);
+
+/** Reads each version of a source once. */
+export class Summaries {
+  readonly #known = new Map<string, Reading>();
+  readonly #kinds: () => readonly KindDefinition[];
+
+  constructor(kinds: () => readonly KindDefinition[]) {
+    this.#kinds = kinds;
+  }
+
+  has = ({ id, version }: WantedSource): boolean => this.#known.get(id)?.version === version;
+
+  /** Undefined: the source is not loaded, or cannot be read. */
+  of = (source: WantedSource): Summary | undefined => (this.has(source) ? this.#known.get(source.id)?.summary : undefined);
+
+  /** `retry` reads a version again that has failed: a key, a program or a chart may be there by now. */
+  async load(source: WantedSource, tools: Tools, retry: boolean): Promise<void> {
+    if (this.has(source) && (!retry || this.of(source))) return;
+    const { id, version } = source;
+    try {
+      const contents = await read(source, tools);
+      const { manifests, skipped, secrets, ...rest } = contents;
+      const made = (all: typeof manifests) => all.map((one) => madeOf(one, this.#kinds()));
+      const summary = { ...rest, objects: made(manifests), skipped: made(skipped) };
+      // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
+      this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
+    } catch (error) {
+      // Whatever goes wrong with one source must not hold up the others.
+      const mistake =
+        error instanceof ManifestMistake ? error : new ManifestMistake({ file: sourceName(id) }, errorMessage(error));
+      this.#known.set(id, { version, mistake });
+    }
+  }
+
+  /** The contents of a source that is loaded. Throws ManifestMistake. */
+  async contents(source: WantedSource, tools: Tools): Promise<Contents> {
+    const { contents, mistake } = this.#known.get(source.id) ?? {};
+    if (mistake) throw mistake;
+    return contents ?? read(source, tools);
+  }
+
+  keepOnly(ids: ReadonlySet<string>): void {
+    for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
+  }
+}
+
+function read(source: WantedSource, tools: Tools): Promise<Contents> {
+  const { files, path } = source.open();
+  return contentsAt(files, path, tools);
+}
+
+const pauses: Record<Exclude<Pause, 'skip'>, string> = {
+  unreadable: 'cannot be read',
+  large: 'is too large',
+  open: 'is world-writable',
+  missing: 'is missing, and its directory is missing or was replaced',
+};
+
+/** The state of one file of the directory, or of one repository. */
+export interface SourceFacts {
+  id: string;
+  mode: PruneMode;
+  /** `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. `ignored`: it is no manifest. */
+  state: 'present' | 'skipped' | 'ignored' | 'removed' | 'renamed';
+  /** Whether nodes have different copies of the file. */
+  differs: boolean;
+  objects: readonly MadeObject[];
+  dropped: readonly DroppedObject[];
+  /** The objects of skipped files. */
+  skipped: readonly ObjectName[];
+  hasUnknownSkipped: boolean;
+}
+
+/** All sources at one moment. */
+export interface Survey {
+  inventories: readonly Inventory[];
+  sources: readonly SourceFacts[];
+  /** The errors because of which nothing may be pruned. */
+  blockers: readonly string[];
+  /** The work that is under way and must end before anything is pruned. */
+  busy: readonly string[];
+  /** When the least recent successful fetch of a repository began. Monotonic time; Infinity without repositories. */
+  fetchedMs: number;
+  clusterId: string;
+}
+
+interface Surveyed {
+  store: StoreReader;
+  repositories: readonly RepositoryState[];
+  directoryMode: PruneMode;
+  summaries: Summaries;
+}
+
+export function survey({ store, repositories, directoryMode, summaries }: Surveyed): Survey {
+  const present = controlPlane(store);
+  const files = new Map(fileSources(savedFiles(store), present).map((file) => [fileId(file.name), file]));
+  const directories = savedDirectories(store).filter(({ nodeName }) => present.has(nodeName));
+  const inventories = new Map<string, Inventory>(appliedSources(store).map((one) => [one.source.id, one]));
+  const blockers = directories.flatMap(({ nodeName, problems }) => problems.map((problem) => `on ${nodeName}, ${problem}`));
+  const busy = directories
+    .filter(({ isChanging }) => isChanging)
+    .map(({ nodeName }) => `on ${nodeName}, the manifests directory is changing`);
+
+  const factsOf = (id: string): SourceFacts => {
+    const [name, file, applied] = [sourceName(id), files.get(id), inventories.get(id)?.source];
+    const repository = repositories.find((one) => one.id === id);
+    const wanted = file ? wantedFile(file) : repository?.wanted;
+    const summary = wanted && summaries.of(wanted);
+    const { objects = [], dropped = [] } = applied ?? {};
+    const facts = { id, mode: repository?.mode ?? directoryMode, differs: (file?.differing.length ?? 0) > 0, objects, dropped };
+    const none = { skipped: [], hasUnknownSkipped: false };
+    if (!file && !repository) {
+      if (objects.length > 0) busy.push(`the removal of ${name} is not recorded yet`);
+      const isRenamed = directories.some(({ renamed }) => renamed.some((one) => fileId(one) === id));
+      return { ...facts, ...none, state: isRenamed ? 'renamed' : 'removed' };
+    }
+    if (file?.pause === 'skip' && !summaries.has(wanted!)) busy.push(`${name} is not read yet`);
+    if (file?.pause === 'skip') return { ...facts, ...none, state: 'skipped', skipped: summary?.objects ?? [] };
+    if (file?.pause) blockers.push(`${name} ${pauses[file.pause]}`);
+    else if (repository?.trouble !== undefined) blockers.push(`failed to fetch ${name}: ${repository.trouble}`);
+    else if (!wanted || applied?.version !== wanted.version) busy.push(`${name} is not applied yet`);
+    else if (!applied.isDone) blockers.push(`${name} is not applied${applied.problems ? `: ${applied.problems[0]}` : ''}`);
+    else if (!summary) busy.push(`${name} is not read yet`);
+    else blockers.push(...summary.unread.map((entry) => `in ${name}, ${entry}`));
+    return {
+      ...facts,
+      ...none,
+      ...(summary && { skipped: summary.skipped, hasUnknownSkipped: summary.hasUnknownSkipped }),
+      state: file && summary?.ignored.includes(name) && dropped.length === 0 ? 'ignored' : 'present',
+    };
+  };
+
+  const sources = [...new Set([...files.keys(), ...repositories.map(({ id }) => id), ...inventories.keys()])].map(factsOf);
+  const fetchedMs = Math.min(...repositories.map((one) => one.fetchedMs ?? -Infinity));
+  return { inventories: [...inventories.values()], sources, blockers, busy, fetchedMs, clusterId: clusterIdOf(store) };
+}

@@ -1,0 +1,38 @@
+/** Connects the reading of manifests to kustomize and to the Secret with the age keys. */
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { secretsIn } from '../../lib/places/encryption.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { Tools } from '../../machinery/manifests/below.ts';
+import { sopsSecret } from '../../machinery/manifests/sops.ts';
+import { secrets } from '../../machinery/resources.ts';
+import { ifFound } from '../../machinery/status.ts';
+import { kustomizeCommand } from './programs/find-program.ts';
+import type { Sandbox } from './programs/sandbox.ts';
+
+/** A build that takes longer fails, and is retried. */
+const buildMsMax = 120_000;
+const root = '/source/';
+
+export const toolsOf = (sandbox: Sandbox, client: Pick<Client, 'get'>, signal: AbortSignal): Tools => ({
+  async kustomize({ directory, files, usesHelm }) {
+    const job = {
+      commands: [kustomizeCommand(root + directory, usesHelm)],
+      helpers: usesHelm ? ['helm'] : [],
+      files: new Map([...files].map(([path, content]) => [root + path, content])),
+      hasNetwork: usesHelm,
+      timeoutMs: buildMsMax,
+    };
+    try {
+      return await sandbox(job, signal);
+    } catch (error) {
+      if (errorCode(error) !== 'ProgramFailed') throw error;
+      const lines = errorMessage(error).replaceAll(root, '').split('\n');
+      // Its deprecation warnings are comments.
+      return { failure: lines.filter((line) => !line.startsWith('#')).join(' ') };
+    }
+  },
+  async ageKeys() {
+    const secret = await ifFound(client.get(secrets, sopsSecret.name, { namespace: sopsSecret.namespace, signal }));
+    return Object.values(secret?.data ?? {}).flatMap((value) => secretsIn(Buffer.from(value, 'base64').toString()));
+  },
+});

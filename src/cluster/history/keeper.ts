@@ -1,0 +1,230 @@
+/**
+ * Keeps the history of the cluster's state on this machine: writes what the recorder gathers, drops what is beyond the limits, and copies from
+ * other machines what is missing here, after this one joined or got a new copy of the state.
+ */
+
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { DiskState } from '../../data-dir/disk-space.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { abortable } from '../../lib/deferred.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { destroy, type RemovalReason } from '../../lib/removal.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+import { SettledClock } from '../../lib/settled-clock.ts';
+import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { Archive, PastFile } from '../../store/past/archive.ts';
+import type { PastChange } from '../../store/past/changes.ts';
+import { PastReader } from '../../store/past/reader.ts';
+import { Recorder } from '../../store/past/recorder.ts';
+import { lacking, type PastLimits, surplus } from '../../store/past/thinning.ts';
+import type { Store } from '../../store/store.ts';
+
+const lookMs = 10_000;
+/** The history takes at most this part of the disk, and this part of what is free: it shrinks long before the disk is low. */
+const diskPart = 1 / 20;
+const freePart = 1 / 10;
+/** Whoever reads the history waits this long for other machines to replace what was damaged here. */
+const mendMsMax = 10_000;
+
+export interface PastSettings {
+  keepMs: number;
+  bytesMax: number;
+}
+
+/** Another machine's history. */
+export interface OtherPast {
+  files(signal: AbortSignal): Promise<PastFile[]>;
+  read(name: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+}
+
+export interface PastKeeperOptions {
+  store: Store;
+  archive: Archive;
+  missed: readonly PastChange[] | undefined;
+  /** Left out: nothing is dropped, nor copied from others, until `limit` is called. */
+  settings?: PastSettings;
+  disk: { readonly state: DiskState };
+  /** Whether the store's state is as it should be. */
+  isTrusted: () => boolean;
+  status: () => ConsensusStatus | undefined;
+  open: (peer: string) => OtherPast;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class PastKeeper {
+  readonly reader: PastReader;
+  readonly #options: PastKeeperOptions;
+  readonly #recorder: Recorder;
+  readonly #task: RepeatingTask;
+  readonly #settled: SettledClock;
+  #settings: PastSettings | undefined;
+  #flushing = false;
+  /** One after the other, so that nothing is copied twice. */
+  #completing: Promise<void> = Promise.resolve();
+  /** Machines that must still be asked for what is missing here; undefined when it is not known yet which ones there are. */
+  #toAsk: string[] | undefined;
+
+  constructor(options: PastKeeperOptions) {
+    const { store, archive, missed, isTrusted, clock, logger } = options;
+    this.#options = options;
+    this.#settings = options.settings;
+    this.#settled = new SettledClock(clock);
+    this.#recorder = new Recorder(
+      {
+        store,
+        archive,
+        isTrusted,
+        wallMs: () => clock.wallMs(),
+        onDue: () => this.#flushSoon(),
+        onRestored: () => {
+          this.#toAsk = undefined;
+        },
+      },
+      missed,
+    );
+    archive.onDamaged = (file) => this.#mend(file);
+    this.reader = new PastReader(archive, () => this.#recorder.recent);
+    this.#task = new RepeatingTask({
+      clock,
+      intervalMs: lookMs,
+      run: (signal) => this.#look(signal),
+      onError: (error) => logger.warn({ error }, 'failed to record history; retrying'),
+    });
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  limit(settings: PastSettings): void {
+    this.#settings = settings;
+  }
+
+  async close(): Promise<void> {
+    await this.#task.stop();
+    // What is not written now is found in the log at the next start.
+    await this.#recorder.flush().catch((error: unknown) => {
+      this.#options.logger.warn({ error }, 'failed to append the latest changes to the history');
+    });
+  }
+
+  /** What other machines ask. */
+  get routes(): ControlRoutes {
+    const { archive } = this.#options;
+    return {
+      'GET /past/files': async () => {
+        await this.#recorder.flush();
+        return { files: archive.files };
+      },
+      'POST /past/file': async (body) => {
+        const file = archive.files.find(({ name }) => name === (body as { name?: string } | undefined)?.name);
+        if (!file) throw new NodeError('NoHistory', 'history file not found on this node');
+        const bytes = await archive.read(file);
+        return (async function* () {
+          yield bytes;
+        })();
+      },
+    };
+  }
+
+  #flushSoon(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    // Later, because the store is in the middle of its work.
+    setImmediate(() => {
+      this.#recorder.flush().then(
+        () => {
+          this.#flushing = false;
+        },
+        // The next look tries again, not the next change.
+        (error: unknown) => this.#options.logger.warn({ error }, 'failed to write history; retrying'),
+      );
+    });
+  }
+
+  async #look(signal: AbortSignal): Promise<void> {
+    const { archive, disk, logger } = this.#options;
+    const { low } = disk.state;
+    this.#recorder.pause(low || this.#settings?.bytesMax === 0);
+    if (this.#recorder.isDue) await this.#recorder.flush();
+    this.#flushing = false;
+    const limits = this.#limits();
+    const dropped = limits ? surplus(archive.files, limits) : [];
+    const reason: RemovalReason = low ? { type: 'disk-pressure' } : { type: 'retention', setting: 'history' };
+    if (dropped.length > 0) {
+      await destroy(`${dropped.length} history files`, { reason, logger }, async () => {
+        for (const file of dropped) await archive.remove(file);
+      });
+    }
+    if (low && dropped.length > 0) logger.warn({ files: dropped.length }, 'the disk is full: dropped the history');
+    if (!low) await this.#complete(signal);
+  }
+
+  /** Undefined while nobody has said them. A full disk does not wait for that. */
+  #limits(): PastLimits | undefined {
+    const { disk, archive } = this.#options;
+    const { low, totalBytes, freeBytes } = disk.state;
+    if (low) return { sinceMs: this.#settled.wallMs(), bytesMax: 0 };
+    if (!this.#settings) return undefined;
+    const { keepMs, bytesMax: most } = this.#settings;
+    const bytesMax = Math.min(most, totalBytes * diskPart, (freeBytes + archive.bytes) * freePart);
+    return { sinceMs: this.#settled.wallMs() - keepMs, bytesMax };
+  }
+
+  /** What no machine can give now is asked for again, and is missing until then. */
+  async #mend({ name, kind }: PastFile): Promise<void> {
+    const { logger, disk } = this.#options;
+    const why = 'the disk may be failing, or another build wrote it';
+    logger.error({ name }, `dropping an unreadable history file: ${why}; fetching it from other nodes`);
+    this.#toAsk = undefined;
+    try {
+      // The history needs a state from which it goes on.
+      if (kind === 'state') await this.#recorder.flush();
+      const signal = AbortSignal.timeout(mendMsMax);
+      if (!disk.state.low) await abortable(this.#complete(signal), signal);
+    } catch (error) {
+      logger.warn({ name, error }, 'failed to replace a corrupt history file; retrying');
+    }
+  }
+
+  #complete(signal: AbortSignal): Promise<void> {
+    const done = this.#completing.then(() => this.#askOthers(signal));
+    this.#completing = done.catch(() => undefined);
+    return done;
+  }
+
+  /** Asks each machine that holds the state once, until nothing is missing. One that cannot be reached is asked again. */
+  async #askOthers(signal: AbortSignal): Promise<void> {
+    const status = this.#options.status();
+    if (!status || !this.#limits() || this.#toAsk?.length === 0) return;
+    const { voters, learners } = status.membership;
+    this.#toAsk ??= [...voters, ...learners].filter((peer) => peer !== status.id);
+    for (const peer of this.#toAsk) {
+      try {
+        await this.#copyFrom(this.#options.open(peer), signal);
+        this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
+      } catch (error) {
+        signal.throwIfAborted();
+        this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
+        // An older release has none.
+        if (error instanceof NodeError && error.code === 'MemberRefused')
+          this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
+      }
+    }
+  }
+
+  async #copyFrom(other: OtherPast, signal: AbortSignal): Promise<void> {
+    const { archive, logger } = this.#options;
+    const limits = this.#limits();
+    const files = limits ? lacking(archive.files, await other.files(signal), limits) : [];
+    let copied = 0;
+    for (const { name } of files) {
+      signal.throwIfAborted();
+      if (await archive.copy(name, await other.read(name, signal))) copied++;
+      else logger.warn({ name }, 'a history file is also corrupt on another node');
+    }
+    if (copied > 0) logger.info({ files: copied }, 'fetched missing history from another node');
+  }
+}

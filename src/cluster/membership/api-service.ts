@@ -1,0 +1,89 @@
+/**
+ * Pods find the API by the service `kubernetes`. A daemon that stops takes its machine out of it first, and serves on until all machines lead new
+ * connections elsewhere: otherwise some would find a closed port. The next one takes it in again when it serves.
+ */
+
+import { askLed } from '../../agent/lease-watch.ts';
+import type { NodePaths } from '../../config/paths.ts';
+import { canonical } from '../../lib/addresses.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { ignoring } from '../../lib/errors.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { endpointSlices } from '../../machinery/resources.ts';
+import { isReason } from '../../machinery/status.ts';
+import type { EndpointSlice } from '../../machinery/types.ts';
+import { askAgent } from '../../peer/clients-led.ts';
+import { leaveOpenly } from './away.ts';
+
+/** A machine that does not answer in time has trouble of its own. */
+const ledMsMax = 2_000;
+
+/**
+ * Takes the address out. Resolves with the revision from which on the service leads nobody to it; undefined when no other machine serves. The
+ * leader must know that the machine is away: otherwise it takes the address in again.
+ */
+export function leaveService(client: Client, address: string, signal: AbortSignal): Promise<number | undefined> {
+  return changeService(client, signal, ({ endpoints = [] }) => {
+    const others = endpoints.filter(({ addresses }) => !isSame(addresses[0], address));
+    return others.length > 0 ? others : undefined;
+  });
+}
+
+/** Takes in the address of a machine that serves again. */
+export function returnToService(client: Client, address: string, port: number, signal: AbortSignal): Promise<unknown> {
+  return changeService(client, signal, ({ endpoints = [], ports }) => {
+    // The leader knows what to do with several ports, and in which order it wants them.
+    if (ports?.[0]?.port !== port || endpoints.some(({ addresses }) => isSame(addresses[0], address))) return endpoints;
+    return [...endpoints, { addresses: [address], conditions: { ready: true } }].sort((a, b) =>
+      (a.addresses[0] ?? '') < (b.addresses[0] ?? '') ? -1 : 1,
+    );
+  });
+}
+
+const isSame = (one = '', other = '') => canonical(one) === canonical(other);
+
+/** Resolves with the revision at which the service is as wanted. `change` answers undefined for no change, and no revision. */
+async function changeService(
+  client: Client,
+  signal: AbortSignal,
+  change: (slice: EndpointSlice) => EndpointSlice['endpoints'] | undefined,
+): Promise<number | undefined> {
+  for (;;) {
+    const slice = await client.get(endpointSlices, 'kubernetes', { namespace: 'default', signal });
+    const endpoints = change(slice);
+    if (endpoints === undefined) return undefined;
+    if (endpoints.length === slice.endpoints?.length) return Number(slice.metadata.resourceVersion);
+    try {
+      const { metadata } = await client.update(endpointSlices, { ...slice, endpoints }, { signal });
+      return Number(metadata.resourceVersion);
+    } catch (error) {
+      if (!isReason(error, 'Conflict')) throw error;
+    }
+  }
+}
+
+/** Resolves when all other machines lead new connections by what the service says at the revision. */
+function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number): Promise<void> {
+  return askLed(leaseSocket, revision, AbortSignal.timeout(ledMsMax));
+}
+
+/** Resolves when this machine does so, too. Its agent may have ended first, and the others must be waited for all the same. */
+export async function clientsLeft(paths: NodePaths, revision: number): Promise<void> {
+  await Promise.all([
+    askAgent(paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)).catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET')),
+    clientsOfOthersLeft(paths, revision),
+  ]);
+}
+
+/**
+ * Announces the restart of a demoted control-plane node, and waits until the other nodes have stopped routing to its API server. Its own
+ * agent gets no more updates, so waiting for it would always time out.
+ */
+export async function announceDemotion(
+  paths: NodePaths,
+  clock: Clock,
+  announce: () => Promise<number | undefined>,
+): Promise<void> {
+  const revision = await leaveOpenly(paths.awayFile, clock, announce);
+  if (revision !== undefined) await clientsOfOthersLeft(paths, revision);
+}

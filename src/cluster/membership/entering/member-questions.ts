@@ -1,0 +1,116 @@
+/** Answers the questions of other peers, and of strangers, on a member that holds the state. */
+import type { ConsensusStatus } from '../../../consensus/types.ts';
+import { decodeJson } from '../../../lib/bytes.ts';
+import type { HoldsAnswer } from '../../../peer/holds-question.ts';
+import { holdsState, type MemberRecord, memberKey } from '../../../records/cluster-records.ts';
+import type { ClusterStore } from '../../../store/types.ts';
+import {
+  type AnswersQuestions,
+  type ClusterKeyAnswer,
+  type LoggedAnswer,
+  type LogMembersAnswer,
+  type MembershipAnswer,
+  type ProgressAnswer,
+  type ReplacementAnswer,
+  readQuestion,
+} from '../questions.ts';
+import { membersOf } from '../workers/cluster-routes.ts';
+import { isMember, type JoinService } from './join.ts';
+import { replaceMember } from './replacement-by-member.ts';
+
+export interface MemberQuestionsOptions {
+  id: string;
+  store: ClusterStore;
+  joinService: JoinService;
+  status: () => Promise<ConsensusStatus>;
+  loggedBy: (peer: string) => Promise<number | undefined>;
+  /** The one in use first; empty while this peer has none. */
+  clusterKeys: () => readonly Buffer[];
+}
+
+export class MemberQuestions implements AnswersQuestions {
+  readonly #options: MemberQuestionsOptions;
+
+  constructor(options: MemberQuestionsOptions) {
+    this.#options = options;
+  }
+
+  answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    return this.answerFor(this.#options.id, from, bytes);
+  }
+
+  async answerFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const { joinService } = this.#options;
+    const question = readQuestion(bytes);
+    switch (question?.type) {
+      case 'standing':
+        return Buffer.from(JSON.stringify(await this.#standing(from)));
+      case 'logged':
+        return Buffer.from(JSON.stringify(await this.#logged(from)));
+      case 'progress':
+        return Buffer.from(JSON.stringify(await this.#progress(from)));
+      case 'log-members':
+        return Buffer.from(JSON.stringify(await this.#logMembers(from)));
+      case 'cluster-key':
+        return Buffer.from(JSON.stringify(await this.#clusterKey(from)));
+      case 'holds':
+        return Buffer.from(JSON.stringify(await this.#holds(String(question.peer))));
+      case 'replace':
+        return Buffer.from(JSON.stringify(await this.#replace(from, question.member)));
+      default:
+        return await joinService.answer(id, from, bytes);
+    }
+  }
+
+  async #standing(from: string): Promise<MembershipAnswer> {
+    const { store } = this.#options;
+    await store.barrier();
+    return { type: 'standing', member: store.get(memberKey(from)) !== undefined };
+  }
+
+  async #logged(from: string): Promise<LoggedAnswer> {
+    const index = await this.#options.loggedBy(from);
+    return { type: 'logged', ...(index === undefined ? {} : { index }) };
+  }
+
+  async #clusterKey(from: string): Promise<ClusterKeyAnswer> {
+    const { store, clusterKeys } = this.#options;
+    await store.barrier();
+    const asker = store.get(memberKey(from));
+    const record = asker && decodeJson<MemberRecord>(asker.value);
+    const [key, ...others] = clusterKeys().map((each) => each.toString('base64'));
+    if (!key || !record || record.wanted === 'gone' || !holdsState(record)) return { type: 'cluster-key' };
+    return { type: 'cluster-key', key, others };
+  }
+
+  async #holds(peer: string): Promise<HoldsAnswer> {
+    const { store } = this.#options;
+    await store.barrier();
+    const found = store.get(memberKey(peer));
+    return { type: 'holds', holds: found !== undefined && holdsState(decodeJson<MemberRecord>(found.value)) };
+  }
+
+  /** A witness has no state in which it could look. */
+  async #logMembers(from: string): Promise<LogMembersAnswer> {
+    const { store } = this.#options;
+    await store.barrier();
+    if (!store.get(memberKey(from))) return { type: 'log-members' };
+    const members = membersOf(store).filter(({ log }) => log !== 'none');
+    return { type: 'log-members', members };
+  }
+
+  async #replace(from: string, member: unknown): Promise<ReplacementAnswer> {
+    const { id } = (member ?? {}) as Partial<MemberRecord>;
+    if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
+      return { type: 'replace', outcome: 'malformed request' };
+    }
+    return { type: 'replace', outcome: await replaceMember(this.#options.store, from, { ...member, id }) };
+  }
+
+  async #progress(from: string): Promise<ProgressAnswer> {
+    const { store, status } = this.#options;
+    if (!store.get(memberKey(from))) return { type: 'progress' };
+    const { role, lastIndex, progress } = await status();
+    return role === 'leader' ? { type: 'progress', leader: { lastIndex, progress } } : { type: 'progress' };
+  }
+}

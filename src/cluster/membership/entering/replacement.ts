@@ -1,0 +1,164 @@
+/**
+ * Replaces the identity of a peer whose log is damaged or gone. Such a peer has forgotten its promises: votes, a term, entries
+ * that counted as stored. So it must never speak for its old identity again. It takes a new identity, asks a member to replace
+ * the old one by it, sets the damaged files aside, and returns as a newcomer that the leader makes a voter when it has caught up.
+ * docs/adr/0006-damaged-log.md explains why this is safe.
+ */
+
+import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodePaths } from '../../../config/config.ts';
+import { writeDurably } from '../../../data-dir/durable-file.ts';
+import { type Identity, removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
+import { type Clock, delay } from '../../../lib/clock.ts';
+import { isCorruption } from '../../../lib/corruption.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { removeDataSync } from '../../../lib/removal.ts';
+import { syncNow } from '../../../lib/sync.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import type { MemberRecord } from '../../../records/cluster-records.ts';
+import { Store, type StoreOptions } from '../../../store/index.ts';
+import type { AskPeer } from '../questions.ts';
+import { decodeAnswer, encodeQuestion, type ReplacementAnswer } from '../questions.ts';
+import { newReplacement, stampOf } from './log-damage.ts';
+
+/** The machine cannot be admitted again without a quorum. The daemon then ends and says what to do. */
+const patienceMs = 60_000;
+const roundMs = 1_000;
+const addressesMax = 4;
+/** How many folders of damaged files are kept; older ones are deleted. */
+const keptMax = 3;
+/** The data directory may also hold a user's files, and a directory that was renamed is meant to stay. */
+const damagedName = /^damaged-\d{8}T\d{9}Z$/;
+
+/**
+ * Opens the state. An unreadable state is set aside and replaced by an empty one. The log then fills it; if the log does not
+ * reach back far enough, it counts as damaged too.
+ */
+export async function openState(paths: NodePaths, dataDir: string, options: StoreOptions, clock: Clock, logger: Logger) {
+  try {
+    return await Store.open({ ...options, dir: paths.store });
+  } catch (error) {
+    if (!isCorruption(error)) throw error;
+    const folder = `damaged-${stampOf(clock)}`;
+    logger.error({ error, folder }, 'the on-disk state is unreadable; moving it aside');
+    setAside(dataDir, folder, [paths.store]);
+    return await Store.open({ ...options, dir: paths.store });
+  }
+}
+
+export interface ReplacementOptions {
+  paths: NodePaths;
+  identity: Identity;
+  /** This machine's record under its old identity. */
+  self: MemberRecord;
+  /** Members that may be asked. */
+  members: readonly Member[];
+  /** What is damaged. */
+  reason: string;
+  /** Asks under the old identity, which proves that this machine may give its place away. */
+  ask: AskPeer;
+  clock: Clock;
+  logger: Logger;
+  patienceMs?: number;
+}
+
+/**
+ * Resolves when the cluster has replaced the old identity by the new one; call `finishReplacement` then. Throws NodeError
+ * 'LogDamaged' when nobody can do that, and 'Removed' when the old identity is no member any more.
+ */
+export async function askForReplacement(options: ReplacementOptions): Promise<void> {
+  const { paths, identity, members, reason, clock, logger } = options;
+  const others = members.filter(({ id }) => id !== identity.id);
+  if (others.length === 0) {
+    const what = 'no other cluster member is known. No file was changed';
+    throw new NodeError('LogDamaged', `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/recovery.md`);
+  }
+  const next = identity.replacement ?? (await newReplacement(reason, clock));
+  // Written before anybody is asked: from here on the old identity must not be used, even if the log is readable next time.
+  identity.replacement = next;
+  saveIdentity(paths, identity);
+  logger.error(
+    { code: 'IdentityReplaced', reason, former: identity.id, next: next.id },
+    "this node's Raft log is corrupt: rejoining with a new identity",
+  );
+  const endMs = clock.monotonicMs() + (options.patienceMs ?? patienceMs);
+  for (;;) {
+    const refusals: string[] = [];
+    for (const member of others) {
+      const answer = await askMember(options, member, next.id);
+      if (answer === 'replaced') return;
+      if (answer === 'unknown') {
+        identity.removed = true;
+        saveIdentity(paths, identity);
+        throw new NodeError('Removed', removedMessage(identity.nodeName));
+      }
+      refusals.push(`${member.nodeName}: ${answer}`);
+    }
+    if (clock.monotonicMs() >= endMs) throw new NodeError('LogDamaged', hopeless(reason, refusals));
+    await delay(clock, roundMs);
+  }
+}
+
+const hopeless = (reason: string, refusals: readonly string[]) =>
+  `${reason}; no member could readmit this node (${refusals.join('; ')}). It retries at its next start. If a majority of the ` +
+  'voters is lost or corrupt, recover from a node whose Raft log is intact: kontiki quorum recover, see docs/user/recovery.md';
+
+async function askMember(options: ReplacementOptions, member: Member, id: string): Promise<string> {
+  const { self, ask } = options;
+  const question = encodeQuestion({ type: 'replace', member: { ...self, id } });
+  let refusal = 'no known address';
+  for (const address of member.addresses.slice(0, addressesMax)) {
+    try {
+      const { from, answer } = await ask(address, question, member.id);
+      if (from !== member.id) refusal = 'another node has its address';
+      else {
+        const { outcome } = decodeAnswer<ReplacementAnswer>('replace', answer) ?? { outcome: 'malformed response' };
+        return outcome;
+      }
+    } catch (error) {
+      refusal = errorMessage(error);
+    }
+  }
+  return refusal;
+}
+
+/**
+ * Sets the damaged files aside and takes the new identity. Log and state must be closed. Can be repeated after a crash at any
+ * point, because the identity is written last.
+ */
+export function finishReplacement(dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
+  const { replacement: next } = identity;
+  if (!next) throw new TypeError('no member replacement is in progress');
+  setAside(dataDir, next.folder, [paths.raft, paths.store]);
+  writeDurably(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
+  const { incarnation, nodeName, witness } = identity;
+  const { id, privateKey } = next;
+  saveIdentity(paths, { id, privateKey, incarnation, nodeName, member: true, founder: false, ...(witness && { witness }) });
+  dropOldest(dataDir, next.folder, logger);
+}
+
+/** Moves existing pieces into a folder below `dataDir`. */
+function setAside(dataDir: string, folder: string, pieces: readonly string[]): void {
+  const kept = join(dataDir, folder);
+  mkdirSync(kept, { recursive: true, mode: 0o700 });
+  for (const piece of pieces) {
+    const target = join(kept, piece.slice(dataDir.length + 1));
+    if (!existsSync(piece)) continue;
+    // An interrupted attempt may have moved the damaged piece already. What was made since is kept beside it.
+    let free = target;
+    for (let number = 2; existsSync(free); number++) free = `${target}.${number}`;
+    renameSync(piece, free);
+  }
+  syncNow(kept);
+  syncNow(dataDir);
+}
+
+/** `latest` stays even if a wrong clock gave it the oldest name. */
+function dropOldest(dataDir: string, latest: string, logger: Logger): void {
+  const earlier = readdirSync(dataDir).filter((name) => damagedName.test(name) && name !== latest);
+  const reason = { type: 'retention', setting: `the latest ${keptMax} damaged-… directories` } as const;
+  for (const name of earlier.sort().slice(0, 1 - keptMax)) removeDataSync(join(dataDir, name), { reason, logger });
+}

@@ -1,0 +1,109 @@
+/**
+ * Finds out that this machine was removed from the cluster. The others disconnect a removed peer at once, so it may never see its
+ * record disappear. When members refuse its connections, it asks them whether it still is a member. They answer only after a
+ * quorum has confirmed it.
+ */
+import type { Clock } from '../../../lib/clock.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { RepeatingTask } from '../../../lib/repeating-task.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import type { PeerThread } from '../../../peer/peer-thread-handle.ts';
+import type { AskPeer } from '../questions.ts';
+import { decodeAnswer, encodeQuestion, type MembershipAnswer } from '../questions.ts';
+
+const intervalMs = 2_000;
+/** How many are asked in one round; the next round asks others. */
+const askedMax = 3;
+const addressesMax = 4;
+
+export interface RemovalWatchOptions {
+  clock: Clock;
+  logger: Logger;
+  /** Members that do not accept this peer as a member. */
+  refusers: () => Promise<Member[]>;
+  ask: AskPeer;
+  onRemoved: (toldBy: string) => void;
+}
+
+export class RemovalWatch {
+  readonly #options: RemovalWatchOptions;
+  readonly #task: RepeatingTask;
+  #misses = 0;
+  #removed = false;
+
+  constructor(options: RemovalWatchOptions) {
+    const { clock, logger } = options;
+    this.#options = options;
+    const onError = (error: unknown) => logger.warn({ error }, "failed to check this node's membership; retrying");
+    this.#task = new RepeatingTask({ clock, intervalMs, run: () => this.round(), onError });
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#task.stop();
+  }
+
+  async round(): Promise<void> {
+    const { refusers, onRemoved } = this.#options;
+    const members = this.#removed ? [] : await refusers();
+    if (members.length === 0) {
+      this.#misses = 0;
+      return;
+    }
+    // Skips the first round, because other members may not know a newcomer yet.
+    const first = this.#misses++ * askedMax;
+    if (first === 0) return;
+    const asked = Array.from({ length: Math.min(askedMax, members.length) }, (_, n) => members[(first + n) % members.length]);
+    const answers = await Promise.all(asked.map((member) => this.#isMember(member as Member)));
+    const denial = answers.indexOf(false);
+    if (denial < 0 || this.#removed) return;
+    this.#removed = true;
+    onRemoved((asked[denial] as Member).nodeName);
+  }
+
+  /** Undefined when the member did not answer. */
+  async #isMember({ id, addresses, nodeName }: Member): Promise<boolean | undefined> {
+    const { ask, logger } = this.#options;
+    for (const address of addresses.slice(0, addressesMax)) {
+      try {
+        const { from, answer } = await ask(address, encodeQuestion({ type: 'standing' }), id);
+        if (from === id) return decodeAnswer<MembershipAnswer>('standing', answer)?.member;
+      } catch (error) {
+        logger.debug({ nodeName, address, error: errorMessage(error) }, 'a member did not respond to the membership check');
+      }
+    }
+    return undefined;
+  }
+}
+
+/** Watches whether this peer still belongs to its cluster. */
+export function watchForRemoval(context: {
+  peer: PeerThread;
+  /** The members that are known now. */
+  members: () => Member[];
+  onRemoved: () => Promise<void>;
+  clock: Clock;
+  logger: Logger;
+}): RemovalWatch {
+  const { peer, members, onRemoved, clock, logger } = context;
+  const refusers = async (): Promise<Member[]> => {
+    const ids = new Set(await peer.call('refusedBy', null));
+    return members().filter(({ id }) => ids.has(id));
+  };
+  const watch = new RemovalWatch({
+    clock,
+    logger,
+    refusers,
+    ask: (address, request, member) => peer.call('ask', { address, request, peer: member }),
+    onRemoved: (toldBy) => {
+      logger.warn({ toldBy }, 'a member reports that this node was removed');
+      onRemoved().catch((error: unknown) => logger.error({ error }, 'failed to clean up completely after leaving the cluster'));
+    },
+  });
+  watch.start();
+  return watch;
+}

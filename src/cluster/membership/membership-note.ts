@@ -1,0 +1,116 @@
+/**
+ * A file beside the data folder that says to which cluster this machine belongs. A machine whose data folder was wiped, or lies on a disk that
+ * comes late, would otherwise found a cluster of its own. It holds the machine's key, so that the machine can prove who it was.
+ */
+import { readFileSync, rmSync } from 'node:fs';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { realFolder } from '../../config/real-folder.ts';
+import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
+import { type Identity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import { multiaddrOf } from './multiaddr.ts';
+
+export interface MembershipNote {
+  nodeName: string;
+  /** All that the machine knew, itself included. */
+  members: Member[];
+  /** Missing once `kontiki reset` has given up the machine's place. */
+  identity?: Pick<Identity, 'id' | 'privateKey' | 'incarnation'>;
+  /** Where the disk of the data folder is mounted. */
+  disk?: string;
+  /** The same for the agent's folder, which may be a link to another disk. */
+  agentDisk?: string;
+}
+
+type Place = Pick<NodeConfig, 'dataDir' | 'noteFile'>;
+
+/** Undefined also for a file that cannot be understood: it only ever helps. */
+export function readNote({ noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipNote | undefined {
+  try {
+    const note = JSON.parse(readIfExists(noteFile) ?? 'null') as MembershipNote | null;
+    return typeof note?.nodeName === 'string' && Array.isArray(note.members) ? note : undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+/** Called at each start, and when the members have changed. A machine that cannot write it works all the same. */
+export function noteMembership(config: Place, identity: Identity, members: Member[], logger: Logger): void {
+  const { id, privateKey, incarnation, nodeName } = identity;
+  const note: MembershipNote = {
+    nodeName,
+    members,
+    identity: { id, privateKey, incarnation },
+    disk: diskOf(config.dataDir),
+    agentDisk: diskOf(realFolder(pathsOf(config.dataDir).agent)),
+  };
+  try {
+    writeDurably(config.noteFile, `${JSON.stringify(note)}\n`);
+  } catch (error) {
+    logger.warn(
+      { file: config.noteFile, error: errorMessage(error) },
+      'failed to write the membership file; if the data directory is lost, this node cannot rejoin automatically',
+    );
+  }
+}
+
+/**
+ * Must be called before a reset removes the data folder. Others may still count on the machine, and then its next start must not found a cluster without a
+ * word. Nothing is noted of a machine that was alone or was removed.
+ */
+export function noteReset(config: Place): void {
+  const paths = pathsOf(config.dataDir);
+  const identity = readIdentity(paths);
+  const note = readNote(config);
+  const { id = note?.identity?.id, nodeName = note?.nodeName } = identity ?? {};
+  const known = readIfExists(paths.members);
+  const members = (known ? (JSON.parse(known) as Member[]) : (note?.members ?? [])).filter((member) => member.id !== id);
+  if (identity?.removed || nodeName === undefined || members.length === 0) {
+    rmSync(config.noteFile, { force: true });
+    return;
+  }
+  try {
+    writeDurably(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipNote)}\n`);
+  } catch (error) {
+    // Where nothing can be written, the daemon could not write a note either.
+    if (errorCode(error) !== 'EROFS') throw error;
+  }
+}
+
+/** Gives an empty data folder the identity of the note. As its log is lost, the cluster replaces it by a new one: see replacement.ts. */
+export function returnBy(note: MembershipNote | undefined, dataDir: string): void {
+  if (!note?.identity) throw new TypeError('the node has left its cluster');
+  const { nodeName, members, identity } = note;
+  const paths = pathsOf(dataDir);
+  writeDurably(paths.members, JSON.stringify(members));
+  saveIdentity(paths, { ...identity, nodeName, member: true, founder: false, logged: true });
+}
+
+/** Whether a member of the note was known at this address. */
+export function isOfCluster({ members }: MembershipNote, address: string): boolean {
+  const wanted = multiaddrOf(address);
+  return members.some(({ addresses }) => addresses.some((known) => `${known}/`.startsWith(`${wanted}/`)));
+}
+
+export const mountTable = () => readFileSync('/proc/self/mountinfo', 'utf8');
+
+/** All mount points in /proc/PID/mountinfo (proc(5)). */
+export const mountPoints = (table: string): string[] =>
+  table
+    .split('\n')
+    .map((line) =>
+      (line.split(' ')[4] ?? '').replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))),
+    )
+    .filter((point) => point !== '');
+
+/** True also if the two are the same. */
+export const isBelow = (folder: string, point: string) => `${folder}/`.startsWith(point === '/' ? '/' : `${point}/`);
+
+/** The mount point that the folder is below, or is. */
+export function diskOf(folder: string, table = mountTable()): string {
+  const above = mountPoints(table).filter((point) => isBelow(folder, point));
+  return above.sort((a, b) => b.length - a.length)[0] ?? '/';
+}

@@ -1,0 +1,113 @@
+/**
+ * Checks what a start needs from the machine before anything is created or changed. Each problem is one line with the key, its
+ * value, and what the machine has instead.
+ */
+import { BlockList, createServer, isIPv6 } from 'node:net';
+import schema from '../../../cluster-config/schema.json' with { type: 'json' };
+import { type Network, ownAddresses, ownNetworks } from '../../config/addresses.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { readIfExists } from '../../data-dir/durable-file.ts';
+import { type Identity, removedMessage } from '../../data-dir/identity.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { unreachable } from '../../lib/unreachable-addresses.ts';
+import type { SettingsRecord } from '../../records/cluster-records.ts';
+
+type Ranges = Pick<SettingsRecord, 'podCidr' | 'serviceCidr'>;
+
+/**
+ * Throws NodeError 'InvalidConfig' or 'Removed'. `identity` is undefined on a machine that was never started. The address ranges
+ * are checked here only for a machine that founds its cluster; a member checks them for one that joins.
+ */
+export async function checkStart(
+  config: NodeConfig,
+  identity: Identity | undefined,
+  joins: boolean,
+  { checksKernel = true } = {},
+): Promise<void> {
+  if (identity?.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
+  const { nodeName, nodeIp, peer, api, cluster } = config;
+  const problems: string[] = [];
+  // One from the configuration was checked with it, and a member has its name for ever.
+  if (!identity?.member && !new RegExp(schema.properties.nodeName.pattern).test(nodeName)) {
+    problems.push(
+      `the hostname ${nodeName} is not a valid node name: set nodeName, using only lowercase letters, digits, - and .`,
+    );
+  }
+  if (unreachable.check(nodeIp, typeOf(nodeIp)) && !isKnownAs(config, identity)) {
+    problems.push(`nodeIp ${nodeIp} is not reachable from other nodes; ${present()}`);
+  } else {
+    problems.push(...(await listenProblems('nodeIp', nodeIp, 'peer.port', peer.port)));
+  }
+  if (!config.witness) problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)));
+  if (!identity?.member && !joins) problems.push(...rangeProblems(cluster, nodeIp, ownNetworks()));
+  // A member starts in any case: its vote and its data are needed, also while it cannot run pods.
+  if (checksKernel && !identity?.member && !config.witness && !identity?.witness) {
+    const { kernelFix, probeKernel } = await import('../../agent/kernel-features.ts');
+    const { missing } = probeKernel(cluster.podCidr);
+    if (missing.length > 0) problems.push(`this kernel lacks features that pods need: ${missing.join(', ')}; ${kernelFix}`);
+  }
+  if (problems.length > 0) throw new NodeError('InvalidConfig', problems.join('; '), { problems });
+}
+
+/** Overlaps that would give one address to two of them: a pod, a service, a machine, another in the machine's networks. */
+export function rangeProblems({ podCidr, serviceCidr }: Ranges, nodeIp: string, networks: readonly Network[] = []): string[] {
+  const [pods, services] = [podCidr, serviceCidr].map((ranges) => ranges.split(',')) as [string[], string[]];
+  const problems = pods.flatMap((range) =>
+    services
+      .filter((other) => overlap(range, other))
+      .map((other) => `cluster.podCidr ${range} overlaps cluster.serviceCidr ${other}`),
+  );
+  for (const [key, ranges] of Object.entries({ podCidr: pods, serviceCidr: services })) {
+    for (const range of ranges) {
+      if (isWithin(range, nodeIp)) {
+        problems.push(`cluster.${key} ${range} contains this node's nodeIp ${nodeIp}`);
+        continue;
+      }
+      const network = networks.find((each) => overlap(range, each.range));
+      if (network) problems.push(`cluster.${key} ${range} overlaps this host's subnet ${network.range} (${network.device})`);
+    }
+  }
+  return problems;
+}
+
+/**
+ * Whether this machine is a member under this address already. Such a machine must still start: earlier versions allowed these
+ * addresses.
+ */
+function isKnownAs({ dataDir, nodeIp }: NodeConfig, identity: Identity | undefined): boolean {
+  return identity?.member === true && (readIfExists(pathsOf(dataDir).members) ?? '').includes(`/${nodeIp}/`);
+}
+
+const present = () => {
+  const addresses = ownAddresses();
+  return addresses.length > 0
+    ? `this host has ${addresses.join(', ')}`
+    : 'this host has only a loopback address: configure its network first';
+};
+
+/** Tries to listen, because only the kernel knows whether that is possible. */
+function listenProblems(hostKey: string, host: string, portKey: string, port: number): Promise<string[]> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', (error) => {
+      const code = errorCode(error);
+      if (code === 'EADDRNOTAVAIL') resolve([`${hostKey} ${host} is not a local IP address; ${present()}`]);
+      else if (code === 'EADDRINUSE') resolve([`${portKey} ${port} is in use by another process; find it with: ss -ltnp`]);
+      else resolve([`cannot listen on ${portKey} ${port} at ${host}: ${errorMessage(error)}`]);
+    });
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve([])));
+  });
+}
+
+const typeOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
+const baseOf = (range: string) => range.split('/')[0] ?? '';
+
+const overlap = (one: string, other: string) => isWithin(one, baseOf(other)) || isWithin(other, baseOf(one));
+
+export function isWithin(range: string, address: string): boolean {
+  const [base = '', bits] = range.split('/');
+  const list = new BlockList();
+  list.addSubnet(base, Number(bits), typeOf(base));
+  return list.check(address, typeOf(address));
+}

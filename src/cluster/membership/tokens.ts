@@ -1,0 +1,51 @@
+/** Lists and revokes join tokens, and deletes them some time after they have expired. */
+import { decodeJson } from '../../lib/bytes.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { isInFuture } from '../../lib/stored-time.ts';
+import { type TokenRecord, tokenKey, tokenPrefix } from '../../records/cluster-records.ts';
+import type { ClusterStore, StoreReader } from '../../store/types.ts';
+
+/** The clock of the member that checks a token decides. The leader's clock may be ahead of it by no more than this. */
+const expiredKeptMs = 3_600_000;
+/** Expired tokens that one transaction deletes. The next round deletes the others. */
+const deletedAtOnceMax = 128;
+
+export interface TokenView {
+  id: string;
+  expiresMs: number;
+  /** It has expired by this member's clock. */
+  expired: boolean;
+  /** Missing: any number. */
+  machinesLeft?: number;
+}
+
+/** True also for a token that began in the future: a wrong clock made it, and it would last too long. Clocks may differ by `skewMs` besides. */
+export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number, skewMs = 0): boolean {
+  return expiresMs < nowMs - skewMs || isInFuture(expiresMs - ttlMs, nowMs + skewMs);
+}
+
+const tokensIn = (store: StoreReader) => store.list(tokenPrefix).records.map(({ value }) => decodeJson<TokenRecord>(value));
+
+export function listTokens(store: StoreReader, nowMs: number): TokenView[] {
+  return tokensIn(store).map((token) => {
+    const { id, expiresMs, machinesLeft } = token;
+    return { id, expiresMs, expired: isExpired(token, nowMs), ...(machinesLeft === undefined ? {} : { machinesLeft }) };
+  });
+}
+
+/** Nobody can join with the token from now on. Throws NodeError 'InvalidToken' when there is none with this id. */
+export async function revokeToken(store: ClusterStore, id: string, signal?: AbortSignal): Promise<void> {
+  await store.barrier(signal);
+  const key = tokenKey(id);
+  const found = store.get(key);
+  if (!found) throw new NodeError('InvalidToken', `join token ${id} not found; see: kontiki token list`);
+  await store.write({ conditions: [], operations: [{ type: 'delete', key }] }, signal);
+}
+
+/** Returns how many were deleted. */
+export async function deleteExpiredTokens(store: ClusterStore, nowMs: number, signal: AbortSignal): Promise<number> {
+  const expired = tokensIn(store).filter((token) => isExpired(token, nowMs, expiredKeptMs));
+  const operations = expired.slice(0, deletedAtOnceMax).map(({ id }) => ({ type: 'delete' as const, key: tokenKey(id) }));
+  if (operations.length > 0) await store.write({ conditions: [], operations }, signal);
+  return operations.length;
+}

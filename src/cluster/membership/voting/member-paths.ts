@@ -1,0 +1,45 @@
+/** How each member reaches the others, for `kontiki member list`. Pure. */
+import { type PodPath, podPath, podPathsOf } from '../../../machinery/network/pod-paths.ts';
+import type { NodeHealth } from '../../../machinery/node-health.ts';
+import type { Node } from '../../../machinery/types.ts';
+import type { MemberRecord } from '../../../records/cluster-records.ts';
+import { reportedPaths } from '../../../records/links.ts';
+
+export interface MemberPath {
+  to: string;
+  path: 'direct' | 'relayed' | 'none';
+  /** The relays of a relayed path, in order. */
+  via?: string[];
+  /** The path of pod traffic. Missing if unknown, or if one of the two is a witness. */
+  pods?: PodPath;
+}
+
+export interface MemberPaths {
+  /** Missing while the member is not heard, or runs an earlier release. In a large cluster, only the paths to control-plane nodes. */
+  paths?: MemberPath[];
+  /** Why the node cannot send pod traffic to other sites, with the fix. */
+  podNetworkProblem?: string;
+}
+
+export function memberPaths(
+  records: readonly MemberRecord[],
+  health: Pick<NodeHealth, 'get'>,
+  nodes: readonly Node[],
+): (member: MemberRecord) => MemberPaths {
+  const othersOf = reportedPaths(records);
+  const nodeNamed = new Map(nodes.map((node) => [node.metadata.name, node]));
+  return (member) => {
+    const view = health.get(member.nodeName);
+    if (view?.verdict !== 'alive' || !view.paths) return {};
+    const node = nodeNamed.get(member.nodeName);
+    const indirect = new Map(view.paths.map(({ to, via }) => [to, via]));
+    const paths = othersOf(member).map(({ nodeName: to }): MemberPath => {
+      const via = indirect.get(to);
+      const pods = node && nodeNamed.has(to) ? podPath(node, to) : undefined;
+      const path = via === undefined ? 'direct' : via.length > 0 ? 'relayed' : 'none';
+      return { to, path, ...(path === 'relayed' && via && { via }), ...(pods && { pods }) };
+    });
+    const problem = node && podPathsOf(node)?.problem;
+    return { paths, ...(problem && { podNetworkProblem: problem }) };
+  };
+}

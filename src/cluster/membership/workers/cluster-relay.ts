@@ -1,0 +1,93 @@
+/**
+ * Connects this machine to one that holds the state, through the peer thread: byte streams to its API, and calls of its control
+ * socket. The peer thread chooses that machine, and another one when it is lost (voter-relay.ts).
+ */
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { connect, type Socket } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { NodeError } from '../../../lib/node-error.ts';
+import { type RelayedService, takenByte } from '../../../peer/voter-relay.ts';
+import type { LogPlace, MemberRecord } from '../../../records/cluster-records.ts';
+import type { WorkerFacts } from './worker-calls.ts';
+
+/** Longer than any administrator's command takes. */
+const callMs = 100_000;
+
+export class ClusterRelay {
+  readonly #streamsSocket: string;
+  readonly #peer: string;
+
+  /** Default: whichever machine the peer thread chooses. */
+  constructor(streamsSocket: string, peer = '*') {
+    this.#streamsSocket = streamsSocket;
+    this.#peer = peer;
+  }
+
+  /** Resolves when the other machine's daemon has accepted the stream. Rejects with NodeError 'NoVoter' when nothing was sent. */
+  async connect(service: RelayedService, signal: AbortSignal, except = ''): Promise<Socket> {
+    signal.throwIfAborted();
+    const socket = connect({ path: this.#streamsSocket });
+    try {
+      await once(socket, 'connect', { signal });
+      socket.write(`${this.#peer} ${service} ${except}`.trimEnd().concat('\n'));
+      await takenByte(socket, signal);
+      return socket;
+    } catch (error) {
+      socket.destroy();
+      signal.throwIfAborted();
+      throw new NodeError('NoVoter', 'no control-plane node is reachable', {}, error);
+    }
+  }
+
+  facts(signal: AbortSignal): Promise<WorkerFacts> {
+    return this.call('GET', '/cluster/facts', undefined, signal);
+  }
+
+  /** Returns false when this machine has no record any more. */
+  async putRecord(record: MemberRecord, signal: AbortSignal): Promise<boolean> {
+    return (await this.call<{ known: boolean }>('POST', '/cluster/record', { record }, signal)).known;
+  }
+
+  /** Returns false when the record has changed meanwhile. */
+  async setLogPlace(id: string, from: LogPlace, to: LogPlace, signal: AbortSignal): Promise<boolean> {
+    return (await this.call<{ done: boolean }>('POST', '/cluster/log', { id, from, to }, signal)).done;
+  }
+
+  /** See away.ts; `incarnation` is the start of the daemon that ends. Resolves with the revision of leaveService. */
+  async announceAway(nodeName: string, incarnation: number, signal: AbortSignal): Promise<number | undefined> {
+    const body = { nodeName, incarnation, away: true };
+    return (await this.call<{ left?: number }>('POST', '/cluster/away', body, signal)).left;
+  }
+
+  /** Says that this machine passes clients on to the API. */
+  async serves(nodeName: string, signal: AbortSignal): Promise<void> {
+    await this.call('POST', '/cluster/serves', { nodeName }, signal);
+  }
+
+  /** Answers a question that another peer asked this machine. */
+  async answer(asked: string, from: string, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const body = { asked, from, request: Buffer.from(bytes).toString('base64') };
+    const { answer } = await this.call<{ answer: string }>('POST', '/cluster/ask', body, signal);
+    return Buffer.from(answer, 'base64');
+  }
+
+  /** Calls the other machine's control socket. Throws the other machine's error message, or NodeError 'NoVoter'. */
+  async call<T>(method: string, path: string, body: unknown, signal: AbortSignal, except?: string): Promise<T> {
+    const answer = await this.stream(method, path, body, AbortSignal.any([signal, AbortSignal.timeout(callMs)]), except);
+    return (await json(answer)) as T;
+  }
+
+  /** Works like `call`, but returns the answer as a stream of bytes. */
+  async stream(method: string, path: string, body: unknown, signal: AbortSignal, except?: string): Promise<IncomingMessage> {
+    const socket = await this.connect('door-control', signal, except);
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      const call = request({ createConnection: () => socket, method, path, signal }, resolve);
+      call.once('error', reject);
+      call.end(body === undefined ? undefined : JSON.stringify(body));
+    });
+    if (answer.statusCode === 200) return answer;
+    const { error } = (await json(answer)) as { error?: string };
+    throw new NodeError('MemberRefused', error ?? `the remote node returned ${answer.statusCode}`);
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * The calls that control-plane members answer for workers. They reach the control socket over the transport, from members only,
+ * and are about the cluster rather than about this machine.
+ */
+
+import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
+import type { NodeConfig } from '../../../config/config.ts';
+import { decodeJson, lastingBytes } from '../../../lib/bytes.ts';
+import { type Clock, delay } from '../../../lib/clock.ts';
+import { deferred } from '../../../lib/deferred.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { Client } from '../../../machinery/client/client.ts';
+import type { ClusterSection } from '../../../machinery/settings/cluster-settings.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import {
+  type AuthorityRecord,
+  authorityKey,
+  isWitness,
+  type LogPlace,
+  type MemberRecord,
+  memberPrefix,
+  type ProgramFacts,
+  type SettingsRecord,
+  settingsKey,
+} from '../../../records/cluster-records.ts';
+import { followRecords } from '../../../records/followed-records.ts';
+import { knownAmong, servingApi } from '../../../records/links.ts';
+import { putOwnFacts, setLogPlace, setProgram } from '../../../records/member-record.ts';
+import { authorityMark } from '../../../records/pki.ts';
+import { memberNamed, membersIn } from '../../../records/recorded-members.ts';
+import { settingsObjectKey } from '../../../records/settings-object.ts';
+import { orderIn, type UpgradeOrder, upgradeKey } from '../../../records/upgrade-record.ts';
+import type { ControlRoutes } from '../../../rpc/control-server.ts';
+import type { ClusterStore, StoreReader } from '../../../store/types.ts';
+import { leaveService, returnToService } from '../api-service.ts';
+import { announceAway, forgetAway } from '../away.ts';
+import type { AnswersQuestions } from '../questions.ts';
+
+/** Changes within this time are reported together. */
+const newsEveryMs = 250;
+
+export interface ClusterFacts {
+  settings: SettingsRecord;
+  authority: AuthorityRecord;
+}
+
+/** The current members. `index` is a committed log entry that is at least as new as this list. */
+export interface MemberUpdate {
+  index: number;
+  members: Member[];
+  /** Changes when this machine needs a new certificate: see authorityMark. This and the next are missing in news of earlier releases. */
+  authority?: string;
+  /** The id of the key that signs service account tokens, for the agent. */
+  tokenKey?: string;
+  /** Missing in news of releases that do not know the object ClusterSettings. */
+  settings?: SettingsNews;
+  /** Missing when there was no upgrade yet. */
+  upgrade?: UpgradeOrder;
+}
+
+/** Asks for the members with which this worker has links. */
+export interface MembersQuestion {
+  worker: string;
+}
+
+/** What a worker needs of the settings of the cluster. The rest has secrets. */
+export interface SettingsNews {
+  /** The sections that the cluster decides. */
+  held: readonly ClusterSection[];
+  loadBalancer: { addresses: string[] };
+  /** Missing while it has a secret: then the worker asks when it has volumes to save. */
+  backup?: NodeConfig['backup'];
+  /** See fileDecidesBackup in src/cluster/settings/in-force.ts. */
+  backupOfFiles?: string;
+}
+
+export interface ClusterRoutesOptions {
+  store: ClusterStore;
+  /** The last log entry that the store has applied. */
+  applied: () => number;
+  asks: AnswersQuestions;
+  settings: () => SettingsNews;
+  client: () => Client;
+  clock: Clock;
+}
+
+export function clusterRoutes({ store, applied, asks, settings, client, clock }: ClusterRoutesOptions): ControlRoutes {
+  const members = latestMembers(store);
+  const common = latestNews(store);
+  return {
+    'GET /cluster': async (): Promise<ClusterFacts> => {
+      const [settings, authority] = [store.get(settingsKey), store.get(authorityKey)];
+      if (!settings || !authority) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
+      return { settings: decodeJson(settings.value), authority: decodeJson(authority.value) };
+    },
+    'GET /cluster/members': async (body, signal) => {
+      // Without the barrier a machine could be told to start a log that it was told to drop.
+      await store.barrier(signal);
+      const { worker } = (body ?? {}) as Partial<MembersQuestion>;
+      return memberUpdates(store, { applied, settings, common, members: () => members(worker) }, clock, signal);
+    },
+    'POST /cluster/record': async (body, signal) => {
+      await store.barrier(signal);
+      return { known: await putOwnFacts(store, (body as { record: MemberRecord }).record, signal) };
+    },
+    'POST /cluster/program': async (body, signal): Promise<{ order?: UpgradeOrder }> => {
+      const { id, program } = body as { id: string; program: ProgramFacts };
+      await store.barrier(signal);
+      await setProgram(store, id, program, signal);
+      const order = orderIn(store);
+      return order ? { order } : {};
+    },
+    'POST /cluster/log': async (body, signal) => {
+      const { id, from, to } = body as { id: string; from: LogPlace; to: LogPlace };
+      await store.barrier(signal);
+      return { done: await setLogPlace(store, id, [from], to, signal) };
+    },
+    'POST /cluster/away': async (body, signal) => {
+      const { nodeName, incarnation, away } = body as { nodeName: string; incarnation?: number; away: boolean };
+      if (!away) {
+        await forgetAway(store, nodeName, signal);
+        return {};
+      }
+      await announceAway(store, { nodeName, incarnation }, clock, signal);
+      const member = memberNamed(store, nodeName);
+      // It is away, whatever becomes of this.
+      const left = member && (await leaveService(client(), member.apiAddress, signal).catch(() => undefined));
+      return left === undefined ? {} : { left };
+    },
+    'POST /cluster/serves': async (body, signal) => {
+      const { nodeName } = body as { nodeName: string };
+      const member = servingApi(membersIn(store)).find((one) => one.nodeName === nodeName);
+      if (member) await returnToService(client(), member.apiAddress, member.apiPort, signal);
+      return {};
+    },
+    'POST /cluster/ask': async (body) => {
+      const { asked, from, request } = body as { asked: string; from: string; request: string };
+      const answer = await asks.answerFor(asked, from, Buffer.from(request, 'base64'));
+      return { answer: Buffer.from(answer).toString('base64') };
+    },
+  };
+}
+
+export function membersOf(store: StoreReader): Member[] {
+  return membersIn(store).map(({ id, addresses, nodeName, log }) => ({ id, addresses, nodeName, log }));
+}
+
+/** Names the members that a worker must know. Reads the list once for all: after a change, a thousand workers want it at the same time. */
+function latestMembers(store: ClusterStore): (worker: string | undefined) => Member[] {
+  let knownTo: ((worker: string) => Member[]) | undefined;
+  followRecords(store.local, [memberPrefix], () => {
+    knownTo = undefined;
+  });
+  return (worker) => {
+    // Workers of earlier releases do not say who asks, and have links to each other in any cluster.
+    if (worker === undefined) return membersOf(store).filter((member) => !isWitness(member));
+    knownTo ??= knownAmong(membersOf(store));
+    return knownTo(worker);
+  };
+}
+
+type CommonNews = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade'>;
+
+/** What the state says to all workers alike, read once for those who want it at the same time. */
+function latestNews(store: StoreReader): () => CommonNews {
+  let latest: { revision: number; news: CommonNews } | undefined;
+  return () => {
+    if (latest?.revision !== store.revision) {
+      const upgrade = orderIn(store);
+      latest = { revision: store.revision, news: { ...keyNews(store), ...(upgrade ? { upgrade } : {}) } };
+    }
+    return latest.news;
+  };
+}
+
+/** What a worker must know of the keys that are used now. */
+function keyNews(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey'> {
+  const [authority, signing] = [store.get(authorityKey), store.get(signingKeysKey)];
+  const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
+  return {
+    ...(authority ? { authority: authorityMark(decodeJson(authority.value)) } : {}),
+    ...(tokenKey === undefined ? {} : { tokenKey }),
+  };
+}
+
+/** Yields a line of JSON now and after each change, until the caller has gone. */
+async function* memberUpdates(
+  store: ClusterStore,
+  how: Pick<ClusterRoutesOptions, 'applied' | 'settings'> & { common: () => CommonNews; members: () => Member[] },
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  let changed = deferred<void>();
+  let over = false;
+  const watch = store.watch(memberPrefix, store.revision, {
+    onEvents: () => changed.resolve(),
+    onEnd: () => {
+      over = true;
+      changed.resolve();
+    },
+  });
+  const stopFollowing = followRecords(store.local, [authorityKey, signingKeysKey, settingsObjectKey, upgradeKey], () =>
+    changed.resolve(),
+  );
+  const stop = () => changed.resolve();
+  signal.addEventListener('abort', stop, { once: true });
+  let told = '';
+  try {
+    while (!signal.aborted && !over) {
+      const news: Omit<MemberUpdate, 'index'> = { members: how.members(), ...how.common(), settings: how.settings() };
+      const text = JSON.stringify(news);
+      // In a large cluster most changes are about machines that do not concern this worker.
+      if (text !== told) yield lastingBytes(`${JSON.stringify({ index: how.applied(), ...news } satisfies MemberUpdate)}\n`);
+      told = text;
+      await changed.promise;
+      changed = deferred();
+      if (over || signal.aborted) return;
+      await delay(clock, newsEveryMs, signal).catch(() => undefined);
+    }
+  } finally {
+    watch.cancel();
+    stopFollowing();
+    signal.removeEventListener('abort', stop);
+  }
+}

@@ -1,0 +1,40 @@
+/** Keeps the certificate of a worker's kubelet port: signed by a machine that has the authority, renewed in time and when the authority changes. */
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { RepeatingTask } from '../../../lib/repeating-task.ts';
+import type { TlsFiles } from '../../../machinery/access/credentials.ts';
+import { askedCertificate } from '../../../records/machine-certificate.ts';
+import type { ClusterRelay } from './cluster-relay.ts';
+import type { SignedCertificate } from './worker-calls.ts';
+
+const lookMs = { without: 1_000, with: 60_000 };
+const renewalAgeMs = 90 * 86_400_000;
+
+export interface OwnCertificateOptions {
+  relay: Pick<ClusterRelay, 'call' | 'facts'>;
+  nodeName: string;
+  addresses: string[];
+  onTls: (tls: TlsFiles) => void;
+  clock: Clock;
+  logger: Logger;
+}
+
+export function keepOwnCertificate({ relay, nodeName, addresses, onTls, clock, logger }: OwnCertificateOptions): RepeatingTask {
+  let held: { ca: string; sinceMs: number } | undefined;
+  return new RepeatingTask({
+    clock,
+    intervalMs: () => (held ? lookMs.with : lookMs.without),
+    async run(signal) {
+      const { ca } = await relay.facts(signal);
+      const ageMs = clock.wallMs() - (held?.sinceMs ?? 0);
+      // With a clock that was set back, it may not be good yet.
+      if (held?.ca === ca && ageMs >= 0 && ageMs < renewalAgeMs) return;
+      const { key, question } = await askedCertificate(nodeName, addresses);
+      const signed = await relay.call<SignedCertificate>('POST', '/cluster/certificate', question, signal);
+      onTls({ ...signed, key });
+      held = { ca: signed.ca, sinceMs: clock.wallMs() };
+      logger.info({}, 'obtained a new kubelet serving certificate');
+    },
+    onError: (error) => logger.warn({ error }, 'failed to obtain a kubelet serving certificate; retrying'),
+  });
+}

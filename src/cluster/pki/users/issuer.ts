@@ -1,0 +1,47 @@
+/** Issues kubeconfigs on a machine that holds the state: each certificate is in the registry before anybody gets it. */
+import { X509Certificate } from 'node:crypto';
+import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Purpose } from '../../../machinery/access/people.ts';
+import type { AuthorityRecord } from '../../../records/cluster-records.ts';
+import { administrator, type KubeconfigRequest, newKubeconfig } from '../../../records/pki.ts';
+
+export class KubeconfigIssuer {
+  /** It may be renewed or replaced meanwhile. */
+  readonly authority: AuthorityRecord;
+  readonly #registry: CertificateRegistry;
+  readonly #machine: string;
+  readonly #clock: Clock;
+
+  constructor(options: { authority: AuthorityRecord; registry: CertificateRegistry; machine: string; clock: Clock }) {
+    this.authority = options.authority;
+    this.#registry = options.registry;
+    this.#machine = options.machine;
+    this.#clock = options.clock;
+  }
+
+  async issue(request: KubeconfigRequest, purpose: Purpose, signal?: AbortSignal): Promise<string> {
+    const authority = { ...this.authority };
+    const { cert, kubeconfig } = await newKubeconfig(authority, request, this.#clock);
+    const issue = { purpose, machine: this.#machine, authority: authority.cert, namespace: request.namespace };
+    await this.#registry.add(cert, issue, signal);
+    return kubeconfig;
+  }
+
+  /** `purpose`: 'machine' for the file on this machine's disk. */
+  administrator(server: string, purpose: 'kubeconfig' | 'machine', signal?: AbortSignal): Promise<string> {
+    return this.issue({ ...administrator, server }, purpose, signal);
+  }
+
+  /** Whether the certificate in a kubeconfig was revoked. One that cannot be read was not. */
+  isRevoked(kubeconfig: string): boolean {
+    const [, data = ''] = /client-certificate-data: (\S+)/.exec(kubeconfig) ?? [];
+    try {
+      const { fingerprint256 } = new X509Certificate(Buffer.from(data, 'base64'));
+      return this.#registry.find(fingerprint256.replaceAll(':', '').toLowerCase())?.revokedMs !== undefined;
+    } catch {
+      // Somebody has edited the file.
+      return false;
+    }
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Who may use the cluster by a certificate: gives people kubeconfigs of their own and roles, lists them, and takes all of it back. Runs on machines that
+ * hold the state, for whoever is root there or administrator of the cluster.
+ */
+import type { KnownCertificate } from '../../../api/access/certificates/records.ts';
+import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
+import type { Api } from '../../../api/types.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { type AccessView, meantBy, type Revocation } from '../../../machinery/access/people.ts';
+import { administrator } from '../../../records/pki.ts';
+import type { KubeconfigIssuer } from './issuer.ts';
+import { GivenRoles, refusal, rightsOf } from './roles.ts';
+
+const day = 86_400_000;
+const lifeMsMin = 60_000;
+const lifeMsMax = administrator.days * day;
+/** The form of people's names, which is safe in names of objects, in YAML and on a command line. */
+const nameForm = /^[a-z0-9][\w.@+-]{0,63}$/i;
+/** A certificate that is over is listed this long. */
+const shownMs = 30 * day;
+
+export interface AccessRequest {
+  name: string;
+  /** Left out: only what the groups may do. */
+  role?: string | undefined;
+  /** Left out: the role counts in the whole cluster. */
+  namespace?: string | undefined;
+  groups?: readonly string[] | undefined;
+  /** How long the certificate is good. Left out: a year. */
+  forMs?: number | undefined;
+  /** URL at which the person reaches the API. */
+  server: string;
+}
+
+export class People {
+  readonly #certificates: CertificateRegistry;
+  readonly #roles: GivenRoles;
+  readonly #issuer: KubeconfigIssuer;
+  readonly #clock: Clock;
+
+  constructor(options: { api: Pick<Api, 'client' | 'certificates'>; issuer: KubeconfigIssuer; clock: Clock }) {
+    this.#certificates = options.api.certificates;
+    this.#roles = new GivenRoles(options.api);
+    this.#issuer = options.issuer;
+    this.#clock = options.clock;
+  }
+
+  /** Latest end first. */
+  async list(): Promise<AccessView[]> {
+    const nowMs = this.#clock.wallMs();
+    const bindings = await this.#roles.bindings();
+    return this.#certificates
+      .list()
+      .filter(({ untilMs, revokedMs = untilMs }) => nowMs - Math.min(untilMs, revokedMs) < shownMs)
+      .map((one) => ({ ...one, state: stateOf(one, nowMs), rights: rightsOf(one, bindings) }))
+      .sort((a, b) => a.name.localeCompare(b.name) || b.untilMs - a.untilMs);
+  }
+
+  /** Returns the person's kubeconfig. NodeError 'AccessRefused'. */
+  async add(request: AccessRequest, signal: AbortSignal): Promise<string> {
+    const { name, role, namespace, groups = [], forMs = lifeMsMax, server } = request;
+    checkName('name', name);
+    for (const group of groups) checkName('group', group);
+    if (role === undefined && groups.length === 0)
+      throw refusal('a role or a group is required: without one the user has no permissions');
+    checkLife(forMs);
+    const url = urlOf(server);
+    if (role !== undefined) await this.#roles.give(name, role, namespace, signal);
+    const wanted = { name, groups: [...groups], days: forMs / day, server: url, namespace };
+    return this.#issuer.issue(wanted, 'access', signal);
+  }
+
+  /** Another kubeconfig with the same user and groups. The former one stays good until it ends. NodeError 'AccessRefused'. */
+  async renew(
+    { name, forMs = lifeMsMax, server }: Pick<AccessRequest, 'name' | 'forMs' | 'server'>,
+    signal: AbortSignal,
+  ): Promise<string> {
+    checkLife(forMs);
+    const url = urlOf(server);
+    await this.#certificates.catchUp(signal);
+    const former = this.#certificates.list().filter((one) => one.name === name && one.revokedMs === undefined);
+    const last = former.sort((a, b) => b.untilMs - a.untilMs)[0];
+    if (!last) throw refusal(`${name} has no certificate; issue one with: kontiki access add ${name}`);
+    const { groups, namespace } = last;
+    return this.#issuer.issue({ name, groups, days: forMs / day, server: url, namespace }, 'access', signal);
+  }
+
+  /**
+   * Takes from a person all certificates and the roles that `add` has given; or from the holder of one certificate, named by the beginning of its id,
+   * only that one, and the roles if it was the last. NodeError 'AccessRefused'.
+   */
+  async revoke(who: string, signal: AbortSignal): Promise<Revocation> {
+    const certificates = this.#certificates;
+    // Another machine may have issued it a moment ago.
+    await certificates.catchUp(signal);
+    const [one, ...others] = meantBy(who, certificates.list());
+    if (one && one.name !== who) {
+      if (others.length > 0) throw refusal(`several certificate IDs start with ${who}: give a longer prefix`);
+      const count = await certificates.revoke([one.id], signal);
+      const hasOthers = certificates.live().some(({ name }) => name === one.name);
+      return { certificates: count, bindings: hasOthers ? 0 : await this.#roles.takeBack(one.name, signal) };
+    }
+    if (who === '' || who.startsWith('system:node:')) {
+      throw refusal(`${who || '""'} is not a user; to remove a node: kontiki member remove`);
+    }
+    const count = await certificates.revokeName(who, signal);
+    return { certificates: count, bindings: await this.#roles.takeBack(who, signal) };
+  }
+}
+
+function stateOf({ revokedMs, untilMs }: KnownCertificate, nowMs: number): AccessView['state'] {
+  if (revokedMs !== undefined) return 'revoked';
+  return untilMs > nowMs ? 'good' : 'expired';
+}
+
+function checkName(what: 'name' | 'group', name: string): void {
+  if (name.startsWith('system:')) throw refusal(`${name} is reserved for the system: choose another ${what}`);
+  if (name === administrator.name) throw refusal(`${name} is reserved for kontiki kubeconfig: choose another name`);
+  if (!nameForm.test(name)) {
+    throw refusal(
+      `${JSON.stringify(name)} is not a valid ${what}: use up to 64 letters, digits and . _ @ + -, starting with a letter or digit`,
+    );
+  }
+}
+
+function checkLife(ms: number): void {
+  if (!(ms >= lifeMsMin && ms <= lifeMsMax)) throw refusal('a certificate must be valid for between 1 minute and 365 days');
+}
+
+/** The server's URL without a slash at the end. */
+function urlOf(server: string): string {
+  const url = URL.parse(server);
+  if (url?.protocol !== 'https:' || url.username || url.search || url.hash) {
+    throw refusal(`${JSON.stringify(server)} is not a valid API server URL, such as https://10.0.0.1:6443`);
+  }
+  return url.href.replace(/\/$/, '');
+}

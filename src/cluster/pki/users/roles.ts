@@ -1,0 +1,91 @@
+/** The roles of people: gives them by bindings of its own, takes these back, and tells who has which. */
+import type { Api } from '../../../api/types.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { Right } from '../../../machinery/access/people.ts';
+import type { Client } from '../../../machinery/client/client.ts';
+import * as r from '../../../machinery/resources.ts';
+import { isReason } from '../../../machinery/status.ts';
+import type { ClusterRoleBinding, RoleBinding } from '../../../machinery/types.ts';
+
+const rolesShownMax = 30;
+/** The label on the bindings that are made here. */
+const madeLabel = 'kontiki.io/access';
+const apiGroup = 'rbac.authorization.k8s.io';
+
+type Binding = RoleBinding | ClusterRoleBinding;
+
+export const refusal = (message: string) => new NodeError('AccessRefused', message);
+
+export class GivenRoles {
+  readonly #client: Client;
+
+  constructor(api: Pick<Api, 'client'>) {
+    this.#client = api.client();
+  }
+
+  async bindings(): Promise<Binding[]> {
+    const newest = { resourceVersion: '0' };
+    const everywhere = await this.#client.list(r.clusterRoleBindings, newest);
+    return [...everywhere.items, ...(await this.#client.list(r.roleBindings, newest)).items];
+  }
+
+  /** The role counts in the whole cluster if there is no namespace. NodeError 'AccessRefused' when there is no such role or namespace. */
+  async give(name: string, role: string, namespace: string | undefined, signal: AbortSignal): Promise<void> {
+    const kind = await this.#kindOf(role, namespace, signal);
+    const binding = {
+      metadata: { name: `access:${name}:${kind}:${role}`, labels: { [madeLabel]: 'added' } },
+      roleRef: { apiGroup, kind, name: role },
+      subjects: [{ apiGroup, kind: 'User', name }],
+    };
+    try {
+      if (namespace === undefined) await this.#client.create(r.clusterRoleBindings, binding, { signal });
+      else await this.#client.create(r.roleBindings, binding, { namespace, signal });
+    } catch (error) {
+      if (isReason(error, 'AlreadyExists')) return;
+      throw isReason(error, 'NotFound') ? refusal(errorMessage(error)) : error;
+    }
+  }
+
+  /** Removes the bindings that `give` has made for this person. Returns how many. */
+  async takeBack(name: string, signal: AbortSignal): Promise<number> {
+    const made = (await this.bindings()).filter(
+      ({ metadata, subjects }) =>
+        metadata.labels?.[madeLabel] !== undefined && subjects?.every((one) => one.kind === 'User' && one.name === name),
+    );
+    for (const { metadata } of made) {
+      const { name: binding, namespace } = metadata;
+      try {
+        if (namespace === undefined) await this.#client.delete(r.clusterRoleBindings, binding, { signal });
+        else await this.#client.delete(r.roleBindings, binding, { namespace, signal });
+      } catch (error) {
+        // Somebody else may be faster.
+        if (!isReason(error, 'NotFound')) throw error;
+      }
+    }
+    return made.length;
+  }
+
+  /** A Role of the namespace comes before a ClusterRole of the same name. */
+  async #kindOf(role: string, namespace: string | undefined, signal: AbortSignal): Promise<'Role' | 'ClusterRole'> {
+    const own = namespace === undefined ? [] : (await this.#client.list(r.roles, { namespace, signal })).items;
+    if (own.some(({ metadata }) => metadata.name === role)) return 'Role';
+    const { items } = await this.#client.list(r.clusterRoles, { signal });
+    if (items.some(({ metadata }) => metadata.name === role)) return 'ClusterRole';
+    const names = [...own, ...items].map(({ metadata }) => metadata.name).filter((each) => !each.startsWith('system:'));
+    const shown = names.slice(0, rolesShownMax).join(', ');
+    const more = names.length > rolesShownMax ? ' and others: kubectl get clusterroles' : '';
+    throw refusal(`role ${role}${namespace === undefined ? '' : ` in ${namespace}`} not found; available roles: ${shown}${more}`);
+  }
+}
+
+export function rightsOf({ name, groups }: { name: string; groups: readonly string[] }, bindings: readonly Binding[]): Right[] {
+  return bindings.flatMap(({ metadata: { namespace }, roleRef: { name: role }, subjects }) =>
+    (subjects ?? []).flatMap((subject): Right[] => {
+      const isOwn = subject.kind === 'User' && subject.name === name;
+      const isOfGroup = subject.kind === 'Group' && groups.includes(subject.name);
+      if (!isOwn && !isOfGroup) return [];
+      return [{ role, ...(namespace !== undefined && { namespace }), ...(isOfGroup && { group: subject.name }) }];
+    }),
+  );
+}

@@ -1,0 +1,121 @@
+/**
+ * What counts of the settings of the cluster on one machine: a section of the object ClusterSettings, or that of the machine's file where the
+ * object has none. Pure.
+ */
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { NodeConfig } from '../../config/config.ts';
+import { keysOf, valueAt } from '../../config/reference.ts';
+import {
+  type ClusterSection,
+  checkSettings,
+  clusterSections,
+  settingsSchema,
+} from '../../machinery/settings/cluster-settings.ts';
+import type { Problem } from '../../machinery/settings/schema-check.ts';
+import type { ClusterSettings } from '../../machinery/types.ts';
+import type { SettingsNews } from '../membership/workers/cluster-routes.ts';
+
+export type ClusterPart = Pick<NodeConfig, ClusterSection>;
+type Spec = ClusterSettings['spec'];
+
+/** What counts on a machine, and why. */
+export interface SettingsReport {
+  /** The settings, without sections that this machine is not told. */
+  now: Partial<ClusterPart>;
+  /** The sections that the cluster decides. */
+  held: readonly ClusterSection[];
+  /** Keys of this machine's file that have no effect. */
+  unheeded: readonly string[];
+}
+
+const defaults = checkSettings({}).value as ClusterPart;
+
+export const heldSections = (spec: Spec): ClusterSection[] => clusterSections.filter((name) => spec?.[name] !== undefined);
+
+/** The keys of a section that each machine decides for itself. */
+function onlyInFile(file: ClusterPart, name: ClusterSection): object {
+  const shared = settingsSchema.properties[name]?.properties ?? {};
+  return Object.fromEntries(Object.entries(file[name]).filter(([key]) => !Object.hasOwn(shared, key)));
+}
+
+/** `before` counts for a section that is wrong, which only another release or a restored state can bring. */
+export function inForce(file: ClusterPart, spec: Spec, before = file): { now: ClusterPart; problems: Problem[] } {
+  const problems: Problem[] = [];
+  const sections = clusterSections.map((name) => {
+    if (spec?.[name] === undefined) return [name, file[name]];
+    const checked = checkSettings({ [name]: spec[name] });
+    problems.push(...checked.problems);
+    const decided = (checked.problems.length > 0 ? before : (checked.value as ClusterPart))[name];
+    return [name, { ...onlyInFile(file, name), ...decided }];
+  });
+  return { now: Object.fromEntries(sections) as ClusterPart, problems };
+}
+
+/** The keys for which the file has a value of its own. To repeat a default says nothing. */
+function ownKeys(file: ClusterPart): string[][] {
+  const paths = keysOf(settingsSchema).map(({ path }) => path);
+  return paths.filter((path) => !isDeepStrictEqual(valueAt(file, path), valueAt(defaults, path)));
+}
+
+/** The keys of the file that have no effect, since the cluster has other values. */
+export function unheeded(file: ClusterPart, now: ClusterPart): string[] {
+  const paths = ownKeys(file).filter((path) => !isDeepStrictEqual(valueAt(file, path), valueAt(now, path)));
+  return paths.map((path) => path.join('.'));
+}
+
+/** Tells what a file says of backups from what others say, without telling it. '' when it names no place. */
+export function backupMark(file: ClusterPart): string {
+  if (file.backup.to === undefined) return '';
+  const own = ownKeys(file).filter(([section]) => section === 'backup');
+  const lines = own.map((path) => `${path.join('.')}=${JSON.stringify(valueAt(file, path))}`).sort();
+  return createHash('sha256').update(lines.join('\n')).digest('hex').slice(0, 16);
+}
+
+/**
+ * Whether a machine's file, and not the cluster, says where this machine makes backups. It may name a disk or credentials that no other machine
+ * has. `takenOver` is the mark of what the cluster has taken over from files: whoever repeats that follows the cluster.
+ */
+export const fileDecidesBackup = (file: ClusterPart, takenOver: string | undefined): boolean =>
+  file.backup.to !== undefined && backupMark(file) !== takenOver;
+
+/** Those sections of the cluster that count on the machine with this file. */
+export const heededSections = (held: readonly ClusterSection[], file: ClusterPart, takenOver: string | undefined) =>
+  held.filter((name) => name !== 'backup' || !fileDecidesBackup(file, takenOver));
+
+export function workerReport(
+  file: ClusterPart,
+  news: SettingsNews = { held: [], loadBalancer: file.loadBalancer },
+): SettingsReport {
+  const held = heededSections(news.held, file, news.backupOfFiles);
+  const { loadBalancer, backup } = news;
+  const api = onlyInFile(file, 'api') as NodeConfig['api'];
+  const told: Partial<ClusterPart> = { api, loadBalancer, ...(backup && { backup }) };
+  const known = clusterSections.flatMap((name) => {
+    const value = held.includes(name) ? told[name] : file[name];
+    return value === undefined ? [] : [[name, value]];
+  });
+  const now = Object.fromEntries(known) as Partial<ClusterPart>;
+  return { now, held, unheeded: unheeded(file, { ...file, ...now }) };
+}
+
+/**
+ * The sections that the leader's file has and the object lacks. The history of each machine is bounded by its own file until somebody decides
+ * for all: a small value of one machine would delete what others have.
+ */
+export function missingSections(file: ClusterPart, spec: Spec): NonNullable<Spec> {
+  const missing: Record<string, object> = {};
+  for (const path of ownKeys(file)) {
+    const [section = ''] = path;
+    if (section === 'history' || spec?.[section as ClusterSection] !== undefined) continue;
+    // Without a place the file only tells commands how to reach the buckets that they name.
+    if (section === 'backup' && file.backup.to === undefined) continue;
+    let group = missing as Record<string, unknown>;
+    for (const name of path.slice(0, -1)) {
+      group[name] ??= {};
+      group = group[name] as Record<string, unknown>;
+    }
+    group[path.at(-1) as string] = valueAt(file, path);
+  }
+  return missing;
+}

@@ -1,0 +1,45 @@
+/** Tells of each value that counts on a machine where it comes from. Pure. */
+import { isDeepStrictEqual } from 'node:util';
+import schema from '../../../cluster-config/schema.json' with { type: 'json' };
+import { keysOf, type Setting, valueAt } from '../../config/reference.ts';
+import { clusterSettings } from '../../machinery/resources.ts';
+import { type ClusterSection, settingsName, settingsSchema } from '../../machinery/settings/cluster-settings.ts';
+import { withoutSecrets } from '../../machinery/settings/hidden.ts';
+import type { SettingsReport } from './in-force.ts';
+
+export interface ShownSetting extends Setting {
+  /** What the machine's file says without effect. */
+  inFile?: Pick<Setting, 'value' | 'from'>;
+}
+
+const object = `${clusterSettings.resource}/${settingsName}`;
+
+/** People send this list to others who help them. */
+function withoutSecret({ key, value, from, inFile }: ShownSetting): ShownSetting {
+  const hide = (shown: unknown) => withoutSecrets(shown, key);
+  return { key, value: hide(value), from, ...(inFile && { inFile: { value: hide(inFile.value), from: inFile.from } }) };
+}
+
+/** `settings` are those of the machine's file. Without a report there is nothing to add. */
+export function withCluster(settings: readonly Setting[], report: SettingsReport | undefined): ShownSetting[] {
+  if (!report) return settings.map(withoutSecret);
+  const { now, held, unheeded } = report;
+  const ofFile = new Map(settings.map((setting) => [setting.key, setting]));
+  const heldKeys = keysOf(settingsSchema).filter(({ path }) => held.includes(path[0] as ClusterSection));
+  const heldNames = new Set(heldKeys.map(({ path }) => path.join('.')));
+  const decided = heldKeys.flatMap(({ path, schema: { default: fallback } }): ShownSetting[] => {
+    const key = path.join('.');
+    const value = valueAt(now, path);
+    if (value === undefined) return [];
+    const from = isDeepStrictEqual(value, fallback) ? 'default' : object;
+    const inFile = unheeded.includes(key) ? ofFile.get(key) : undefined;
+    return [{ key, value, from, ...(inFile && { inFile: { value: inFile.value, from: inFile.from } }) }];
+  });
+  const untold = held
+    .filter((section) => now[section] === undefined)
+    .map((key): ShownSetting => ({ key, value: undefined, from: object }));
+  const shown = [...settings.filter(({ key }) => !heldNames.has(key)), ...decided, ...untold];
+  const order = Object.keys(schema.properties);
+  const placeOf = ({ key }: ShownSetting) => order.indexOf(key.split('.')[0] ?? '');
+  return shown.sort((a, b) => placeOf(a) - placeOf(b)).map(withoutSecret);
+}

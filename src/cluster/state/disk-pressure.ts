@@ -1,0 +1,74 @@
+/**
+ * Decides whether the cluster may store new data: a majority of its voters must have disk space. One full disk of three stops
+ * nothing; that machine lives on its reserve. Each peer reports its disk in its heartbeats.
+ */
+
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { DiskSpace, DiskState } from '../../data-dir/disk-space.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import type { PeerThread } from '../../peer/peer-thread-handle.ts';
+import { memberKey } from '../../records/cluster-records.ts';
+import { memberIn } from '../../records/recorded-members.ts';
+import type { Store } from '../../store/index.ts';
+import { showDisk } from './metrics.ts';
+
+const lookMsMin = 250;
+const lookMsMax = 1_000;
+/** No disk is written faster. */
+const bytesPerMsMax = 10e6;
+
+/** Whether a voter's disk is low, as far as this peer knows. */
+export interface VoterDisk {
+  nodeName: string;
+  low: boolean;
+}
+
+/** The reason why no new data may be stored; undefined when it may. Pure. */
+export function diskPressure(voters: readonly VoterDisk[]): string | undefined {
+  const low = voters.filter(({ low }) => low).map(({ nodeName }) => nodeName);
+  if (voters.length === 0 || (voters.length - low.length) * 2 > voters.length) return undefined;
+  const disks = low.length === 1 ? 'the disk of' : 'the disks of';
+  return `not enough free space on ${disks} ${low.sort().join(', ')}`;
+}
+
+/** The voters as this peer knows them. `status` is undefined while it does not know them yet. */
+export function voterDisks(context: {
+  status: ConsensusStatus | undefined;
+  store: Pick<Store, 'get'>;
+  health: Pick<NodeHealth, 'get'>;
+  ownId: string;
+  ownLow: boolean;
+}): VoterDisk[] {
+  const { status, store, health, ownId, ownLow } = context;
+  return (status?.membership.voters ?? []).map((id) => {
+    const record = store.get(memberKey(id));
+    const nodeName = record ? memberIn(record).nodeName : id;
+    return { nodeName, low: id === ownId ? ownLow : health.get(nodeName)?.diskLow === true };
+  });
+}
+
+/** When a disk should be looked at again: a large one cannot be low within a second. Pure. */
+export function nextDiskLookMs({ low, freeBytes, lowBytes }: DiskState): number {
+  if (low) return lookMsMin;
+  return Math.min(lookMsMax, Math.max(lookMsMin, (freeBytes - lowBytes) / bytesPerMsMax));
+}
+
+/** Checks the disk up to four times a second, updates the metrics, and tells the other peers about changes. */
+export function watchDiskSpace(
+  disk: DiskSpace,
+  { peer, clock, logger }: { peer: Pick<PeerThread, 'setDiskLow'>; clock: Clock; logger: Logger },
+): RepeatingTask {
+  let told: boolean | undefined;
+  const run = () => {
+    disk.look();
+    const { low } = disk.state;
+    if (low !== told) peer.setDiskLow(low);
+    told = low;
+    showDisk(disk.state);
+  };
+  const onError = (error: unknown) => logger.warn({ error }, 'failed to check free disk space; retrying');
+  return new RepeatingTask({ clock, intervalMs: () => nextDiskLookMs(disk.state), run, onError });
+}

@@ -1,0 +1,42 @@
+/** Metrics of this machine's daemon, which the API serves at /metrics. */
+
+import type { DiskState } from '../../data-dir/disk-space.ts';
+import type { WatchedPart } from '../../lib/watchdog.ts';
+import { apiMetrics } from '../../machinery/metrics/declarations.ts';
+import { lookUp } from '../../machinery/metrics/meters.ts';
+import { labelsText } from '../../machinery/metrics/text.ts';
+
+let disk: DiskState | undefined;
+lookUp(apiMetrics.kontiki_disk_free_bytes, () => disk?.freeBytes ?? 0);
+lookUp(apiMetrics.kontiki_disk_reserve_bytes, () => disk?.reserveBytes ?? 0);
+lookUp(apiMetrics.kontiki_disk_low, () => (disk?.low ? 1 : 0));
+
+let parts: () => readonly WatchedPart[] = () => [];
+lookUp(apiMetrics.kontiki_last_progress_age_seconds, () =>
+  parts().map(({ name, ageMs }) => [labelsText({ part: name }), ageMs / 1000]),
+);
+
+interface BackupStatus {
+  /** The latest backup. */
+  last?: { savedMs: number };
+  isOverdue: boolean;
+  overdueVolumes?: readonly unknown[];
+}
+
+/** Workers do not know. */
+let backups: () => Promise<BackupStatus> = async () => ({ isOverdue: false });
+lookUp(apiMetrics.kontiki_backup_last_timestamp_seconds, async () => ((await backups()).last?.savedMs ?? 0) / 1000);
+lookUp(apiMetrics.kontiki_backup_overdue, async () => ((await backups()).isOverdue ? 1 : 0));
+lookUp(apiMetrics.kontiki_volume_backups_overdue, async () => (await backups()).overdueVolumes?.length ?? 0);
+
+export function showBackups(shown: () => Promise<BackupStatus>): void {
+  backups = shown;
+}
+
+export function showParts(shown: typeof parts): void {
+  parts = shown;
+}
+
+export function showDisk(state: DiskState): void {
+  disk = state;
+}

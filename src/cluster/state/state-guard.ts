@@ -1,0 +1,87 @@
+/**
+ * Makes sure that this peer serves only a correct state: checks the store's own hash at the start, compares it with the others',
+ * and repairs it. While the state is not trusted, this peer serves nothing and hands leadership to another voter.
+ */
+
+import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { fetchState } from '../../peer/log/peer-snapshot.ts';
+import type { OfferedSnapshot } from '../../peer/log/snapshot-head.ts';
+import type { StateJudgement } from '../../peer/log/state-exchange.ts';
+import type { Store } from '../../store/index.ts';
+import { StateRepair } from './state-repair.ts';
+
+export interface StateGuardOptions {
+  store: Store;
+  streamsSocket: string;
+  apply: (entries: Entry[]) => Promise<void>;
+  status: () => Promise<ConsensusStatus>;
+  /** Hands leadership to another voter, if this peer has it and another can take it. */
+  handOver: () => Promise<void>;
+  onChange: (reason: string | undefined) => void;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class StateGuard {
+  readonly repair: StateRepair;
+  readonly #options: StateGuardOptions;
+  #attempts = 0;
+
+  constructor(options: StateGuardOptions) {
+    this.#options = options;
+    const { store, apply, onChange, clock, logger } = options;
+    this.repair = new StateRepair({ store, apply, fetch: (signal) => this.#fetch(signal), onChange, clock, logger });
+  }
+
+  /** Why this peer does not serve; undefined while its state is trusted. */
+  get reason(): string | undefined {
+    return this.repair.reason;
+  }
+
+  /**
+   * Must be called after consensus has started. Resolves when the loaded state is trusted, nearly always at once. Throws
+   * NodeError 'StateDamaged' when no other machine has the state.
+   */
+  async checkLoaded(): Promise<void> {
+    const { store, status } = this.#options;
+    if (store.damage === undefined) return;
+    const { membership, id } = await status();
+    if (![...membership.voters, ...membership.learners].some((peer) => peer !== id)) {
+      throw new NodeError(
+        'StateDamaged',
+        `${store.damage}, and no other member has the state: the disk may be failing; restore this node from a backup`,
+      );
+    }
+    this.repair.distrust(store.damage);
+    await this.repair.settled();
+  }
+
+  judged(judgement: StateJudgement): void {
+    const { logger } = this.#options;
+    if (judgement.kind === 'split') {
+      logger.error(
+        { code: 'StateSplit', ...judgement },
+        'control-plane nodes have diverged, and no state has a majority: compare them before any further write',
+      );
+    } else if (judgement.kind === 'odd') {
+      const { index, own, majority, agreeing } = judgement;
+      logger.error({ code: 'StateDiverged', index, own, majority, agreeing }, "this node's state has diverged from the majority");
+      this.repair.distrust(`this node's state has diverged from the majority at log index ${index}`);
+    }
+  }
+
+  /** Fetches a snapshot from the leader, or from the others in turn: a member that distrusts its own state refuses. */
+  async #fetch(signal: AbortSignal): Promise<OfferedSnapshot> {
+    const { status, streamsSocket, handOver } = this.#options;
+    await handOver();
+    const { id, leader, membership } = await status();
+    const others = [...membership.voters, ...membership.learners].filter((peer) => peer !== id);
+    const ordered = [...others.filter((peer) => peer === leader), ...others.filter((peer) => peer !== leader)];
+    const peer = ordered[this.#attempts++ % ordered.length];
+    if (peer === undefined) throw new NodeError('StateDamaged', 'no other member has the state');
+    return fetchState(streamsSocket, peer, signal);
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * This machine's replica of the cluster's state: the copy, consensus in the peer thread, and this machine's writes. A write goes from
+ * `cluster` to the peer thread, comes back as a committed entry, passes the guard, and is answered when the copy has applied it.
+ * During a repair the guard keeps the entries until the copy has been replaced.
+ */
+
+import { randomBytes } from 'node:crypto';
+import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
+import { decodeJson } from '../../lib/bytes.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { deferred } from '../../lib/deferred.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { systemRandom } from '../../lib/random.ts';
+import type { NodeHealthView } from '../../machinery/node-health.ts';
+import { handOver } from '../../peer/hand-over/last-hand-over.ts';
+import type { LoadingThread } from '../../peer/loading-thread.ts';
+import type { PeerThreadOptions } from '../../peer/peer-protocol.ts';
+import { PeerThread, type PeerThreadEvents } from '../../peer/peer-thread-handle.ts';
+import { isWitness, type MemberRecord, memberKey } from '../../records/cluster-records.ts';
+import type { Store } from '../../store/index.ts';
+import { ConsensusStore } from './consensus-store.ts';
+import { StateGuard } from './state-guard.ts';
+
+export interface StateReplicaOptions {
+  /** This machine's copy. It is closed together with the rest. */
+  local: Store;
+  peer: PeerThreadOptions;
+  /** Left out: it starts now. */
+  thread?: LoadingThread;
+  onHealth: (views: NodeHealthView[]) => void;
+  /** Called when something failed that only a restart can fix. */
+  onFatal: PeerThreadEvents['onFatal'];
+  clock: Clock;
+  logger: Logger;
+}
+
+export class StateReplica {
+  /** This machine's copy: what it has applied, whether or not that is trusted. */
+  readonly local: Store;
+  /** What the daemon reads and writes. Refuses everything while the copy is not trusted. */
+  readonly cluster: ConsensusStore;
+  readonly peer: PeerThread;
+  readonly #guard: StateGuard;
+  readonly #logger: Logger;
+  readonly #questions = deferred<PeerThreadEvents['onAsk']>();
+  readonly #roleListeners = new Set<(status: ConsensusStatus) => void>();
+  #lastStatus: ConsensusStatus | undefined;
+  #toldHashes: ReturnType<Store['stateHashes']>;
+
+  /** Consensus starts with the peer thread's call `start`; `check` must follow. */
+  constructor({ local, peer, thread, onHealth, onFatal, clock, logger }: StateReplicaOptions) {
+    this.local = local;
+    this.#logger = logger;
+    this.#toldHashes = local.stateHashes();
+    this.cluster = new ConsensusStore({
+      store: local,
+      consensus: {
+        propose: (data, signal) => this.peer.propose(data, signal),
+        proposeOnly: (data) => this.peer.proposeOnly(data),
+        readIndex: (signal) => this.peer.call('readIndex', null, signal),
+        solePeriod: () => this.peer.solePeriod,
+      },
+      requestPrefix: `${peer.id.slice(-8)}-${peer.incarnation}-${randomBytes(3).toString('hex')}`,
+      clock,
+      random: systemRandom,
+    });
+    this.#guard = new StateGuard({
+      store: local,
+      streamsSocket: peer.streamsSocket,
+      apply: (entries) => this.#apply(entries),
+      status: () => this.status(),
+      handOver: () => this.handOver(),
+      onChange: (reason) => this.#onTrust(reason),
+      clock,
+      logger: logger.child({ part: 'state' }),
+    });
+    this.peer = new PeerThread(
+      peer,
+      local,
+      {
+        onEntries: (entries) => this.#guard.repair.take(entries),
+        beforeRestore: () => this.#guard.repair.beforeRestore(),
+        onRestored: (restored) => {
+          this.#guard.repair.afterRestore(restored);
+          this.#tellStateHashes();
+          this.cluster.notifyRestored();
+        },
+        distrusted: () => this.distrusted,
+        onStateJudged: (judgement) => this.#guard.judged(judgement),
+        onChanged: (status) => {
+          this.#lastStatus = status;
+          this.#tellRole();
+        },
+        onAsk: async (from, request) => (await this.#questions.promise)(from, request),
+        onHealth,
+        onFatal,
+      },
+      undefined,
+      thread,
+    );
+  }
+
+  /** Why this machine does not serve; undefined while its copy is trusted. */
+  get distrusted(): string | undefined {
+    return this.#guard.reason;
+  }
+
+  /** What consensus has reported last; undefined before it has started. */
+  get lastStatus(): ConsensusStatus | undefined {
+    return this.#lastStatus;
+  }
+
+  status(signal?: AbortSignal): Promise<ConsensusStatus> {
+    return this.peer.call('status', null, signal);
+  }
+
+  /** `answer` gets what other peers ask outside of consensus, also what they have asked before this call. */
+  onQuestion(answer: PeerThreadEvents['onAsk']): void {
+    this.#questions.resolve(answer);
+  }
+
+  /**
+   * Calls `listener` with this machine's role, now and after each change. A machine that does not trust its copy is told to be a
+   * follower, even if consensus has made it the leader. Returns a function that stops this.
+   */
+  onRole(listener: (status: ConsensusStatus) => void): () => void {
+    this.#roleListeners.add(listener);
+    this.#tellRole();
+    return () => void this.#roleListeners.delete(listener);
+  }
+
+  /**
+   * Resolves when the copy that was loaded is trusted, nearly always at once. Throws NodeError 'StateDamaged' when it is damaged
+   * and no other machine has the state.
+   */
+  async check(): Promise<void> {
+    await this.#guard.checkLoaded();
+    this.local.onDurable((position) => {
+      if (this.distrusted === undefined) this.peer.setDurable(position);
+    });
+  }
+
+  /** Hands leadership to another voter, if this machine leads and another can take it. Never rejects. */
+  async handOver(): Promise<void> {
+    await handOver(
+      {
+        status: (signal) => this.status(signal),
+        transferLeadership: (to, signal) => this.peer.call('transferLeadership', to, signal),
+        isWitness: (peer) => {
+          const record = this.local.get(memberKey(peer));
+          return record !== undefined && isWitness(decodeJson<MemberRecord>(record.value));
+        },
+      },
+      this.#logger,
+    );
+  }
+
+  async close(): Promise<void> {
+    await this.#guard.repair.stop();
+    try {
+      await this.peer.stop();
+    } finally {
+      await this.local.close();
+    }
+  }
+
+  /** Resolves when more entries may come: it waits when the copy on disk is too far behind. */
+  #apply(entries: Entry[]): Promise<void> {
+    this.cluster.apply(entries);
+    this.#tellStateHashes();
+    return this.local.settled();
+  }
+
+  #onTrust(reason: string | undefined): void {
+    this.cluster.suspend(reason);
+    this.cluster.notifyRestored();
+    this.#tellStateHashes();
+    this.#tellRole();
+    // Only now: during a repair consensus must keep its log, because what the copy has on disk will be replaced by an older or
+    // newer state.
+    if (reason === undefined) this.peer.setDurable(this.local.durable());
+  }
+
+  /** The peer thread puts these into its heartbeats. */
+  #tellStateHashes(): void {
+    const hashes = this.local.stateHashes();
+    if (hashes === this.#toldHashes) return;
+    this.#toldHashes = hashes;
+    this.peer.setStateHashes(hashes);
+  }
+
+  #tellRole(): void {
+    if (!this.#lastStatus) return;
+    const status: ConsensusStatus = this.distrusted === undefined ? this.#lastStatus : { ...this.#lastStatus, role: 'follower' };
+    for (const listener of this.#roleListeners) listener(status);
+  }
+}

@@ -1,0 +1,138 @@
+/** What administrators order of an upgrade, and what the cluster tells of it. */
+
+import { randomBytes } from 'node:crypto';
+import { NodeError } from '../../lib/node-error.ts';
+import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
+import type { Architecture, MemberRecord } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import { putUpgrade, type UpgradeRecord, upgradeIn, upgradeKey } from '../../records/upgrade-record.ts';
+import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import type { KeptFile, KeptFiles, Part } from './kept-files.ts';
+import { isAble, runsNew } from './plan.ts';
+
+/** What an order begins. All lists have names of machines. */
+export interface OrderedUpgrade {
+  version: string;
+  /** Get it now, one after the other. */
+  machines: string[];
+  /** Their programs have another owner, so nothing happens there. */
+  apt: string[];
+  others: string[];
+}
+
+export interface UpgradeOrdersOptions {
+  ownId: string;
+  store: ClusterStore;
+  files: KeptFiles;
+}
+
+const refusal = (message: string) => new NodeError('UpgradeRefused', message);
+
+export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): ControlRoutes {
+  return {
+    'GET /upgrade': async () => ({ upgrade: upgradeReport(store) ?? null }),
+    'POST /upgrade/part': async (body) => ({ has: await files.add(body as Part) }),
+    'POST /upgrade/file': async (body, signal) => {
+      const { sha256, from } = body as { sha256: string; from: number };
+      return files.read(sha256, from, signal);
+    },
+    'POST /upgrade': async (body, signal): Promise<OrderedUpgrade> => {
+      await store.barrier(signal);
+      const present = upgradeIn(store);
+      if (present && present.record.endedMs === undefined)
+        throw refusal(`an upgrade to ${present.record.version} is in progress; to cancel it: kontiki upgrade rollback`);
+      const kept: KeptFile[] = [];
+      for (const name of (body as { files: string[] }).files) kept.push(await files.finish(name));
+      const record: UpgradeRecord = {
+        id: randomBytes(8).toString('hex'),
+        version: versionOf(kept),
+        files: Object.fromEntries(kept.map(({ architecture, version: _version, ...file }) => [architecture, file])),
+        holder: ownId,
+        to: 'new',
+        changed: [],
+      };
+      const ordered = begun(record, membersByName(store));
+      if (ordered.machines.length === 0) return ordered;
+      const conditions = [{ key: upgradeKey, modRevision: present?.modRevision ?? 0 }];
+      const { ok } = await store.write({ conditions, operations: [putUpgrade(record)] }, signal);
+      if (!ok) throw refusal('another upgrade has just been started');
+      await files.keepOnly(kept.map(({ sha256 }) => sha256));
+      return ordered;
+    },
+    'POST /upgrade/change': async (body, signal) => {
+      for (;;) {
+        await store.barrier(signal);
+        const present = upgradeIn(store);
+        if (!present) throw refusal('no upgrade has been started yet');
+        const operations = [putUpgrade(changed(present.record, body as { undo?: boolean; paused?: boolean }))];
+        const conditions = [{ key: upgradeKey, modRevision: present.modRevision }];
+        if ((await store.write({ conditions, operations }, signal)).ok) return { upgrade: upgradeReport(store) ?? null };
+      }
+    },
+  };
+}
+
+function versionOf(files: readonly KeptFile[]): string {
+  const [first, ...others] = files;
+  if (!first) throw refusal('no release binary specified');
+  const other = others.find(({ version }) => version !== first.version);
+  if (other) throw refusal(`the binaries have different versions: ${first.version} and ${other.version}`);
+  if (new Set(files.map(({ architecture }) => architecture)).size < files.length)
+    throw refusal('two of the binaries are for the same architecture');
+  return first.version;
+}
+
+/** Throws when a machine would be left behind because its file is missing. */
+export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): OrderedUpgrade {
+  const names = (which: (member: MemberRecord) => boolean) => members.filter(which).map(({ nodeName }) => nodeName);
+  const isMissing = ({ program }: MemberRecord) => program?.owner === 'kontiki' && !record.files[program.architecture];
+  const missing = members.find(isMissing);
+  if (missing) {
+    const { architecture } = missing.program as { architecture: Architecture };
+    throw refusal(`a release binary for ${architecture} is also required, for ${names(isMissing).join(', ')}`);
+  }
+  return {
+    version: record.version,
+    machines: names(({ program }) => isAble(record, program) && !runsNew(record, program)),
+    apt: names(({ program }) => program?.owner === 'apt'),
+    others: names(({ program }) => !program || program.owner === 'other'),
+  };
+}
+
+/** Throws NodeError 'UpgradeRefused' when there is nothing to change. */
+export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolean; paused?: boolean }): UpgradeRecord {
+  const { paused: _paused, endedMs, ...rest } = record;
+  if (undo) {
+    if (record.to === 'old') throw refusal(`the upgrade to ${record.version} is already rolled back`);
+    return { ...rest, to: 'old' };
+  }
+  if (endedMs !== undefined) throw refusal('no upgrade is in progress');
+  return paused ? { ...rest, paused: true } : rest;
+}
+
+const membersByName = (store: Pick<StoreReader, 'list'>) => membersIn(store).sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+
+/** Undefined: there was none yet. */
+export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): UpgradeReport | undefined {
+  const record = upgradeIn(store)?.record;
+  if (!record) return undefined;
+  const { version, to, paused, endedMs, trouble, turn } = record;
+  const members = membersByName(store);
+  const names = (isNew: boolean) =>
+    members
+      .filter(({ program }) => isAble(record, program) && runsNew(record, program) === isNew)
+      .map(({ nodeName }) => nodeName);
+  const now = members.find(({ id }) => id === turn)?.nodeName;
+  const running = names(true);
+  return {
+    version,
+    to,
+    isPaused: paused === true,
+    ...(endedMs === undefined ? {} : { endedMs }),
+    ...(now === undefined ? {} : { now }),
+    running,
+    left: to === 'new' ? names(false) : running,
+    ...(trouble ? { trouble } : {}),
+  };
+}

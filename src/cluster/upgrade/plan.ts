@@ -1,0 +1,127 @@
+/** Decides what comes next in an upgrade. Pure. */
+import type { Pod } from '../../machinery/types.ts';
+import type { ProgramFacts } from '../../records/cluster-records.ts';
+import type { Trouble, UpgradeRecord } from '../../records/upgrade-record.ts';
+
+/** A machine as the leader sees it now. */
+export interface SeenMachine {
+  id: string;
+  name: string;
+  leads: boolean;
+  /** It holds the state, or only votes. */
+  inControlPlane: boolean;
+  /** It is heard, its agent answers, and its node is ready. */
+  isReady: boolean;
+  /** Undefined: it runs an earlier release, or never started yet. */
+  program: ProgramFacts | undefined;
+}
+
+export type Step =
+  | { do: 'wait' | 'end' }
+  | { do: 'begin' | 'accept' | 'pass'; peer: string }
+  | { do: 'go back'; trouble: Trouble };
+
+const minute = 60_000;
+/** How long a machine may be in each state of its turn. It may have to fetch the file over a slow line. */
+export const patienceMs = { changing: 15 * minute, unready: 3 * minute, pods: 3 * minute, good: 10_000 };
+export type Phase = keyof typeof patienceMs;
+
+export function runsNew({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
+  return program?.build !== undefined && program.build === files[program.architecture]?.build;
+}
+
+/** Those that an upgrade changes, or would change. */
+export function isAble({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
+  return program?.owner === 'kontiki' && files[program.architecture] !== undefined;
+}
+
+/**
+ * Machines that hold the state come first, since they must understand what workers ask. Among them the leader is the last: so leadership moves
+ * once, to a machine that is done.
+ */
+const rank = ({ leads, inControlPlane }: SeenMachine) => (leads ? 1 : inControlPlane ? 0 : 2);
+export const inOrder = <Machine extends SeenMachine>(machines: readonly Machine[]): Machine[] =>
+  machines.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
+
+/** `worse`: pods of the machine whose turn it is that are not as they were. `waitedMs`: how long it has been in this phase. */
+export function nextStep(
+  order: UpgradeRecord,
+  machines: readonly SeenMachine[],
+  worse: readonly string[],
+  waitedMs: (phase: Phase) => number,
+): Step {
+  const forward = order.to === 'new';
+  const refusing = machines.find(({ id, program }) => order.changed.includes(id) && program?.failed?.order === order.id);
+  if (forward && refusing?.program?.failed) {
+    const { order: _order, ...failed } = refusing.program.failed;
+    return { do: 'go back', trouble: { machine: refusing.name, ...failed } };
+  }
+  const { turn } = order;
+  if (turn !== undefined) {
+    const machine = machines.find(({ id }) => id === turn);
+    return machine ? stepOf(order, machine, worse, waitedMs) : { do: 'pass', peer: turn };
+  }
+  const open = machines.filter(({ id, program }) =>
+    forward
+      ? isAble(order, program) && !runsNew(order, program) && !order.changed.includes(id)
+      : order.changed.includes(id) && runsNew(order, program) && program?.failed?.order !== order.id,
+  );
+  if (open.length === 0) return { do: 'end' };
+  // While one of them is missing, the cluster might not be able to do without another one.
+  if (order.paused || machines.some(({ inControlPlane, isReady }) => inControlPlane && !isReady)) return { do: 'wait' };
+  const [next] = inOrder(open.filter(({ isReady }) => isReady));
+  return next ? { do: 'begin', peer: next.id } : { do: 'wait' };
+}
+
+function stepOf(order: UpgradeRecord, machine: SeenMachine, worse: readonly string[], waitedMs: (phase: Phase) => number): Step {
+  const { id: peer, name, isReady, program } = machine;
+  const forward = order.to === 'new';
+  const phase =
+    runsNew(order, program) !== forward ? 'changing' : !isReady ? 'unready' : forward && worse.length > 0 ? 'pods' : 'good';
+  if (!forward && phase === 'changing' && program?.failed?.order === order.id) return { do: 'pass', peer };
+  if (waitedMs(phase) < patienceMs[phase]) return { do: 'wait' };
+  if (phase === 'good') return { do: 'accept', peer };
+  // The others must not wait for it for ever. It gets another turn.
+  if (!forward) return { do: phase === 'changing' ? 'pass' : 'accept', peer };
+  if (phase === 'changing') return { do: 'go back', trouble: { machine: name, what: 'late' } };
+  return { do: 'go back', trouble: { machine: name, what: phase, ...(phase === 'pods' ? { detail: worse.join(', ') } : {}) } };
+}
+
+/** The order after this step. `before`: see UpgradeRecord. */
+export function after(order: UpgradeRecord, step: Step, before: Record<string, number>, nowMs: number): UpgradeRecord {
+  const { turn, before: _before, ...rest } = order;
+  switch (step.do) {
+    case 'wait':
+      return order;
+    case 'begin':
+      return { ...rest, turn: step.peer, before, changed: [...new Set([...order.changed, step.peer])] };
+    case 'accept':
+      return order.to === 'new' ? rest : { ...rest, changed: order.changed.filter((peer) => peer !== step.peer) };
+    case 'pass':
+      return rest;
+    case 'go back':
+      // The machine that has trouble is the first.
+      return { ...rest, ...(turn === undefined ? {} : { turn }), to: 'old', trouble: step.trouble };
+    case 'end':
+      return { ...rest, endedMs: nowMs };
+  }
+}
+
+const restartsOf = ({ status }: Pod) =>
+  (status?.containerStatuses ?? []).reduce((sum, { restartCount = 0 }) => sum + restartCount, 0);
+const isReady = ({ status }: Pod) => (status?.conditions ?? []).some(({ type, status }) => type === 'Ready' && status === 'True');
+
+export function readyPods(pods: readonly Pod[]): Record<string, number> {
+  return Object.fromEntries(pods.filter(isReady).map((pod) => [pod.metadata.uid, restartsOf(pod)]));
+}
+
+/** Those of `before` that are not ready any more, or whose containers have started again, as NAMESPACE/NAME. Pods may end, and be deleted. */
+export function worsePods(before: Record<string, number>, pods: readonly Pod[]): string[] {
+  return pods
+    .filter(({ metadata, status }) => !metadata.deletionTimestamp && status?.phase === 'Running')
+    .filter((pod) => {
+      const restarts = before[pod.metadata.uid ?? ''];
+      return restarts !== undefined && (!isReady(pod) || restartsOf(pod) > restarts);
+    })
+    .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+}

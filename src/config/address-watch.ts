@@ -1,0 +1,87 @@
+/** Notices that the machine has got another address while its daemon runs, as by DHCP. */
+import { familyOf } from '../lib/addresses.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import { type Devices, defaultDevice, deviceOf, ownDevices, successorOf } from './addresses.ts';
+
+/** The operating system takes a while to list hundreds of devices. */
+const calmMs = 5_000;
+/** The pause between looks while the address is missing. */
+const lookMs = 1_000;
+/** A new address counts when it is found so often in a row: a machine may have several for a moment. */
+const looksMin = 3;
+
+export interface AddressWatchOptions {
+  address: string;
+  /** The only interface that a new address may be on. */
+  device?: string | undefined;
+  /** The address that was missing when the daemon started. If its interface was only late, the node returns to it. */
+  former?: string | undefined;
+  onMoved: (address: string) => void;
+  clock: Clock;
+  logger: Logger;
+  /** Left out: those of this machine. */
+  look?: () => { devices: Devices; defaultDevice: string | undefined };
+}
+
+export class AddressWatch {
+  readonly #options: AddressWatchOptions;
+  readonly #task: RepeatingTask;
+  #address: string;
+  #former: string | undefined;
+  /** The one that had the address last. */
+  #device: string | undefined;
+  #found: { address: string | undefined; looks: number } | undefined;
+
+  constructor(options: AddressWatchOptions) {
+    const { address, clock, logger } = options;
+    this.#options = options;
+    this.#address = address;
+    this.#former = options.former;
+    const onError = (error: unknown) => logger.warn({ error }, "failed to read the host's IP addresses; retrying");
+    this.#task = new RepeatingTask({
+      clock,
+      intervalMs: () => (this.#found ? lookMs : calmMs),
+      run: () => this.#look(),
+      onError,
+    });
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#task.stop();
+  }
+
+  #look(): void {
+    const { look, onMoved, device: only } = this.#options;
+    const seen = look?.() ?? { devices: ownDevices(), defaultDevice: defaultDevice(familyOf(this.#address)) };
+    const { devices } = seen;
+    const fallback = only ?? seen.defaultDevice;
+    const device = deviceOf(this.#address, devices);
+    const former = this.#former;
+    if (former && !only && ![undefined, device].includes(deviceOf(former, devices))) {
+      this.#former = undefined;
+      this.#address = former;
+      onMoved(former);
+      return;
+    }
+    if (device) {
+      this.#device = device;
+      this.#found = undefined;
+      return;
+    }
+    // The address was gone before the first look.
+    this.#device ??= fallback;
+    const address = this.#device && successorOf(this.#address, this.#device, devices, fallback);
+    const looks = address === this.#found?.address ? this.#found!.looks + 1 : 1;
+    this.#found = { address, looks };
+    if (address === undefined || looks < looksMin) return;
+    this.#address = address;
+    this.#found = undefined;
+    onMoved(address);
+  }
+}

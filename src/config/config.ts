@@ -1,0 +1,272 @@
+/**
+ * Reads a machine's configuration: checks a YAML file against cluster-config/schema.json, then adds defaults that only the
+ * machine knows.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import schema from '../../cluster-config/schema.json' with { type: 'json' };
+import type { ConfiguredDevice } from '../agent/devices/configured-devices.ts';
+import type { RuntimeName } from '../agent/host/types.ts';
+import { errorMessage } from '../lib/errors.ts';
+import type { LogLevel } from '../lib/logger.ts';
+import { NodeError } from '../lib/node-error.ts';
+import type { PlaceSettings } from '../lib/places/index.ts';
+import { readYaml, type YamlText } from '../machinery/bodies/yaml-text.ts';
+import { isLabelOfMachine } from '../machinery/node-labels.ts';
+import type { ReceiverConfig } from '../machinery/settings/alert-receivers.ts';
+import { ruleProblems } from '../machinery/settings/cluster-settings.ts';
+import type { ManifestsConfig } from '../machinery/settings/repositories.ts';
+import { checkSchema, problemText } from '../machinery/settings/schema-check.ts';
+import type { SchedulerSettings } from '../scheduler/index.ts';
+import { defaultAddress, ownAddresses } from './addresses.ts';
+import { deviceProblems } from './device-settings.ts';
+import { type EvictionConfig, evictionProblems } from './eviction-settings.ts';
+import { mirrorProblems } from './mirror-settings.ts';
+import { familiesOf, type Ranges, rangesFor } from './ranges.ts';
+import { realFolder } from './real-folder.ts';
+import { type Setting, settingsOf, valueAt } from './reference.ts';
+import { isContainer, remembered } from './remembered.ts';
+
+/** These are in a file of their own, since a witness loads no configuration. */
+export { type NodePaths, pathsOf } from './paths.ts';
+
+export interface NodeConfig {
+  nodeName: string;
+  /** Whether the configuration names it. */
+  isNodeNameGiven: boolean;
+  nodeIp: string;
+  /** Whether the configuration names it. */
+  isNodeIpGiven: boolean;
+  /** The interface that has `nodeIp`, if the configuration names one. */
+  nodeInterface?: string;
+  /** The public address that is forwarded to `nodeIp` (1:1 NAT). */
+  nodeExternalIp?: string;
+  dataDir: string;
+  /**
+   * The file lies beside the data folder as the configuration names it, so it is also there when that is a link to a missing disk: see
+   * MembershipNote.
+   */
+  noteFile: string;
+  /** The file lies in the same place: see PlaceNote. */
+  placeFile: string;
+  witness: boolean;
+  peer: { port: number };
+  api: { address: string; port: number; sharedAddress?: string; extraNames: string[] };
+  openId: {
+    issuerUrl?: string;
+    clientId?: string;
+    usernameClaim: string;
+    usernamePrefix?: string;
+    groupsClaim?: string;
+    groupsPrefix: string;
+    requiredClaims: Record<string, string>;
+    scopes?: string[];
+    clientSecret?: string;
+    clientSecretFile?: string;
+    caFile?: string;
+  };
+  cluster: { podCidr: string; serviceCidr: string; nodePorts: { from: number; to: number } };
+  /** The CIDRs that the configuration names. The others depend on the family of `nodeIp`. */
+  givenRanges: Partial<Ranges>;
+  agent: {
+    runtime: RuntimeName;
+    runtimeEndpoint?: string;
+    cgroupRoot: string;
+    insecureRegistries: string[];
+    registriesFile: string;
+    registryMirrors: Record<string, string[]>;
+    sharedImages: { enabled: boolean; megabytesPerSecond: number };
+    systemReserved: { cpu: string; memory: string };
+    cpuManager: 'none' | 'static';
+    capacity: { cpu?: string; memory?: string };
+    imageGCHighThresholdPercent: number;
+    imageGCLowThresholdPercent: number;
+    imageMinimumGCAgeSeconds: number;
+    imageMaximumGCAgeSeconds: number;
+    kubeletPort: number;
+    podsMax: number;
+    allowedUnsafeSysctls: string[];
+    clusterDns: string[];
+    dns: { hosts: Record<string, string[]>; forward: Record<string, string[]> };
+    ingress: { proxyProtocolFrom: string[]; accessLog: boolean };
+    resolvConf: string;
+    underlayMtu: number;
+    podRoutes: 'auto' | 'tunnel' | 'wireguard';
+    network: 'builtin' | 'cni';
+    cni: { confDir: string; binDirs: string[]; networkPolicies: boolean };
+    eviction: EvictionConfig;
+    shutdownGracePeriodSeconds: number;
+    shutdownGracePeriodCriticalPodsSeconds: number;
+    stopAfterLeaseLossSeconds: number;
+    lxcfs: { mode: 'off' | 'auto' | 'required'; path: string };
+    devices: ConfiguredDevice[];
+    staticPodPath?: string;
+    labels: Record<string, string>;
+  };
+  scheduler: SchedulerSettings;
+  loadBalancer: { addresses: string[] };
+  encryption: { resources: string[] };
+  backup: Omit<PlaceSettings, 'to'> & { to?: string; every: string; keep: number };
+  alerts: { receivers: ReceiverConfig[] };
+  manifestsPath: string;
+  manifests: ManifestsConfig;
+  history: { keep: string; maxSizeMiB: number };
+  volumes: { trashRetention: string };
+  audit: {
+    enabled: boolean;
+    policyFile?: string;
+    file?: string;
+    maxSizeMiB: number;
+    maxBackups: number;
+    maxAgeDays: number;
+  };
+  log: { level: LogLevel; format: 'auto' | 'text' | 'json' };
+  /** Logged when the daemon starts. */
+  warnings: string[];
+}
+
+/** The keys that command-line options can set. */
+export type NodeKeys = Partial<Pick<NodeConfig, 'nodeName' | 'nodeIp' | 'nodeExternalIp' | 'nodeInterface'>>;
+
+/** The smallest MTU that IPv6 allows. */
+const underlayMtuMin = 1_280;
+
+/** The configuration that Debian's package brings. Every command uses it unless told otherwise. */
+export const installedConfig = '/etc/kontiki/config.yaml';
+/** Names another one. `kontiki dev shell` sets it, so that commands there are about that peer. */
+export const configVariable = 'KONTIKI_CONFIG';
+export const configHelp = `the daemon's configuration file; default: $${configVariable}, else ${installedConfig}, or the built-in defaults if there is no such file`;
+const usualConfig = () => process.env[configVariable] || (existsSync(installedConfig) ? installedConfig : undefined);
+
+/** Throws NodeError 'InvalidConfig' with every problem and its path. Without any file it returns the defaults. `keys` override the file. */
+export function loadConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfig {
+  return file === undefined ? parseConfig('', 'the defaults', keys) : parseConfig(readConfig(file), file, keys);
+}
+
+/**
+ * The configuration of a daemon. Its name defaults to the hostname even if the data belongs to another node, so that a cloned or swapped disk is
+ * refused. A container is the exception: it gets a new hostname each time it is created.
+ */
+export function loadDaemonConfig(file?: string, keys: NodeKeys = {}): NodeConfig {
+  const config = loadConfig(file, keys);
+  if (!config.isNodeNameGiven && !isContainer()) config.nodeName = hostname().toLowerCase();
+  return config;
+}
+
+/** Every value in force with `file`, and where it comes from. Throws like loadConfig. */
+export function loadSettings(file = usualConfig()): Setting[] {
+  const content = file === undefined ? '' : readConfig(file);
+  const config = parseConfig(content, file ?? 'the defaults');
+  return settingsOf(config, schema, readYaml(content).value, file ?? '');
+}
+
+function readConfig(file: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (error) {
+    throw new NodeError('InvalidConfig', `cannot read the configuration: ${errorMessage(error)}`, { file }, error);
+  }
+}
+
+/** Works like loadConfig, from a file's content. `source` is named in errors. */
+export function parseConfig(content: Uint8Array | string, source: string, keys: NodeKeys = {}): NodeConfig {
+  let yaml: YamlText;
+  try {
+    yaml = readYaml(content, { unquoted: true });
+  } catch (error) {
+    throw new NodeError('InvalidConfig', `${source}: ${errorMessage(error)}${unseen(content)}`, { source }, error);
+  }
+  const { value, problems: found } = checkSchema(yaml.value ?? {}, schema);
+  const problems = [...yaml.duplicates, ...found.map(problemText)];
+  const config = value as NodeConfig;
+  if (problems.length === 0 && config.cluster.nodePorts.from > config.cluster.nodePorts.to) {
+    problems.push('cluster.nodePorts.from must not be greater than cluster.nodePorts.to');
+  }
+  if (problems.length === 0) problems.push(...ruleProblems(config).map(problemText));
+  if (problems.length === 0) problems.push(...imageCollectionProblems(config.agent));
+  if (problems.length === 0) problems.push(...mirrorProblems(config.agent));
+  if (problems.length === 0) problems.push(...evictionProblems(config.agent.eviction));
+  if (problems.length === 0) problems.push(...lxcfsProblems(config.agent.lxcfs));
+  if (problems.length === 0) problems.push(...deviceProblems(config.agent.devices));
+  if (problems.length === 0) problems.push(...resolverProblems(config.agent));
+  if (problems.length === 0 && config.agent.underlayMtu !== 0 && config.agent.underlayMtu < underlayMtuMin) {
+    problems.push(`agent.underlayMtu must be 0 or at least ${underlayMtuMin}`);
+  }
+  // A Unix socket's path (sun_path) holds 108 bytes; the longest one below dataDir is run/streams.sock.
+  if (problems.length === 0 && Buffer.byteLength(config.dataDir) > 80) {
+    problems.push('dataDir must be at most 80 bytes long, because it contains Unix sockets');
+  }
+  if (problems.length === 0) {
+    config.noteFile = `${resolve(config.dataDir)}.member.json`;
+    config.placeFile = `${resolve(config.dataDir)}.backup.json`;
+  }
+  // The kernel lists mounts by their real place. Who looks for those of a pod by another name finds none, and deletes through them.
+  if (problems.length === 0) config.dataDir = realFolder(config.dataDir);
+  if (problems.length > 0) {
+    throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${unseen(content)}`, { source, problems });
+  }
+  config.warnings = yaml.more ? [`${source}: only the first YAML document is used; everything after "---" is ignored`] : [];
+  Object.assign(config, keys);
+  const known = remembered(config.dataDir);
+  config.isNodeNameGiven = config.nodeName !== undefined;
+  config.nodeName ??= known?.nodeName ?? hostname().toLowerCase();
+  leaveOutLabels(config);
+  config.isNodeIpGiven = config.nodeIp !== undefined;
+  const rangeKeys = (['podCidr', 'serviceCidr'] as const).filter((key) => valueAt(yaml.value, ['cluster', key]) != null);
+  config.givenRanges = Object.fromEntries(rangeKeys.map((key) => [key, config.cluster[key]]));
+  const { nodeInterface, givenRanges } = config;
+  const kept = () => known?.own.find((address) => ownAddresses(nodeInterface).includes(address));
+  const usual = () => defaultAddress(nodeInterface, givenRanges.podCidr ? familiesOf(givenRanges.podCidr) : []);
+  // Without a network only loopback is left; the daemon refuses to start with that.
+  setNodeIp(config, config.nodeIp ?? kept() ?? usual() ?? '127.0.0.1');
+  return config;
+}
+
+/** The API would refuse the whole Node with a label that only administrators give. */
+function leaveOutLabels({ agent: { labels }, nodeName, warnings }: NodeConfig): void {
+  for (const [key, value] of Object.entries(labels)) {
+    if (isLabelOfMachine(key)) continue;
+    delete labels[key];
+    const cure = `kubectl label node ${nodeName} ${key}=${value}`;
+    warnings.push(`agent.labels: ignoring ${key}, because only administrators may set this label on a node: ${cure}`);
+  }
+}
+
+export function setNodeIp(config: NodeConfig, nodeIp: string): void {
+  config.nodeIp = nodeIp;
+  Object.assign(config.cluster, rangesFor(nodeIp, config.givenRanges));
+  if (isIPv6(nodeIp) && config.api.address === '0.0.0.0') config.api.address = '::';
+}
+
+/** Where a file that is wrong has something that looks like the spaces that YAML wants, but is none. */
+function unseen(content: Uint8Array | string): string {
+  const lines = Buffer.from(content).toString().split('\n');
+  const at = lines.findIndex((line) => /^ *\t|\u00a0/.test(line));
+  if (at < 0) return '';
+  const what = lines[at]?.includes('\u00a0') ? 'a non-breaking space, perhaps pasted from a web page' : 'a tab';
+  return `; line ${at + 1} has ${what}, but YAML requires plain spaces`;
+}
+
+function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
+  const problems: string[] = [];
+  if (agent.imageGCLowThresholdPercent >= agent.imageGCHighThresholdPercent) {
+    problems.push('agent.imageGCLowThresholdPercent must be less than agent.imageGCHighThresholdPercent');
+  }
+  if (agent.imageMaximumGCAgeSeconds !== 0 && agent.imageMaximumGCAgeSeconds <= agent.imageMinimumGCAgeSeconds) {
+    problems.push('agent.imageMaximumGCAgeSeconds must be 0 or greater than agent.imageMinimumGCAgeSeconds');
+  }
+  return problems;
+}
+
+function resolverProblems({ resolvConf }: NodeConfig['agent']): string[] {
+  // The default file may be missing: a machine can do without DNS.
+  if (resolvConf === '/etc/resolv.conf' || existsSync(resolvConf)) return [];
+  return [`agent.resolvConf: file ${resolvConf} does not exist`];
+}
+
+function lxcfsProblems({ mode, path }: NodeConfig['agent']['lxcfs']): string[] {
+  if (mode !== 'required' || existsSync(`${path}/proc/meminfo`)) return [];
+  return [`agent.lxcfs.mode is "required", but lxcfs is not mounted at ${path}: ${path}/proc/meminfo does not exist`];
+}

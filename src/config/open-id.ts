@@ -1,0 +1,45 @@
+/** Reads the files that the OpenID Connect settings name. */
+import { readFileSync } from 'node:fs';
+import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { NodeError } from '../lib/node-error.ts';
+import type { NodeConfig } from './config.ts';
+
+const refuse = (error: NodeError) => {
+  throw error;
+};
+
+/**
+ * Undefined when no provider is configured. `onUnreadable` gets NodeError 'InvalidConfig' when its certificates or the secret cannot be read, and
+ * may go on: they are read again each time. Left out: the error is thrown.
+ */
+export function openIdSettings(
+  { openId }: Pick<NodeConfig, 'openId'>,
+  onUnreadable: (error: NodeError) => void = refuse,
+): OpenIdSettings | undefined {
+  const { issuerUrl, clientId, clientSecret: secret, clientSecretFile, caFile: file, ...known } = openId;
+  if (issuerUrl === undefined || clientId === undefined) return undefined;
+  const clientSecret = () => secret ?? readFileSync(clientSecretFile ?? '', 'utf8').trim();
+  if (clientSecretFile !== undefined) {
+    try {
+      clientSecret();
+    } catch (error) {
+      const text = `cannot read openId.clientSecretFile ${clientSecretFile}: ${errorMessage(error)}`;
+      onUnreadable(new NodeError('InvalidConfig', text, { file: clientSecretFile }, error));
+    }
+  }
+  const rest = { ...known, ...((secret ?? clientSecretFile) !== undefined && { clientSecret }) };
+  if (file === undefined) return { ...rest, issuerUrl, clientId };
+  const ca = () => {
+    // Before the first line, a byte order mark would hide the first certificate.
+    const text = readFileSync(file, 'utf8').trimStart();
+    if (!/^-----BEGIN .*CERTIFICATE-----/m.test(text)) throw new Error('no PEM certificate found');
+    return text;
+  };
+  try {
+    ca();
+  } catch (error) {
+    onUnreadable(new NodeError('InvalidConfig', `cannot read openId.caFile ${file}: ${errorMessage(error)}`, { file }, error));
+  }
+  return { ...rest, issuerUrl, clientId, ca };
+}

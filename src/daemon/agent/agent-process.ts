@@ -1,0 +1,199 @@
+/**
+ * Keeps the agent running as a child process. Containers survive its death. It is restarted with growing pauses, and killed when
+ * it no longer answers.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { isDeepStrictEqual } from 'node:util';
+import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from '../../agent/agent-options.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import { type Deferred, deferred } from '../../lib/deferred.ts';
+import { entryFile } from '../../lib/entry-points.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { describeProcess } from '../../lib/process-state.ts';
+import { Watchdog } from '../../lib/watchdog.ts';
+import type { TlsFiles } from '../../machinery/access/credentials.ts';
+
+const pauseMs = { first: 200, most: 10_000, resetAfter: 60_000 };
+const stopPatienceMs = 10_000;
+/** An agent that no longer answers has this long to write down its stack. */
+const lastWordsMs = 2_000;
+/** Beyond the pods' grace: an agent that dies meanwhile is started again and goes on. */
+const podsEndedMs = 15_000;
+
+const nothingYet: AgentAnswer = { executorSilentMs: 0, debugged: false };
+
+export interface AgentProcessOptions {
+  agent: AgentOptions;
+  /** Default: the agent of this build. */
+  entry?: string;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class AgentProcess {
+  readonly #options: AgentProcessOptions;
+  readonly #abort = new AbortController();
+  #child: ChildProcess | undefined;
+  #loop: Promise<void> | undefined;
+  #begun = false;
+  #watch: Watchdog | undefined;
+  #lastAnswer: AgentAnswer = nothingYet;
+  #tls: TlsFiles | undefined;
+  #tokenKey: string | undefined;
+  #balancerAddresses: readonly string[] | undefined;
+  /** Resolves when the pods have ended. Undefined until the machine is being switched off. */
+  #podsEnded: Deferred<void> | undefined;
+
+  constructor(options: AgentProcessOptions) {
+    this.#options = options;
+  }
+
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** How long the agent has not answered. */
+  get silentMs(): number {
+    return this.#watch?.silentMs ?? 0;
+  }
+
+  /** How long the agent's executor had not answered when the agent last reported. */
+  get executorSilentMs(): number {
+    return this.#lastAnswer.executorSilentMs;
+  }
+
+  /** Starts the process, which loads its program meanwhile. It waits for `start`. */
+  prepare(): void {
+    this.#loop ??= this.#keepRunning();
+  }
+
+  /** Has the agent do its work. */
+  start(): void {
+    this.#begun = true;
+    if (this.#child) tell(this.#child, 'begin');
+    this.prepare();
+  }
+
+  /** The certificate for the kubelet port. Each further agent gets it too. */
+  renewTls(tls: TlsFiles): void {
+    this.#tls = tls;
+    if (this.#child) tell(this.#child, { tls });
+  }
+
+  /** The id of the key that signs service account tokens now: see Agent. Each further agent gets it too. */
+  signTokensWith(tokenKey: string): void {
+    if (tokenKey === this.#tokenKey) return;
+    this.#tokenKey = tokenKey;
+    if (this.#child) tell(this.#child, { tokenKey });
+  }
+
+  /** See AgentOptions.balancerAddresses. Each further agent gets them too. */
+  balanceAt(balancerAddresses: readonly string[]): void {
+    if (isDeepStrictEqual(balancerAddresses, this.#balancerAddresses ?? this.#options.agent.balancerAddresses ?? [])) return;
+    this.#balancerAddresses = balancerAddresses;
+    if (this.#child) tell(this.#child, { balancerAddresses });
+  }
+
+  /** Ends the pods before the machine is switched off. Resolves when no pod runs any more, or when their time is over. */
+  async endPods(): Promise<void> {
+    const { clock, agent } = this.#options;
+    const graceMs = agent.switchOffGrace?.totalMs ?? 0;
+    if (graceMs === 0) return;
+    this.#podsEnded ??= deferred();
+    if (this.#child) tell(this.#child, 'end your pods');
+    const done = new AbortController();
+    const over = delay(clock, graceMs + podsEndedMs, done.signal).catch(() => undefined);
+    await Promise.race([this.#podsEnded.promise, over]);
+    done.abort();
+  }
+
+  /** Sends SIGTERM, and SIGKILL after a while. Containers run on in either case. */
+  async stop(): Promise<void> {
+    this.#abort.abort(new Error('stopped'));
+    const child = this.#child;
+    child?.kill('SIGTERM');
+    const timer = this.#options.clock.setTimer(stopPatienceMs, () => child?.kill('SIGKILL'));
+    await this.#loop;
+    timer.cancel();
+  }
+
+  async #keepRunning(): Promise<void> {
+    const { clock, logger, agent } = this.#options;
+    const { signal } = this.#abort;
+    let waitMs = pauseMs.first;
+    while (!signal.aborted) {
+      const startedMs = clock.monotonicMs();
+      const outcome = await this.#runOnce(agent);
+      if (signal.aborted) return;
+      waitMs = clock.monotonicMs() - startedMs > pauseMs.resetAfter ? pauseMs.first : Math.min(waitMs * 2, pauseMs.most);
+      logger.warn({ code: 'AgentExited', outcome, waitMs }, 'the agent exited and will be restarted');
+      // This rejects only when the agent is stopped, which ends the loop.
+      await delay(clock, waitMs, signal).catch(() => undefined);
+    }
+  }
+
+  /** Resolves with how the agent ended. Its standard input is a pipe from this process, so it notices when this process dies. */
+  #runOnce(agent: AgentOptions): Promise<string> {
+    return new Promise((resolve) => {
+      const flags = ['--max-semi-space-size=2', '--max-old-space-size=384', '--disable-warning=ExperimentalWarning'];
+      const { entry = entryFile('agent') } = this.#options;
+      // On SIGINT the agent writes down its stack, even in an endless loop, and ends. It has its own session so that it does not
+      // get the terminal's SIGINT.
+      const options: AgentOptions = this.#begun ? agent : { ...agent, waits: true };
+      const child = spawn(process.execPath, ['--trace-sigint', ...flags, entry, JSON.stringify(options)], {
+        stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
+        detached: true,
+      });
+      this.#child = child;
+      if (this.#tls) tell(child, { tls: this.#tls });
+      if (this.#tokenKey !== undefined) tell(child, { tokenKey: this.#tokenKey });
+      if (this.#balancerAddresses) tell(child, { balancerAddresses: this.#balancerAddresses });
+      if (this.#podsEnded) tell(child, 'end your pods');
+      const watch = this.#watchOver(child);
+      const end = (outcome: string) => {
+        watch.stop();
+        resolve(outcome);
+      };
+      child.once('error', (error) => end(error.message));
+      child.once('exit', (code, signal) => end(signal ?? `exit code ${code}`));
+    });
+  }
+
+  #watchOver(child: ChildProcess): Watchdog {
+    const { clock, logger } = this.#options;
+    let answer = deferred<void>();
+    this.#lastAnswer = nothingYet;
+    child.on('message', (message) => {
+      if (message === podsEnded) return this.#podsEnded?.resolve();
+      this.#lastAnswer = message as AgentAnswer;
+      answer.resolve();
+    });
+    const watch = new Watchdog({
+      clock,
+      ask: () => {
+        answer = deferred();
+        tell(child, 'how are you');
+        return answer.promise;
+      },
+      onSilent: () => {
+        if (this.#lastAnswer.debugged || child.pid === undefined) return;
+        const fields = { code: 'AgentUnresponsive', silentMs: watch.silentMs, pid: child.pid, state: describeProcess(child.pid) };
+        logger.error(
+          fields,
+          `killing the agent: unresponsive for ${watch.silentMs / 1000} s; the next lines may show where it hung`,
+        );
+        child.kill('SIGINT');
+        const timer = clock.setTimer(lastWordsMs, () => child.kill('SIGKILL'));
+        child.once('exit', () => timer.cancel());
+      },
+    });
+    this.#watch = watch;
+    watch.start();
+    return watch;
+  }
+}
+
+/** When the message cannot be sent, the agent is ending; its exit event follows. */
+function tell(agent: ChildProcess, message: DaemonMessage): void {
+  agent.send(message, () => undefined);
+}

@@ -1,0 +1,47 @@
+/** Brings the parts of a running machine that holds the state to the settings of the cluster, now and after each change. */
+import { isDeepStrictEqual } from 'node:util';
+import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
+import type { Api } from '../api/types.ts';
+import type { PastKeeper } from '../cluster/history/keeper.ts';
+import { pastSettings } from '../cluster/history/open.ts';
+import type { FollowedSettings } from '../cluster/settings/followed-settings.ts';
+import type { Encryption } from '../cluster/state/encryption.ts';
+import { openIdSettings } from '../config/open-id.ts';
+import { errorMessage } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { AgentProcess } from './agent/agent-process.ts';
+
+/** The machine runs all the same, so that somebody can correct the settings: only this provider's tokens are refused. */
+const telling = (logger: Logger) => (error: unknown) =>
+  logger.error({ problem: errorMessage(error) }, 'OIDC login through this node fails until it has this file');
+
+/** The settings for the start. Throws NodeError 'InvalidConfig' when this machine's own file names others that cannot be read. */
+export function openIdOf(settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {
+  return openIdSettings(settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
+}
+
+export function applySettings(
+  settings: FollowedSettings,
+  parts: {
+    encryption: Pick<Encryption, 'encrypt'>;
+    /** Has the provider that counts now. */
+    api: Pick<Api, 'signInWith'>;
+    agent: Pick<AgentProcess, 'balanceAt'>;
+    past: Pick<PastKeeper, 'limit'> | undefined;
+  },
+  logger: Logger,
+): void {
+  const { encryption, api, agent, past } = parts;
+  let { openId } = settings.now;
+  const apply = () => {
+    const { now } = settings;
+    encryption.encrypt(now.encryption.resources);
+    past?.limit(pastSettings(now.history));
+    agent.balanceAt(now.loadBalancer.addresses);
+    // A provider that stays keeps its keys.
+    if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(now, telling(logger)));
+    openId = now.openId;
+  };
+  apply();
+  settings.onChange(apply);
+}

@@ -1,0 +1,93 @@
+/** What the API lets people do whose role allows it, without being root on a machine: see docs/user/dashboard.md. */
+import { setBackupKey } from '../../api/backup-key.ts';
+import { whatIfPath } from '../../api/requests/authorization.ts';
+import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
+import type { SnapshotSource } from '../../cluster/backup/recovery/backup.ts';
+import type { JoinService } from '../../cluster/membership/entering/join.ts';
+import type { People } from '../../cluster/pki/users/people.ts';
+import { upgradeReport } from '../../cluster/upgrade/orders.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { imageNodesPath, keptTagPath } from '../../machinery/pods/tag-digests.ts';
+import { badRequest, failure } from '../../machinery/status.ts';
+import { upgradePath } from '../../machinery/upgrade-report.ts';
+import { backupKeyPath } from '../../machinery/volumes/backups.ts';
+import { imageNodes } from '../../records/image-nodes.ts';
+import { keptTag } from '../../records/tag-record.ts';
+import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { accessRoutes } from './access-routes.ts';
+import { administratorCalls, readingCalls } from './administrator-calls.ts';
+import { joinOffer } from './member-routes.ts';
+
+const retryAfterSeconds = 10;
+
+export interface OwnPathsContext {
+  config: NodeConfig;
+  joinService: JoinService;
+  snapshots: SnapshotSource;
+  store: ClusterStore;
+  clock: Clock;
+  /** Undefined until the daemon has started. */
+  people: () => People;
+  /** The URL in the kubeconfigs of people who name none. */
+  server: () => string;
+  whatIf: OwnPath;
+  /** All calls of the control socket. */
+  routes: () => ControlRoutes;
+}
+
+export function ownPathsOf(context: OwnPathsContext): OwnPaths {
+  const { config, joinService, snapshots, store, clock, people, server, whatIf, routes } = context;
+  const snapshot = async () => {
+    try {
+      return await snapshots.open();
+    } catch (error) {
+      if (errorCode(error) !== 'Busy') throw error;
+      throw failure(429, 'TooManyRequests', errorMessage(error), { retryAfterSeconds });
+    }
+  };
+  const own = new Map<string, OwnPath>([
+    ['/kontiki/snapshot', { post: snapshot }],
+    [backupKeyPath, { post: (body, signal) => setBackupKey(store, body, clock.wallMs(), signal) }],
+    ['/kontiki/join-token', { post: () => joinOffer(config, joinService) }],
+    // This is for commands on workers and elsewhere: see src/cli/client/cluster-call.ts.
+    ['/kontiki/control', { post: (body, signal) => administered(routes(), body, signal) }],
+    [whatIfPath, whatIf],
+    ['/kontiki/access', { get: () => people().list() }],
+    [upgradePath, { get: async () => ({ upgrade: upgradeReport(store) ?? null }) }],
+    [keptTagPath, { get: async (_user, query) => keptTag(store, query.get('image') ?? '') }],
+    [imageNodesPath, { get: async (_user, query) => imageNodes(store, query.get('image') ?? '') }],
+  ]);
+  for (const [name, route] of Object.entries(accessRoutes(people, server))) {
+    const [method, path] = name.split(' ');
+    if (method === 'POST') own.set(`/kontiki${path}`, { post: (body, signal) => explained(route(body, signal)) });
+  }
+  return own;
+}
+
+async function administered(
+  routes: ControlRoutes,
+  asked: unknown,
+  signal: AbortSignal,
+): Promise<object | AsyncIterable<Uint8Array>> {
+  const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
+  const route = [...administratorCalls, ...readingCalls].includes(String(call)) ? routes[String(call)] : undefined;
+  if (!route) throw badRequest(`unknown call ${String(call)}`);
+  try {
+    return ((await route(body, signal)) ?? {}) as object;
+  } catch (error) {
+    throw error instanceof NodeError ? badRequest(errorMessage(error)) : error;
+  }
+}
+
+/** A refusal is the caller's mistake, not the server's. */
+async function explained<T>(answer: Promise<T>): Promise<T> {
+  try {
+    return await answer;
+  } catch (error) {
+    throw errorCode(error) === 'AccessRefused' ? badRequest(errorMessage(error)) : error;
+  }
+}

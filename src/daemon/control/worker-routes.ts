@@ -1,0 +1,108 @@
+/**
+ * The control socket's calls on a worker. It answers calls about this machine itself, and has a control-plane member answer what every machine
+ * may know. Whoever has a worker is no administrator, so for everything else commands need a kubeconfig or another machine.
+ */
+
+import type { AlertBook } from '../../cluster/alerts/alert.ts';
+import type { BackupKeeper } from '../../cluster/backup/keeper.ts';
+import type { BackupStatus } from '../../cluster/backup/plan.ts';
+import { backupSettings } from '../../cluster/backup/settings.ts';
+import { lookAt } from '../../cluster/gitops/folder.ts';
+import { rangeProblems } from '../../cluster/membership/start-checks.ts';
+import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
+import type { SettingsNews } from '../../cluster/membership/workers/cluster-routes.ts';
+import { workerReport } from '../../cluster/settings/in-force.ts';
+import { ownNetworks } from '../../config/addresses.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { WatchedPart } from '../../lib/watchdog.ts';
+import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
+import { backupSettingsPath } from '../../machinery/volumes/backups.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import type { PeerThread } from '../../peer/peer-thread-handle.ts';
+import { holdsState, type SettingsRecord } from '../../records/cluster-records.ts';
+import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { AgentProcess } from '../agent/agent-process.ts';
+import { administratorCalls, readingCalls } from './administrator-calls.ts';
+
+/** The status comes without what another machine does not tell within this time. */
+const newsMsMax = 2_000;
+const refused = [...administratorCalls, 'POST /why', 'POST /what-if', 'POST /usage'];
+
+export interface WorkerRoutesOptions {
+  config: NodeConfig;
+  relay: ClusterRelay;
+  peer: PeerThread;
+  agent: AgentProcess;
+  parts: () => WatchedPart[];
+  members: () => Member[];
+  /** Undefined until another machine has told them. */
+  settings: () => SettingsRecord | undefined;
+  /** News of the settings of the cluster; undefined until another machine has told them. */
+  shared: () => SettingsNews | undefined;
+  backups: BackupKeeper;
+}
+
+export function workerRoutes({
+  config,
+  relay,
+  peer,
+  agent,
+  parts,
+  members,
+  settings,
+  shared,
+  backups,
+}: WorkerRoutesOptions): ControlRoutes {
+  const passOn = (name: string): ControlRoutes[string] => {
+    const [method = '', path = ''] = name.split(' ');
+    return (body, signal) => relay.call(method, path, body, signal);
+  };
+  const nameOf = (id: string | undefined) => members().find((member) => member.id === id)?.nodeName ?? null;
+  const refuse = async () => {
+    const able = members().filter(holdsState);
+    throw new NodeError('NeedsControlPlane', `${config.nodeName} is a worker node and may not make this request`, {
+      machines: able.map(({ nodeName }) => nodeName),
+    });
+  };
+  return {
+    ...Object.fromEntries(readingCalls.map((name) => [name, passOn(name)])),
+    ...Object.fromEntries(refused.map((name) => [name, refuse])),
+    'GET /status': async () => {
+      const { by, term, leader } = await peer.call('served', null);
+      const known = settings();
+      const news = <T>(path: string) =>
+        relay.call<T>('GET', path, undefined, AbortSignal.timeout(newsMsMax)).catch(() => undefined);
+      const [told, alerts, ordered, manifests] = await Promise.all([
+        news<BackupStatus>('/cluster/backups'),
+        news<AlertBook>('/alerts'),
+        news<{ upgrade: UpgradeReport | null }>('/upgrade'),
+        lookAt(config.manifestsPath),
+      ]);
+      const upgrade = ordered?.upgrade;
+      const idleManifests = manifests?.files.size ?? 0;
+      return {
+        nodeName: config.nodeName,
+        pid: process.pid,
+        agentPid: agent.pid,
+        apiPort: config.api.port,
+        servedBy: nameOf(by),
+        overlaps: known ? rangeProblems(known, config.nodeIp, ownNetworks()) : [],
+        parts: parts(),
+        ...(told ? { backups: told } : {}),
+        ...(alerts ? { alerts } : {}),
+        ...(upgrade ? { upgrade } : {}),
+        ...(idleManifests > 0 ? { idleManifests } : {}),
+        consensus: { role: 'client', term, leader: leader ?? null },
+      };
+    },
+    'GET /settings': async () => workerReport(config, shared()),
+    [`GET ${backupSettingsPath}`]: async (_body, signal) => {
+      const known = workerReport(config, shared()).now;
+      const told = known.backup ? known : await relay.call<typeof known>('POST', '/cluster/backup-settings', undefined, signal);
+      return { settings: told.backup && backupSettings({ backup: told.backup }) };
+    },
+    'GET /authority': async (_body, signal) => ({ ca: (await relay.facts(signal)).ca }),
+    'POST /backup': () => (workerReport(config, shared()).now.backup ? backups.now() : refuse()),
+  };
+}

@@ -1,0 +1,151 @@
+/** Runs the thread of the control loops, and answers its calls from the registry. */
+import { kinds } from '../../api/kinds/index.ts';
+import type { Api } from '../../api/types.ts';
+import type { HealthTable } from '../../cluster/membership/health-table.ts';
+import type { DecisionJournal } from '../../cluster/state/decision-journal.ts';
+import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
+import type { SetAsideKey } from '../../controllers/set-aside.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { endThread, startThread } from '../../lib/entry-points.ts';
+import type { LogLevel } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { workerStack } from '../../lib/thread-stack.ts';
+import { silenceMsMax, Watchdog, type WatchedPart } from '../../lib/watchdog.ts';
+import type { Credentials } from '../../machinery/access/credentials.ts';
+import type { LoopReport, Work } from '../../machinery/client/loop-progress.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
+import type { Resource } from '../../machinery/resources.ts';
+import type { SchedulerSettings } from '../../scheduler/index.ts';
+import type { ControlLoopsOptions, LeaderCalls } from './control-loops-protocol.ts';
+import { driverCalls } from './driver-calls.ts';
+
+export interface RunControlLoopsOptions {
+  api: Api;
+  health: HealthTable;
+  podCidr: string;
+  scheduler: SchedulerSettings;
+  /** See ControllerOptions. Left out: none. */
+  balancerAddresses?: readonly string[];
+  /** See ControllerOptions. */
+  trashRetention?: string;
+  keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
+  certificates: CertificateSigner;
+  /** Keeps what the loops have decided. Left out: nobody does. */
+  journal?: Pick<DecisionJournal, 'add'>;
+  apiAddresses: ControllerOptions['apiAddresses'];
+  /** See ControllerOptions. */
+  isMachine?: LeaderCalls['isMachine'];
+  keepTag: LeaderCalls['keepTag'];
+  /** The loops start after this; the thread is started meanwhile. */
+  prepared: Promise<void>;
+  /** Keys that the loops must skip, read when the loops start. */
+  setAside: () => readonly SetAsideKey[];
+  /** Gets a function that reports on the thread and each loop until the thread ends. */
+  onStarted?: (parts: () => WatchedPart[]) => void;
+  nodeName: string;
+  logLevel: LogLevel;
+  clock: Clock;
+  start?: typeof startThread;
+}
+
+/** Loops wait for answers of the API, each of which comes or fails within a minute. */
+const stuckMsMax = 5 * 60_000;
+
+/** The storage version of a kind. */
+function resourceOf({ group, kind, plural, namespaced, versions }: KindDefinition): Resource {
+  return { group, version: versions[0].name, resource: plural, kind, namespaced };
+}
+
+/** Every resource that can be listed, once. */
+export function listed(all: readonly KindDefinition[]): Resource[] {
+  return all
+    .filter(({ verbs }) => !verbs || verbs.includes('watch'))
+    .filter(({ storedForm }) => !storedForm || storedForm.storedAs === storedForm.servedAs)
+    .map(resourceOf);
+}
+
+/**
+ * Resolves when the signal was aborted and the thread has ended. Rejects when the thread ends by itself, and with NodeError
+ * 'LoopsStandStill' when it or one of its loops hangs and it had to be ended.
+ */
+export async function runControlLoops(options: RunControlLoopsOptions, signal: AbortSignal): Promise<void> {
+  const { api, health, podCidr, keys, certificates, apiAddresses, keepTag, prepared, setAside, clock } = options;
+  const { isMachine = () => true, balancerAddresses = [], scheduler, nodeName, logLevel, start = startThread } = options;
+  const namespacedResources = () => listed(api.kinds()).filter(({ namespaced }) => namespaced);
+  const workerData: ControlLoopsOptions = {
+    podCidr,
+    credentials: keys.credentials,
+    scheduler,
+    balancerAddresses,
+    trashRetention: options.trashRetention,
+    nodeName,
+    logLevel,
+    reservedNames: certificates.reservedNames,
+    ownableResources: listed(kinds),
+    namespacedResources: namespacedResources(),
+    health: health.list(),
+  };
+  const worker = start('control-loops', { youngSpaceMb: 4, workerData });
+  const calls: LeaderCalls = {
+    apiAddresses,
+    isMachine,
+    policyWarnings: api.policyWarnings,
+    extensionMetrics: api.readExtension,
+    ...driverCalls(api),
+    keepTag,
+    decisions: (lines) => options.journal?.add(lines),
+    readRequest: certificates.read,
+    signRequest: ({ pem, wanted }) => certificates.sign(pem, wanted),
+  };
+  const rpc = api.serveThread(worker, { ...calls }, signal);
+  const unfollow = [
+    health.onUpdate((views) => rpc.notify('health', views)),
+    keys.onChange(() => rpc.notify('credentials', keys.credentials)),
+    api.onKinds(() => rpc.notify('namespacedResources', namespacedResources())),
+  ];
+  const ended = Promise.withResolvers<void>();
+  const onAbort = () => ended.resolve();
+  signal.addEventListener('abort', onAbort, { once: true });
+  worker.once('error', ended.reject);
+  worker.once('exit', (code) => ended.reject(new Error(`the controller thread exited with code ${code}`)));
+  let reports: readonly LoopReport[] = [];
+  const watch = new Watchdog({
+    clock,
+    ask: async () => {
+      reports = await rpc.call<LoopReport[]>('progress', null);
+      const stuck = reports.find(({ ageMs }) => ageMs > stuckMsMax);
+      if (stuck) ended.reject(standStill(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
+    },
+    onSilent: async () => {
+      const seen = await workerStack(worker.threadId, clock);
+      // The thread may have answered meanwhile.
+      if (seen?.debugged || watch.silentMs < silenceMsMax) return;
+      const why = `the controller thread has been unresponsive for ${watch.silentMs / 1000} s`;
+      ended.reject(standStill(why, seen?.note as Work | undefined, seen?.stack ?? []));
+    },
+  });
+  watch.start();
+  options.onStarted?.(() => [
+    { name: 'control-loops', ageMs: watch.silentMs, ageMsMax: silenceMsMax },
+    ...reports.map(({ loop, ageMs, work }) => {
+      const part = { name: `control-loops/${loop}`, ageMs: ageMs + watch.silentMs, ageMsMax: stuckMsMax };
+      return work ? { ...part, at: work.key } : part;
+    }),
+  ]);
+  try {
+    await Promise.race([prepared, ended.promise]);
+    rpc.notify('begin', setAside());
+    await ended.promise;
+  } finally {
+    signal.removeEventListener('abort', onAbort);
+    watch.stop();
+    for (const stop of unfollow) stop();
+    rpc.close(new Error('the controllers have stopped'));
+    await endThread(worker, clock);
+  }
+}
+
+function standStill(why: string, work: Work | undefined, stack: readonly string[]): NodeError {
+  const where = work ? `${work.loop}, working on ${work.key}` : 'object unknown';
+  return new NodeError('LoopsStandStill', `the controllers are stuck: ${why} (${where})`, { work, stack });
+}

@@ -1,0 +1,50 @@
+/**
+ * Keeps in the cluster's state what registries say that tags mean. The leader's own agent asks them: a machine that holds the state can do everything
+ * anyway, while a worker that somebody has stolen must not decide what others run.
+ */
+import { formatReference, parseReference } from '../../agent/images/reference.ts';
+import type { Api } from '../../api/types.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { KeptTag } from '../../machinery/pods/tag-digests.ts';
+import { keptTag, keptTagKey, keptTagPrefix } from '../../records/tag-record.ts';
+import type { ClusterStore, Operation } from '../../store/types.ts';
+import type { LeaderCalls } from './control-loops-protocol.ts';
+
+export interface TagKeeperOptions {
+  store: ClusterStore;
+  api: Pick<Api, 'askAgent'>;
+  nodeName: string;
+  logger: Logger;
+}
+
+/** A registry may be slow. */
+const registryMs = 30_000;
+/** Enough for the images of years. For a further one, the oldest is forgotten. */
+const keptMax = 5_000;
+
+export function tagKeeper({ store, api, nodeName, logger }: TagKeeperOptions): LeaderCalls['keepTag'] {
+  return async (wanted) => {
+    const name = formatReference(parseReference(wanted.image));
+    if (keptTag(store, name).digest === wanted.digest) return true;
+    const body = Buffer.from(JSON.stringify(wanted));
+    let told: KeptTag;
+    try {
+      told = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryMs })) as KeptTag;
+    } catch (error) {
+      logger.debug({ image: name, error: errorMessage(error) }, 'failed to resolve an image tag to a digest');
+      return false;
+    }
+    if (keptTag(store, name).digest === told.digest) return true;
+    const put = { type: 'put' as const, key: keptTagKey(name), value: Buffer.from(JSON.stringify(told)) };
+    await store.write({ conditions: [], operations: [put, ...forgotten(store, put.key)] });
+    return true;
+  };
+}
+
+function forgotten(store: ClusterStore, added: string): Operation[] {
+  const { records } = store.list(keptTagPrefix);
+  if (records.length < keptMax || store.get(added)) return [];
+  const { key } = records.reduce((oldest, one) => (one.modRevision < oldest.modRevision ? one : oldest));
+  return [{ type: 'delete', key }];
+}

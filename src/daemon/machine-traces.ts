@@ -1,0 +1,31 @@
+/** Removes what the agent has changed in the machine's kernel: the pod network with its settings, its firewall rules, and the AppArmor profile. */
+import { createMachineNetwork } from '../agent/cni/machine-network.ts';
+import { HostFirewall } from '../agent/firewall/host-firewall.ts';
+import { createExecutor } from '../agent/host/executor.ts';
+import { AddressAnnouncer } from '../agent/network/address-announcer.ts';
+import { AppArmor } from '../agent/runtime/apparmor.ts';
+import { type NodeConfig, pathsOf } from '../config/config.ts';
+import { realFolder } from '../config/real-folder.ts';
+import { systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { AddressPool } from '../machinery/network/address-pool.ts';
+import { cniSettings } from './agent/agent-options.ts';
+
+/** No container may run, and the data must still be there. Must run in the network of the daemon. Returns what could not be removed. */
+export async function removeTraces(config: NodeConfig, logger: Logger): Promise<unknown[]> {
+  const executor = await createExecutor({ logger });
+  const pool = new AddressPool(config.loadBalancer.addresses);
+  const dataDir = realFolder(pathsOf(config.dataDir).agent);
+  const network = createMachineNetwork({ dataDir, executor, logger, cni: cniSettings(config) });
+  const failures: unknown[] = [];
+  const attempt = (work: Promise<void>) => work.catch((error: unknown) => void failures.push(error));
+  try {
+    await attempt(new AddressAnnouncer({ executor, pool, nodeIp: config.nodeIp }).set([]));
+    await attempt(new HostFirewall({ executor, dataDir, nodeIp: config.nodeIp, clock: systemClock, logger }).remove());
+    await attempt(network.stop());
+    await attempt(new AppArmor({ executor, logger }).removeProfile());
+  } finally {
+    await executor.close();
+  }
+  return failures;
+}

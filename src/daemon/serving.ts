@@ -1,0 +1,247 @@
+/** The API endpoint of this machine: its parts, certificates, sockets, and the administrator's kubeconfig. */
+
+import type { FrontProxyFiles } from '../api/aggregation/extension-servers.ts';
+import { frontProxyName } from '../api/aggregation/front-proxy.ts';
+import { createApi } from '../api/index.ts';
+import { kinds } from '../api/kinds/index.ts';
+import type { User } from '../api/requests/user.ts';
+import type { Api, ApiOptions } from '../api/types.ts';
+import type { DaemonContext } from '../cluster/context.ts';
+import type { OpenedCluster } from '../cluster/membership/entering/founding.ts';
+import type { HealthTable } from '../cluster/membership/health-table.ts';
+import { lostSinceMs } from '../cluster/pki/rotation/former-authorities.ts';
+import type { KubeconfigIssuer } from '../cluster/pki/users/issuer.ts';
+import { diskPressure, voterDisks } from '../cluster/state/disk-pressure.ts';
+import type { StateReplica } from '../cluster/state/state-replica.ts';
+import { secondNodeIp } from '../config/addresses.ts';
+import type { NodeConfig, NodePaths } from '../config/config.ts';
+import type { DiskSpace } from '../data-dir/disk-space.ts';
+import { readIfExists, writeDurably } from '../data-dir/durable-file.ts';
+import { firstOf, formatAddress, hostPort, parseAddress, plus } from '../lib/addresses.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { systemRandom } from '../lib/random.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import { type AuthorityRecord, nodeNameKey, type SettingsRecord } from '../records/cluster-records.ts';
+import {
+  acceptedAuthorities,
+  adminDays,
+  adminEndMs,
+  adminKubeconfig,
+  authorityMark,
+  issueCertificate,
+  shownAuthorities,
+} from '../records/pki.ts';
+import { StreamConnector } from './agent/agent-connector.ts';
+
+const serverCertificateDays = 365;
+const frontProxyDays = 365;
+/** An administrator's certificate on this machine is replaced at the first start or renewal at which it is good for less. */
+const adminRestMs = 180 * 86_400_000;
+/** One that is good for longer was made when the clock was ahead, and is not good yet. */
+const adminRestMsMax = adminDays * 86_400_000;
+/** The certificates of a daemon that runs on are renewed at this age. All of them are good for longer after a start. */
+const renewalAgeMs = 90 * 86_400_000;
+/** The age is measured in wall time, since timers stand still while a machine sleeps, and clocks are often set right after a start. */
+const renewalLookMs = 60_000;
+
+/** How long a start waits for the record of a new kubeconfig, which needs a quorum. */
+const kubeconfigMsMax = 10_000;
+
+type TlsServer = Pick<Api, 'renewTls'>;
+
+/**
+ * The certificate with which the API server authenticates as front proxy. Extension API servers then trust the user names that it
+ * sends.
+ */
+export async function frontProxyOf(authority: AuthorityRecord, clock: Clock) {
+  const request = { commonName: frontProxyName, organizations: [], usage: 'client' as const, days: frontProxyDays };
+  return { ca: shownAuthorities(authority), ...(await issueCertificate(authority, request, clock)) };
+}
+
+/** The API of a control-plane member. `openApi` lets it listen. */
+export async function createMemberApi(
+  { config, paths, identity, clock, logger }: DaemonContext,
+  served: Pick<ApiOptions, 'addressTrouble' | 'audit' | 'openId' | 'record' | 'explain' | 'own' | 'parts' | 'past'> & {
+    state: StateReplica;
+    opened: OpenedCluster;
+    health: HealthTable;
+    disk: DiskSpace;
+    frontProxy: FrontProxyFiles;
+  },
+): Promise<Api> {
+  const { state, opened, health, disk, frontProxy, addressTrouble, audit, openId, record, explain, own, parts, past } = served;
+  const { settings, encryption } = opened;
+  const { local: store } = state;
+  const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
+  return createApi({
+    kinds,
+    store: encryption.store,
+    nodeHealth: health,
+    lostSinceMs: (id) => lostSinceMs(opened.authority, id),
+    isMember: (nodeName) => store.get(nodeNameKey(nodeName)) !== undefined,
+    // Each write asks.
+    diskPressure: () => (disk.state.low || health.hasLowDisk ? diskPressure(voters()) : undefined),
+    agents: new StreamConnector({
+      ownNodeName: config.nodeName,
+      agentSocket: paths.agentSocket,
+      streamsSocket: paths.streamsSocket,
+      store,
+    }),
+    serviceCidr: settings.serviceCidr,
+    nodePortRange: settings.nodePorts,
+    frontProxy,
+    addressTrouble,
+    audit,
+    openId,
+    record,
+    explain,
+    own,
+    parts,
+    past,
+    clock,
+    random: systemRandom,
+    logger: logger.child({ part: 'api' }),
+  });
+}
+
+/** Listens as a control-plane member does. */
+export async function openApi(context: {
+  api: Api;
+  agent: TlsServer;
+  config: NodeConfig;
+  settings: SettingsRecord;
+  authority: AuthorityRecord;
+  sharedAddress: () => string | undefined;
+  issuer: KubeconfigIssuer;
+  paths: NodePaths;
+  clock: Clock;
+  logger: Logger;
+}): Promise<void> {
+  const { api, agent, config, authority, issuer, paths, clock, logger } = context;
+  const tls = { ca: acceptedAuthorities(authority), ...(await servingCertificate(context)) };
+  // This is for clients that have connected to a worker. The key stays here.
+  const certificateFor = async (names: readonly string[]) => ({
+    ca: acceptedAuthorities(authority),
+    ...(await issueServerCertificate(authority, names, clock)),
+  });
+  await api.listen({ host: config.api.address, port: config.api.port, tls, certificateFor });
+  agent.renewTls(tls);
+  await api.listenSocket(paths.apiSocket, agentUser(config));
+  try {
+    await keepKubeconfig(config, authority, paths, clock, issuer, AbortSignal.timeout(kubeconfigMsMax));
+  } catch (error) {
+    logger.warn({ error }, 'postponed writing the admin kubeconfig: other nodes are not reachable yet');
+  }
+}
+
+/**
+ * Renews the certificates of a daemon that runs on: of the API, of the front proxy if there is one, and in the administrator's kubeconfig.
+ * Also at once when `isDue` says so, which gets the mark of the authority that has signed them here (authorityMark), if any were, and when the
+ * machines share another address. With an `issuer` a kubeconfig that was revoked or lost is soon there again.
+ */
+export function certificateRenewal(context: {
+  /** The API, and the agent for its kubelet port. */
+  servers: readonly TlsServer[];
+  frontProxy?: FrontProxyFiles;
+  config: NodeConfig;
+  cluster: (signal: AbortSignal) => Promise<{ settings: SettingsRecord; authority: AuthorityRecord }>;
+  isDue?: (signer: string | undefined) => boolean;
+  /** Left out: the machines share none. */
+  sharedAddress?: () => string | undefined;
+  issuer?: KubeconfigIssuer;
+  paths: NodePaths;
+  clock: Clock;
+  logger: Logger;
+}): RepeatingTask {
+  const { servers, frontProxy, config, cluster, isDue = () => false, issuer, paths, clock, logger } = context;
+  const { sharedAddress = () => undefined } = context;
+  let issuedMs = clock.wallMs();
+  /** The address in the certificates that were issued here: it may have changed since the start. */
+  let named: string | undefined;
+  let signer: string | undefined;
+  return new RepeatingTask({
+    clock,
+    intervalMs: renewalLookMs,
+    async run(signal) {
+      const address = sharedAddress();
+      const ageMs = clock.wallMs() - issuedMs;
+      // With a clock that was set back, they may not be good yet.
+      if (ageMs >= 0 && ageMs < renewalAgeMs && !isDue(signer) && address === named) {
+        if (issuer) await keepKubeconfig(config, issuer.authority, paths, clock, issuer, signal);
+        return;
+      }
+      const { settings, authority } = await cluster(signal);
+      const mark = authorityMark(authority);
+      const tls = {
+        ca: acceptedAuthorities(authority),
+        ...(await servingCertificate({ config, settings, authority, sharedAddress, clock })),
+      };
+      for (const server of servers) server.renewTls(tls);
+      if (frontProxy) Object.assign(frontProxy, await frontProxyOf(authority, clock));
+      await keepKubeconfig(config, authority, paths, clock, issuer, signal);
+      issuedMs = clock.wallMs();
+      signer = mark;
+      named = address;
+      logger.info({}, 'renewed the API server certificates');
+    },
+    onError: (error) => logger.warn({ error }, 'failed to renew the API server certificates; retrying'),
+  });
+}
+
+export function agentUser({ nodeName }: { nodeName: string }): User {
+  return { name: `system:node:${nodeName}`, groups: ['system:nodes', 'system:authenticated'] };
+}
+
+/** Issued anew at each start, because names and addresses may have changed, and before it ends. */
+export function servingCertificate(context: {
+  config: NodeConfig;
+  settings: SettingsRecord;
+  authority: AuthorityRecord;
+  sharedAddress?: () => string | undefined;
+  clock: Clock;
+}) {
+  const { config, settings, authority, sharedAddress, clock } = context;
+  const shared = sharedAddress?.();
+  return issueServerCertificate(authority, [...servedNames(config, settings), ...(shared ? [shared] : [])], clock);
+}
+
+/** All by which clients know this machine's API; its own name comes first. */
+export function servedNames(config: NodeConfig, settings: SettingsRecord): string[] {
+  // Pods reach the API at the first address of the range.
+  const serviceIps = settings.serviceCidr.split(',').map((range) => {
+    const [address = '', bits] = range.split('/');
+    return formatAddress(plus(firstOf(parseAddress(address) ?? 0, Number(bits)), 1));
+  });
+  const second = secondNodeIp(config.nodeIp);
+  return [
+    ...[config.nodeName, config.nodeIp, ...(second ? [second] : []), 'localhost', '127.0.0.1', ...serviceIps],
+    ...['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', 'kubernetes.default.svc.cluster.local'],
+    ...(config.nodeExternalIp ? [config.nodeExternalIp] : []),
+    ...config.api.extraNames,
+  ];
+}
+
+function issueServerCertificate(authority: AuthorityRecord, names: readonly string[], clock: Clock) {
+  const request = { commonName: names[0] ?? '', organizations: [], usage: 'server' as const, days: serverCertificateDays };
+  return issueCertificate(authority, { ...request, names: [...names] }, clock);
+}
+
+/** Writes the kubeconfig for administrators on this machine, unless the one that is there is good for months. */
+export async function keepKubeconfig(
+  config: NodeConfig,
+  authority: AuthorityRecord,
+  paths: NodePaths,
+  clock: Clock,
+  /** Left out: this machine has no registry of certificates. */
+  issuer?: KubeconfigIssuer,
+  signal?: AbortSignal,
+): Promise<void> {
+  const ownUrl = `https://${hostPort(config.nodeIp, config.api.port)}`;
+  const present = readIfExists(paths.kubeconfig);
+  const restMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - clock.wallMs() : 0;
+  const isGood = restMs > adminRestMs && restMs <= adminRestMsMax && !issuer?.isRevoked(present ?? '');
+  if (isGood) return;
+  const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(authority, ownUrl, clock);
+  writeDurably(paths.kubeconfig, made);
+}

@@ -1,0 +1,79 @@
+/** What a witness needs other machines for before it can start: its place in the cluster, or another identity after its log was lost. */
+
+import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
+import type { Joining } from '../../cluster/membership/entering/own-membership.ts';
+import { askForReplacement, finishReplacement } from '../../cluster/membership/entering/replacement.ts';
+import { Joiner } from '../../cluster/membership/entering/reverse-join.ts';
+import type { AskPeer } from '../../cluster/membership/questions.ts';
+import { ownNetworks } from '../../config/addresses.ts';
+import type { NodeConfig, NodePaths } from '../../config/config.ts';
+import { writeDurably } from '../../data-dir/durable-file.ts';
+import { type Identity, saveIdentity } from '../../data-dir/identity.ts';
+import { peerAddress } from '../../lib/addresses.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import type { MemberRecord } from '../../records/cluster-records.ts';
+import { createTransport } from '../../transport/index.ts';
+
+const askMs = 10_000;
+
+export interface Entering {
+  config: NodeConfig;
+  paths: NodePaths;
+  identity: Identity;
+  /** Who holds the log, as far as this machine knows. */
+  members: Member[];
+  /** Why the identity must be replaced. Undefined on a machine that joins. */
+  reason: string | undefined;
+  join: Joining | undefined;
+  logger: Logger;
+}
+
+/** Resolves with the machines that hold the log. Throws NodeError when they refuse this one. */
+export async function becomeMember({ config, paths, identity, members, reason, join, logger }: Entering): Promise<Member[]> {
+  const transport = await createTransport({
+    privateKey: Buffer.from(identity.privateKey, 'base64'),
+    listen: [peerAddress(config.nodeIp, config.peer.port)],
+    announce: config.nodeExternalIp ? [peerAddress(config.nodeExternalIp, config.peer.port)] : [],
+    logger: logger.child({ part: 'transport' }),
+  });
+  try {
+    const ask: AskPeer = (address, request, peer) => transport.ask(address, request, AbortSignal.timeout(askMs), peer);
+    const self: MemberRecord = {
+      id: identity.id,
+      nodeName: config.nodeName,
+      addresses: transport.addresses(),
+      apiAddress: config.nodeIp,
+      apiPort: config.api.port,
+      incarnation: identity.incarnation,
+      log: 'witness',
+      ownKeysOnly: true,
+      followsKeys: true,
+      knowsWitness: true,
+    };
+    if (reason !== undefined) {
+      await askForReplacement({ paths, identity, self, members, reason, ask, clock: systemClock, logger });
+      finishReplacement(config.dataDir, paths, identity, logger);
+      return members;
+    }
+    if (!join) return members;
+    const { address, tokenFile } = join;
+    const token = join.token ?? (tokenFile === undefined ? undefined : await readGivenToken(tokenFile));
+    if (token === undefined) {
+      const cure = 'create one on a member: kontiki member add --witness';
+      throw new NodeError('JoinRefused', `this host is not a cluster member yet, and needs a join token: ${cure}`);
+    }
+    const joiner = new Joiner(systemClock);
+    const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));
+    transport.onAsk(async (from, request) => joiner.answer(from, request) ?? refusal);
+    const all = await joiner.join({ address, token, self, networks: ownNetworks(), ask });
+    const holders = all.filter(({ log }) => log !== 'none');
+    writeDurably(paths.members, JSON.stringify(holders));
+    saveIdentity(paths, Object.assign(identity, { member: true, witness: true }));
+    return holders;
+  } finally {
+    await transport.close();
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Starts a witness (main.ts) in place of this process. Before that, a new machine joins its cluster, and one whose log is lost gets a new
+ * identity (become-member.ts): what that needs is not kept in memory, and not read by other starts.
+ */
+import { existsSync } from 'node:fs';
+import { demandDisk } from '../../cluster/membership/entering/founding-check.ts';
+import type { Joining } from '../../cluster/membership/entering/own-membership.ts';
+import { noteMembership, readNote, returnBy } from '../../cluster/membership/membership-note.ts';
+import { multiaddrOf } from '../../cluster/membership/multiaddr.ts';
+import { checkStart } from '../../cluster/membership/start-checks.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { chooseNodeIp } from '../../config/node-ip.ts';
+import { readIfExists } from '../../data-dir/durable-file.ts';
+import { openIdentity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
+import { releaseLock, takeLock } from '../../data-dir/lock.ts';
+import { makePrivate } from '../../data-dir/private-folder.ts';
+import { entryFile } from '../../lib/entry-points.ts';
+import { createLogger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import type { WitnessOptions } from './witness-options.ts';
+
+/** A witness takes 7 MB less without compiled code and, as it has little to do, hardly more processor time. */
+const flags = ['--lite-mode', '--max-semi-space-size=1', '--disable-warning=ExperimentalWarning'];
+
+/** Never resolves. Throws NodeError when this machine cannot be a witness. */
+export async function startWitness(config: NodeConfig, join: Joining | undefined): Promise<never> {
+  const { dataDir, nodeName } = config;
+  const paths = pathsOf(dataDir);
+  const logger = createLogger('witness', config.log.level).child({ node: nodeName });
+  for (const warning of config.warnings) logger.warn({}, warning);
+  const note = readNote(config);
+  const before = readIdentity(paths);
+  demandDisk(config, note, before);
+  if (before?.member && !before.witness) {
+    const cure = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
+    throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${cure}`);
+  }
+  makePrivate(dataDir);
+  takeLock(paths);
+  try {
+    if (!before?.member && !join) {
+      if (!note?.identity || note.nodeName !== nodeName) {
+        const cure = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
+        throw new NodeError('JoinRefused', `--witness requires --join: ${cure}`);
+      }
+      logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
+      returnBy(note, dataDir);
+      saveIdentity(paths, { ...readIdentity(paths)!, witness: true });
+    }
+    await enter(config, join);
+  } finally {
+    releaseLock(paths);
+  }
+  const options: WitnessOptions = {
+    dataDir,
+    nodeIp: config.nodeIp,
+    isNodeIpGiven: config.isNodeIpGiven,
+    externalIp: config.nodeExternalIp,
+    nodeInterface: config.nodeInterface,
+    peerPort: config.peer.port,
+    logLevel: config.log.level,
+    program: [process.execPath, ...process.execArgv, process.argv[1]!],
+    ...(join && { hint: multiaddrOf(join.address) }),
+  };
+  // By the arguments of `kontiki up`, other commands know that a daemon runs here.
+  const command = [process.execPath, ...flags, entryFile('witness'), ...process.argv.slice(2), JSON.stringify(options)];
+  process.execve?.(process.execPath, command, process.env as Record<string, string>);
+  throw new NodeError('InvalidConfig', 'this Node.js version does not support process.execve');
+}
+
+async function enter(config: NodeConfig, join: Joining | undefined): Promise<void> {
+  const { dataDir, nodeName } = config;
+  const paths = pathsOf(dataDir);
+  const logger = createLogger('witness', config.log.level).child({ node: nodeName });
+  const identity = await openIdentity(dataDir, paths, nodeName);
+  const members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
+  await chooseNodeIp(config, join?.address);
+  await checkStart(config, identity, join !== undefined);
+  const reason =
+    identity.replacement?.reason ?? (identity.logged && !existsSync(paths.raft) ? 'the Raft log is lost' : undefined);
+  if (identity.member && reason === undefined) return noteMembership(config, identity, members, logger);
+  const { becomeMember } = await import('./become-member.ts');
+  const others = await becomeMember({ config, paths, identity, members, reason, join, logger });
+  noteMembership(config, readIdentity(paths) ?? identity, others, logger);
+}

@@ -1,0 +1,88 @@
+/**
+ * The identity of this peer: a key pair made once, the number of daemon starts, and whether it belongs to a cluster. A machine
+ * that lost its data folder gets a new key and thus a new identity: it can never vote under the old one.
+ */
+import { mkdirSync } from 'node:fs';
+import type { NodePaths } from '../config/config.ts';
+import type { Forgotten } from '../consensus/types.ts';
+import { NodeError } from '../lib/node-error.ts';
+import { readIfExists, writeDurably } from './durable-file.ts';
+
+export interface Identity {
+  /** The libp2p peer id that belongs to the key. */
+  id: string;
+  /** Base64 of the private key. */
+  privateKey: string;
+  /** Counts the daemon's starts. */
+  incarnation: number;
+  nodeName: string;
+  /** This peer has founded a cluster or was admitted to one. */
+  member: boolean;
+  /** This peer founded the cluster. */
+  founder: boolean;
+  /** This machine is a worker: it holds no log and no state. */
+  client?: boolean;
+  /** This machine only votes and holds the log. */
+  witness?: boolean;
+  /** The end of the log that this peer once dropped. */
+  forgotten?: Forgotten;
+  /** The cluster has removed this peer. The identity must not be used again. */
+  removed?: boolean;
+  /** This peer has had a log. If the log is missing later, it was lost, together with all votes and promises in it. */
+  logged?: boolean;
+  /** The new identity that replaces this one because its log is damaged. This one must not be used again. */
+  replacement?: {
+    id: string;
+    /** Base64. */
+    privateKey: string;
+    /** The damaged files are moved to this folder below dataDir. */
+    folder: string;
+    reason: string;
+  };
+}
+
+export const removedMessage = (nodeName: string) =>
+  `${nodeName} was removed from its cluster; to rejoin, run: kontiki reset --yes, ` +
+  'then run kontiki member add on a cluster member, and run the printed command on this host';
+
+/**
+ * Reads or creates the identity, and counts this start. Throws NodeError 'InvalidConfig' when a member's name was changed, and
+ * 'Removed' when the cluster has removed this machine.
+ */
+export async function openIdentity(dataDir: string, paths: NodePaths, nodeName: string): Promise<Identity> {
+  mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+  mkdirSync(paths.run, { recursive: true, mode: 0o700 });
+  const text = readIfExists(paths.identity);
+  let identity: Identity;
+  if (text === undefined) {
+    // Only a machine's first start needs it, and commands that read an identity would start slowly with it.
+    const { generateIdentity } = await import('../transport/identity.ts');
+    const { id, privateKey } = await generateIdentity();
+    const key = Buffer.from(privateKey).toString('base64');
+    identity = { id, privateKey: key, incarnation: 0, nodeName, member: false, founder: false };
+  } else {
+    identity = JSON.parse(text) as Identity;
+    if (identity.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
+    // A host that has never joined has no name in any cluster.
+    if (!identity.member) identity.nodeName = nodeName;
+    if (identity.nodeName !== nodeName) {
+      throw new NodeError(
+        'InvalidConfig',
+        `${dataDir} belongs to node ${identity.nodeName}, but nodeName is ${nodeName}: set nodeName: ${identity.nodeName}, or use another dataDir`,
+      );
+    }
+  }
+  identity.incarnation += 1;
+  saveIdentity(paths, identity);
+  return identity;
+}
+
+/** Reads the identity for commands that run without the daemon. */
+export function readIdentity(paths: NodePaths): Identity | undefined {
+  const text = readIfExists(paths.identity);
+  return text === undefined ? undefined : (JSON.parse(text) as Identity);
+}
+
+export function saveIdentity(paths: NodePaths, identity: Identity): void {
+  writeDurably(paths.identity, `${JSON.stringify(identity, null, 2)}\n`);
+}

@@ -1,0 +1,46 @@
+/** Looks whether backups can be made at the place in the configuration, and whether they are. */
+
+import { type BackupStatus, isKeyMissing } from '../cluster/backup/plan.ts';
+import { backupSettings } from '../cluster/backup/settings.ts';
+import { knownBackup } from '../cluster/settings/place-note.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { systemClock } from '../lib/clock.ts';
+import { openPlace, PlaceError } from '../lib/places/index.ts';
+import { type Finding, good, problem, warning } from './finding.ts';
+
+const about = 'backups';
+
+export async function examineBackupPlace(config: NodeConfig): Promise<Finding[]> {
+  const backup = knownBackup(config);
+  const settings = backupSettings({ backup });
+  if (!settings) return [];
+  const { to } = settings.place;
+  try {
+    const place = await openPlace(settings.place, systemClock);
+    await place.checkWritable();
+    return [good(about, `backup target ${to} is writable`)];
+  } catch (error) {
+    if (!(error instanceof PlaceError)) throw error;
+    const cure = 'fix this, then test it: kontiki backup create';
+    // The cluster's place need not be there on all machines.
+    return [backup === config.backup ? problem(about, error.message, cure) : warning(about, error.message, cure)];
+  }
+}
+
+/** `status`: what the daemon knows of the whole cluster. */
+export function examineBackups(status: BackupStatus): Finding[] {
+  const { isOverdue, last, overdueVolumes = [] } = status;
+  const cure = 'see kontiki status for details; to back up now: kontiki backup create';
+  const latest = last ? `the last one was taken by ${last.nodeName}` : 'none has been taken yet';
+  const claims = overdueVolumes.slice(0, 3).map(({ claim }) => claim);
+  const more = overdueVolumes.length > claims.length ? ' and others' : '';
+  return [
+    ...(isOverdue ? [warning(about, `the cluster backup is overdue; ${latest}`, cure)] : []),
+    ...(isKeyMissing(status)
+      ? [warning(about, 'backups are not encrypted', 'enable encryption: kontiki backup key create')]
+      : []),
+    ...(claims.length > 0
+      ? [warning(about, `volume backups of ${claims.join(', ')}${more} are overdue`, 'see kontiki status for the cause')]
+      : []),
+  ];
+}

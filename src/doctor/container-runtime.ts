@@ -1,0 +1,79 @@
+/** Looks whether the container runtime at `agent.runtimeEndpoint` answers, and is set up as pods need it. */
+import { access } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CriClient, infoOf } from '../agent/cri/client.ts';
+import { foldersIn } from '../agent/cri/cni-plugin.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { type Finding, good, problem } from './finding.ts';
+
+const about = 'container runtime';
+
+/** What containerd tells of its configuration. */
+interface Settings {
+  cni?: { useInternalLoopback?: boolean };
+  containerd?: { runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } | null }> };
+  sandboxImage?: string;
+}
+
+export async function examineContainerRuntime(endpoint: string | undefined, answerMs = 5_000): Promise<Finding[]> {
+  if (!endpoint) return [];
+  const client = new CriClient(endpoint);
+  const options = { timeoutMs: answerMs };
+  try {
+    const { runtimeName = '', runtimeVersion = '' } = await client.call('Version', {}, options);
+    const { status, info } = await client.call('Status', { verbose: true }, options);
+    const unready = status?.conditions?.find(({ type, status }) => type === 'RuntimeReady' && !status);
+    if (unready)
+      return [
+        problem(about, `${runtimeName} is not ready: ${unready.message || unready.reason}`, 'fix this, then restart the runtime'),
+      ];
+    const settings = infoOf(info, 'config') as Settings;
+    const handlers = Object.keys(settings.containerd?.runtimes ?? {});
+    const classes = handlers.length > 0 ? `; RuntimeClass handlers: ${handlers.join(', ')}` : '';
+    return [
+      good(about, `${runtimeName} ${runtimeVersion} is ready${classes}`),
+      ...(settings.cni && !settings.cni.useInternalLoopback ? await examinePlugin(foldersIn(info).binDir) : []),
+      ...examineCgroupDriver(settings),
+      ...(await examineSandboxImage(client, settings, options)),
+    ];
+  } catch (error) {
+    const cure =
+      'start the runtime (containerd: systemctl start containerd), or correct agent.runtimeEndpoint; running containers are not affected';
+    return [problem(about, errorMessage(error), cure)];
+  }
+}
+
+/** containerd itself brings up the loopback device of each pod, by a plugin. */
+async function examinePlugin(binDir: string): Promise<Finding[]> {
+  const isThere = await access(join(binDir, 'loopback')).then(
+    () => true,
+    () => false,
+  );
+  if (isThere) return [];
+  const cure = `apt install containernetworking-plugins; if they are not installed in ${binDir}, link the plugin: ln -s /usr/lib/cni/loopback ${binDir}/`;
+  return [problem(about, `the loopback CNI plugin is missing from ${binDir}, so no pod can start`, cure)];
+}
+
+function examineCgroupDriver({ containerd }: Settings): Finding[] {
+  const wrong = Object.entries(containerd?.runtimes ?? {}).filter(([, { options }]) => options?.SystemdCgroup);
+  return wrong.map(([name]) =>
+    problem(
+      about,
+      `runtime ${name} uses the systemd cgroup driver, but Kontiki requires cgroupfs`,
+      `set SystemdCgroup = false for ${name} in containerd's configuration, and restart containerd`,
+    ),
+  );
+}
+
+/** No pod would start without access to this image's registry. */
+async function examineSandboxImage(
+  client: CriClient,
+  { sandboxImage }: Settings,
+  options: { timeoutMs: number },
+): Promise<Finding[]> {
+  if (!sandboxImage) return [];
+  const { image } = await client.call('ImageStatus', { image: { image: sandboxImage } }, options);
+  if (image?.id) return [];
+  const cure = 'if this node cannot reach that registry: ctr -n k8s.io images import FILE, or set sandbox_image';
+  return [{ ...good(about, `the sandbox image ${sandboxImage} will be pulled for the first pod`), cure }];
+}

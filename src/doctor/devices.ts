@@ -1,0 +1,75 @@
+/** Lists the devices that pods could use, with the lines of the configuration that give them to pods; and configured ones that are missing. */
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { type ConfiguredDevice, devicePath } from '../agent/devices/configured-devices.ts';
+import { isQualifiedDevice } from '../agent/runtime/cdi/specification.ts';
+import { errorCode } from '../lib/errors.ts';
+import { type Finding, good, warning } from './finding.ts';
+
+/** What people plug in or buy machines for. Names that stay the same when something else is plugged in come first. */
+const kinds: { what: string; name: string; places: [folder: string, file: RegExp][]; shared?: true }[] = [
+  {
+    what: 'serial device',
+    name: 'serial',
+    places: [
+      ['serial/by-id', /./],
+      ['', /^tty(USB|ACM)\d+$/],
+    ],
+  },
+  { what: 'tuner', name: 'tuner', places: [['dvb', /^adapter\d+$/]] },
+  {
+    what: 'camera or capture card',
+    name: 'video',
+    places: [
+      ['v4l/by-id', /-index0$/],
+      ['', /^video\d+$/],
+    ],
+  },
+  { what: 'GPU', name: 'gpu', places: [['dri', /^renderD\d+$/]], shared: true },
+  { what: 'Coral accelerator', name: 'coral', places: [['', /^apex_\d+$/]] },
+  { what: 'sound card', name: 'sound', places: [['snd', /^controlC\d+$/]], shared: true },
+];
+/** Several containers may use a GPU at the same time. How many is for the owner to say. */
+const sharedCount = 4;
+/** Machines with more have device plugins. */
+const toldMax = 20;
+
+export function examineDevices(configured: readonly ConfiguredDevice[], root = '/dev'): Finding[] {
+  const paths = configured.flatMap(({ name, paths }) =>
+    paths.filter((text) => !isQualifiedDevice(text)).map((text) => ({ name, path: devicePath(text).hostPath })),
+  );
+  const missing = paths.filter(({ path }) => !existsSync(path));
+  const used = new Set(paths.map(({ path }) => path));
+  const isUsed = (path: string) => [...used].some((one) => path === one || path.startsWith(`${one}/`));
+  const found = kinds.flatMap(({ what, name, places, shared }) => {
+    const files = places.map(([folder, file]) => filesIn(join(root, folder), file)).find(({ length }) => length > 0) ?? [];
+    return files.map((path) => {
+      if (isUsed(path)) return good('device', `${what} ${path}, available to pods`);
+      const line = `- {name: home.example/${name}, paths: [${path}]${shared ? `, count: ${sharedCount}` : ''}}`;
+      return {
+        ...good('device', `${what} ${path}`),
+        cure: `to expose it to pods, add to agent.devices in the configuration: ${line}`,
+      };
+    });
+  });
+  const nvidia = filesIn(root, /^nvidia\d+$/).map((path) => ({
+    ...good('device', `GPU ${path}`),
+    cure: 'to expose it to pods, see docs/user/devices.md',
+  }));
+  return [
+    ...missing.map(({ name, path }) =>
+      warning('device', `${name}: ${path} does not exist`, 'plug it in, or change agent.devices in the configuration'),
+    ),
+    ...[...found, ...nvidia].slice(0, toldMax),
+  ];
+}
+
+function filesIn(folder: string, file: RegExp): string[] {
+  try {
+    const names = readdirSync(folder).filter((name) => file.test(name));
+    return names.sort().map((name) => join(folder, name));
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return [];
+    throw error;
+  }
+}

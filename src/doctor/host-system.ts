@@ -1,0 +1,59 @@
+/** What this machine's distribution or its owner has set up that would stand in the way of pods: says so before they start. */
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { bridgeName } from '../agent/network/bridge.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { type Finding, problem, warning } from './finding.ts';
+
+export interface HostSystem {
+  /** The text of /proc/self/mountinfo. */
+  mountinfo: string;
+  /** What NetworkManager says of its devices: NAME:STATE in each line. '' without it. */
+  managedDevices: string;
+}
+
+const answerMs = 5_000;
+const say = (program: string, ...words: string[]) =>
+  spawnSync(program, words, { encoding: 'utf8', timeout: answerMs }).stdout ?? '';
+
+const thisSystem = (): HostSystem => ({
+  mountinfo: readFileSync('/proc/self/mountinfo', 'utf8'),
+  managedDevices: existsSync('/run/NetworkManager') ? say('nmcli', '-t', '-f', 'DEVICE,STATE', 'device') : '',
+});
+
+type Examined = Pick<NodeConfig, 'dataDir'>;
+
+/** Nothing when nothing is in the way. */
+export function examineHostSystem(config: Examined, system: HostSystem = thisSystem()): Finding[] {
+  return [examineMount(config, system), examineDevices(system)].filter((finding) => finding !== undefined);
+}
+
+/** Programs of containers lie below the data folder, and so does a small one that starts them. */
+function examineMount({ dataDir }: Examined, { mountinfo }: HostSystem): Finding | undefined {
+  const mounts = mountinfo.split('\n').map((line) => line.split(' '));
+  let folder = dataDir;
+  for (;;) {
+    // The last one at a place counts.
+    const mount = mounts.findLast((fields) => fields[4] === folder);
+    if (mount) {
+      if (!mount[5]?.split(',').includes('noexec')) return undefined;
+      const cure = `mount -o remount,exec ${folder}, and remove noexec from /etc/fstab; or set dataDir to a directory on another disk`;
+      return problem('data folder', `the file system of ${dataDir} is mounted noexec, so containers cannot start`, cure);
+    }
+    if (folder === '/') return undefined;
+    folder = dirname(folder);
+  }
+}
+
+function examineDevices({ managedDevices }: HostSystem): Finding | undefined {
+  const taken = managedDevices.split('\n').find((line) => line.startsWith(`${bridgeName}:`));
+  if (!taken || /:(unmanaged|connected \(externally\))$/.test(taken)) return undefined;
+  const file = '/etc/NetworkManager/conf.d/kontiki.conf';
+  const text = '[keyfile]\\nunmanaged-devices=interface-name:kontiki*;interface-name:ktk*\\n';
+  return warning(
+    'network devices',
+    `NetworkManager manages ${bridgeName} and may remove its IP addresses`,
+    `printf '${text}' > ${file} && systemctl reload NetworkManager`,
+  );
+}

@@ -1,0 +1,66 @@
+/** What `kontiki doctor` looks at on this machine. */
+
+import { probeKernel } from '../agent/kernel-features.ts';
+import { demandDisk, foundOrReturn } from '../cluster/membership/entering/founding-check.ts';
+import { readNote } from '../cluster/membership/membership-note.ts';
+import { checkStart } from '../cluster/membership/start-checks.ts';
+import { type NodeConfig, pathsOf } from '../config/config.ts';
+import { readIdentity } from '../data-dir/identity.ts';
+import { runningDaemon } from '../data-dir/lock.ts';
+import { NodeError } from '../lib/node-error.ts';
+import { examineBackupPlace } from './backups.ts';
+import { examineContainerRuntime } from './container-runtime.ts';
+import { examineDevices } from './devices.ts';
+import { type Finding, good, problem } from './finding.ts';
+import { examineFirewall, readFirewalls } from './firewall.ts';
+import { examineHostSystem } from './host-system.ts';
+import { examineKubeletPort } from './kubelet-port.ts';
+import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './machine.ts';
+import { examinePodNetwork } from './pod-network.ts';
+import { examineAppArmor } from './protection.ts';
+import { examineRegistries } from './registries.ts';
+import { examineVolumeDisk } from './volume-disk.ts';
+
+export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
+  // A witness has no use for what pods need.
+  if (config.witness || readIdentity(pathsOf(config.dataDir))?.witness)
+    return [examineDisk(config), ...(await examineStart(config))];
+  return [
+    examinePrograms(config.agent.runtime),
+    examineKernel(probeKernel(config.cluster.podCidr)),
+    ...examineMirroring(),
+    examineCgroups(),
+    examineDisk(config),
+    ...(await examineVolumeDisk(pathsOf(config.dataDir).agent)),
+    ...examineHostSystem(config),
+    ...examineFirewall(config, readFirewalls(config), runningDaemon(pathsOf(config.dataDir)) !== undefined),
+    ...(await examineStart(config)),
+    ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
+    ...(await examinePodNetwork(config.agent)),
+    ...(await examineKubeletPort(config)),
+    ...(await examineBackupPlace(config)),
+    ...examineRegistries(config.agent),
+    ...examineDevices(config.agent.devices),
+    ...examineAppArmor(),
+  ];
+}
+
+async function examineStart(config: NodeConfig): Promise<Finding[]> {
+  const paths = pathsOf(config.dataDir);
+  const pid = runningDaemon(paths);
+  if (pid !== undefined) return [good('daemon', `running (PID ${pid})`)];
+  try {
+    const [identity, note] = [readIdentity(paths), readNote(config)];
+    demandDisk(config, note, identity);
+    // The kernel has a finding of its own.
+    await checkStart(config, identity, false, { checksKernel: false });
+    if (!identity?.member) await foundOrReturn(config, note);
+    return [good('daemon', 'not running; start it with: kontiki up')];
+  } catch (error) {
+    if (!(error instanceof NodeError)) throw error;
+    const { problems = [error.message] } = error.fields as { problems?: string[] };
+    return problems.map((message) =>
+      problem('daemon', message, 'fix this, or change the configuration (see kontiki config show)'),
+    );
+  }
+}

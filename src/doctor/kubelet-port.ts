@@ -1,0 +1,34 @@
+/** Looks whether the port where monitoring reads this machine is our agent's. */
+import { connect } from 'node:tls';
+import type { NodeConfig } from '../config/config.ts';
+import { errorCode } from '../lib/errors.ts';
+import { type Finding, good, warning } from './finding.ts';
+
+const patienceMs = 5_000;
+
+export async function examineKubeletPort(config: Pick<NodeConfig, 'agent' | 'api' | 'nodeIp' | 'nodeName'>): Promise<Finding[]> {
+  const port = config.agent.kubeletPort;
+  if (port === 0) return [];
+  const about = 'kubelet port';
+  const owner = await ownerOf(port, ['0.0.0.0', '::'].includes(config.api.address) ? config.nodeIp : config.api.address);
+  // A daemon that does not run is another finding.
+  if (owner === undefined) return [];
+  if (owner === config.nodeName) return [good(about, `node metrics can be scraped on port ${port}`)];
+  const cure = 'stop that process (find it with: ss -ltnp), or set agent.kubeletPort to another port';
+  return [warning(about, `port ${port} is in use by another process, so node metrics cannot be scraped`, cure)];
+}
+
+/** Whom the certificate at the port names, '' when it has none. Undefined when nobody listens. */
+function ownerOf(port: number, host: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, rejectUnauthorized: false, timeout: patienceMs });
+    const end = (owner: string | undefined) => {
+      resolve(owner);
+      socket.destroy();
+    };
+    socket.once('secureConnect', () => end(String(socket.getPeerCertificate().subject?.CN ?? '')));
+    socket.once('timeout', () => end(''));
+    socket.once('close', () => end(''));
+    socket.once('error', (error) => end(errorCode(error) === 'ECONNREFUSED' ? undefined : ''));
+  });
+}

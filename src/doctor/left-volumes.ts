@@ -1,0 +1,20 @@
+/** Tells of volumes on this machine's disk that its cluster does not know, so that nobody uses or removes them. */
+import type { StoredVolume } from '../agent/volumes/local/stored-volumes.ts';
+import { formatBytes } from '../machinery/quantity.ts';
+import { type Finding, warning } from './finding.ts';
+
+export type { StoredVolume };
+
+export const leftMeaning = 'it has no PersistentVolume, so nothing uses or deletes it';
+
+export function examineLeftVolumes(left: readonly StoredVolume[]): Finding[] {
+  return left.map(({ file, handle, claim, bytes }) => {
+    const of = claim === undefined ? 'PVC unknown' : `formerly PVC ${claim}`;
+    const look = file.includes('.raw') ? `cp ${file} elsewhere` : `mount -o loop ${file} /mnt`;
+    return warning(
+      'volumes',
+      `${file} (${formatBytes(bytes)}, ${of}): ${leftMeaning}`,
+      `to import it as a PVC: kontiki volume import PVC ${file}${file.includes('.raw') ? ' --block' : ''}; to inspect it: ${look}; to delete it: kontiki volume purge ${handle}`,
+    );
+  });
+}

@@ -1,0 +1,139 @@
+/** Looks at what pods need of this machine: programs, kernel, cgroups, disk. Leaves nothing behind. */
+import { spawnSync } from 'node:child_process';
+import { closeSync, existsSync, fdatasyncSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { parseHierarchies } from '../agent/host/cgroup-hierarchies.ts';
+import { type KernelFeatures, kernelFix } from '../agent/kernel-features.ts';
+import { kernelSecurity } from '../agent/runtime/kernel-security.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { errorCode, errorMessage } from '../lib/errors.ts';
+import { type Finding, good, problem, warning } from './finding.ts';
+
+interface Program {
+  /** Debian's. */
+  package: string;
+  /** What is missing without it, where pods start all the same. */
+  without?: string;
+}
+
+const programs: Record<string, Program> = {
+  conmon: { package: 'conmon' },
+  ip: { package: 'iproute2' },
+  nft: { package: 'nftables' },
+  perl: { package: 'perl-base' },
+  tar: { package: 'tar' },
+  unshare: { package: 'util-linux' },
+  zstd: { package: 'zstd', without: 'zstd-compressed images cannot be pulled' },
+  conntrack: { package: 'conntrack', without: 'continuous UDP flows do not switch to a replacement pod' },
+  haproxy: { package: 'haproxy', without: 'this node cannot serve Ingresses' },
+  'mkfs.ext4': { package: 'e2fsprogs', without: 'volumes of StorageClass "local" cannot be provisioned' },
+};
+
+/** Needed only where AppArmor is on. */
+const apparmorParser: Program = { package: 'apparmor', without: 'containers run without the default AppArmor profile' };
+
+const searched = [...(process.env.PATH ?? '').split(':'), '/usr/sbin', '/sbin'];
+
+export function examinePrograms(
+  runtime: string,
+  folders: readonly string[] = searched,
+  apparmor = kernelSecurity.apparmor,
+): Finding {
+  const needed: Record<string, Program> = {
+    ...programs,
+    ...(apparmor && { apparmor_parser: apparmorParser }),
+    [runtime]: { package: runtime },
+  };
+  const missing = Object.entries(needed).filter(([name]) => !folders.some((folder) => existsSync(join(folder, name))));
+  if (missing.length === 0) return good('programs', 'all required binaries are installed');
+  const cure = `apt install ${missing.map(([, { package: name }]) => name).join(' ')}`;
+  const fatal = missing.filter(([, { without }]) => without === undefined);
+  if (fatal.length > 0) {
+    return problem('programs', `pods cannot start without ${fatal.map(([name]) => name).join(', ')}`, cure);
+  }
+  return warning('programs', missing.map(([name, { without }]) => `without ${name} ${without}`).join('; '), cure);
+}
+
+export function examineKernel({ missing, lacksSocketMatch, untested }: KernelFeatures): Finding {
+  const hasOverlay =
+    readFileSync('/proc/filesystems', 'utf8').includes('\toverlay\n') || spawnSync('modprobe', ['overlay']).status === 0;
+  const all = [...missing, ...(hasOverlay ? [] : ['container file systems (overlay)'])];
+  if (all.length > 0) return problem('kernel', `required features are missing: ${all.join('; ')}`, kernelFix);
+  if (untested)
+    return problem('kernel', `cannot test its features: ${untested}`, 'run as root, with the required programs installed');
+  if (!lacksSocketMatch) return good('kernel', 'all required features are available');
+  const message = 'it lacks CONFIG_NFT_SOCKET, so a Service on a node IP takes its port even from a host process such as sshd';
+  return warning('kernel', message, 'give Services only ports that the host does not use, or use a kernel with that option');
+}
+
+/** A machine writes through this device to volumes that others have, too. Opening it loads the kernel's module. */
+export function examineMirroring(device = '/dev/fuse'): Finding[] {
+  try {
+    closeSync(openSync(device, 'r+'));
+    return [];
+  } catch (error) {
+    const lost = 'pods with replicated volumes (StorageClass mirrored) cannot run on this node; it can still store replicas';
+    const cure = 'modprobe fuse; if that fails, use a Debian kernel; in a container, pass this device through';
+    return [warning('mirrored', `cannot open ${device} (${errorCode(error)}): ${lost}`, cure)];
+  }
+}
+
+const controllers = ['cpu', 'memory', 'pids'];
+
+export function examineCgroups(mountinfo = readFileSync('/proc/self/mountinfo', 'utf8')): Finding {
+  try {
+    const { version, used } = parseHierarchies(mountinfo);
+    const there =
+      version === 2
+        ? readFileSync(`${used[0]?.mountpoint}/cgroup.controllers`, 'utf8').trim().split(' ')
+        : used.flatMap((hierarchy) => hierarchy.controllers);
+    const missing = controllers.filter((name) => !there.includes(name));
+    if (missing.length === 0) return good('cgroups', `version ${version}, with all required controllers`);
+    const cure = `boot the kernel without cgroup_disable=, and with cgroup_enable=${missing.join(' cgroup_enable=')}`;
+    return problem('cgroups', `missing controllers: ${missing.join(', ')}`, cure);
+  } catch (error) {
+    return problem('cgroups', errorMessage(error), 'mount -t cgroup2 none /sys/fs/cgroup');
+  }
+}
+
+const writes = 30;
+/** A disk as slow as this makes every write of the cluster slow. */
+const slowMs = 20;
+const fullShare = 0.9;
+
+export function examineDisk({ dataDir }: Pick<NodeConfig, 'dataDir'>): Finding {
+  let folder = dataDir;
+  while (!existsSync(folder)) folder = dirname(folder);
+  const { blocks, bavail, bsize } = statfsSync(folder);
+  const freeGiB = ((bavail * bsize) / 2 ** 30).toFixed(1);
+  if (bavail < blocks * (1 - fullShare)) {
+    const cure = `free up space on the disk of ${folder}, or set dataDir to a directory on a larger disk`;
+    return warning('disk', `only ${freeGiB} GiB free for images, volumes and logs`, cure);
+  }
+  const ms = syncMs(folder);
+  const told = `${freeGiB} GiB free, fsync latency ${ms.toFixed(1)} ms`;
+  if (ms < slowMs) return good('disk', told);
+  return warning(
+    'disk',
+    `${told}, which delays every write to the cluster`,
+    'use an SSD for dataDir, or move the control-plane role to another node',
+  );
+}
+
+/** The median of some small writes, as the log makes them. */
+function syncMs(folder: string): number {
+  const file = join(folder, `.doctor-${process.pid}`);
+  const handle = openSync(file, 'wx', 0o600);
+  try {
+    const times = Array.from({ length: writes }, () => {
+      const startedMs = performance.now();
+      writeSync(handle, Buffer.alloc(1024));
+      fdatasyncSync(handle);
+      return performance.now() - startedMs;
+    });
+    return times.sort((a, b) => a - b)[writes / 2] as number;
+  } finally {
+    closeSync(handle);
+    rmSync(file);
+  }
+}

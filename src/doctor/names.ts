@@ -1,0 +1,68 @@
+/** Asks the cluster's DNS as pods of this machine do. */
+import { randomUUID } from 'node:crypto';
+import { Resolver } from 'node:dns/promises';
+import { machineResolver, searchesIn } from '../agent/dns/machine-resolver.ts';
+import { errorCode, errorMessage } from '../lib/errors.ts';
+import { type Finding, good, problem, warning } from './finding.ts';
+
+/** The agent's answer to GET /dns. */
+export interface DnsState {
+  /** The servers that pods ask. */
+  servers: readonly string[];
+  /** Why the machine's own DNS does not run. */
+  problem?: string;
+}
+
+/** Every cluster has it. */
+const name = 'kubernetes.default.svc.cluster.local';
+const answerMs = 2_000;
+
+export async function examineNames(read: () => Promise<DnsState>): Promise<Finding> {
+  const about = 'names';
+  try {
+    const { servers, problem: cause } = await read();
+    if (cause)
+      return problem(
+        about,
+        `pods on this node cannot resolve DNS names: ${cause}`,
+        'fix the cause; the agent retries every second',
+      );
+    if (servers.length === 0)
+      return problem(about, 'the cluster has no DNS Service', 'recreate the kube-dns Service in kube-system');
+    const resolver = new Resolver({ timeout: answerMs, tries: 1 });
+    resolver.setServers(servers);
+    try {
+      await resolver.resolve4(name);
+    } catch (error) {
+      // In a cluster with IPv6 alone it has no such address.
+      if (errorCode(error) !== 'ENODATA') {
+        const cure = `allow UDP and TCP port 53 from this node and its pods to ${servers.join(', ')}; a firewall or another DNS server may be blocking it`;
+        return problem(about, `${servers.join(', ')} cannot resolve ${name}: ${errorMessage(error)}`, cure);
+      }
+    }
+    return good(about, `${servers.join(', ')} is responding`);
+  } catch (error) {
+    return problem(about, `failed to get the DNS status from the agent: ${errorMessage(error)}`, 'kontiki logs');
+  }
+}
+
+/**
+ * Pods try most names with each search domain of the machine's resolver file first. A domain with a record for all names answers in place of
+ * the right server. `servers`: those that pods ask.
+ */
+export async function examineSearches(servers: readonly string[], resolvConf: string): Promise<Finding[]> {
+  const { path, text } = await machineResolver(resolvConf);
+  const resolver = new Resolver({ timeout: answerMs, tries: 1 });
+  resolver.setServers(servers);
+  const found = searchesIn(text).map(async (domain) => {
+    const ask = `kontiki-${randomUUID()}.${domain}`;
+    // No such name, or nobody answers for that domain: both are as they should be.
+    const [address] = await resolver.resolve4(ask).catch(() => resolver.resolve6(ask).catch(() => []));
+    if (address === undefined) return [];
+    const example = `such as www.example.org, which they first try as www.example.org.${domain}`;
+    const message = `every name in ${domain} resolves to ${address}, so pods get that IP address for external names ${example}`;
+    const cure = `remove the wildcard record *.${domain} from your DNS server, or the search domain ${domain} from ${path}; then recreate the pods. For a single pod, set ndots to 1 in dnsConfig.options`;
+    return [warning('search domain', message, cure)];
+  });
+  return (await Promise.all(found)).flat();
+}

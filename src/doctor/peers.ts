@@ -1,0 +1,109 @@
+/** Looks at the ways from this machine to the others: whether they answer, how large packets may be, how far clocks are apart. */
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { request } from 'node:https';
+import { connect } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import { mirrorPort } from '../agent/mirror/mirror-process.ts';
+import { isWithin } from '../cluster/membership/start-checks.ts';
+import type { MemberView } from '../cluster/membership/voting/administration.ts';
+import type { MemberPath } from '../cluster/membership/voting/member-paths.ts';
+import { type Network, ownNetworks } from '../config/addresses.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { isOfUnknownAuthority } from '../lib/system-trust.ts';
+import { type Finding, good, problem, warning } from './finding.ts';
+
+const answerMs = 3_000;
+/** The API tells its time in whole seconds. */
+const clockMsMax = 2_000;
+
+export interface Authority {
+  /** PEM: the certificate that signs those of all APIs. */
+  ca: string;
+  /** Where a machine does not tell its own. */
+  apiPort: number;
+}
+
+/** Whether a node works without being reachable at its own IP address: it is at another site, behind NAT or a relay. */
+export function isAtOtherSite(host: string, path: MemberPath | undefined, networks: readonly Network[] = ownNetworks()): boolean {
+  return path?.path === 'relayed' || (path?.path === 'direct' && !networks.some(({ range }) => isWithin(range, host)));
+}
+
+/** Nobody's clock is looked at without the authority, as on a witness. `path` is this node's to the member. */
+export async function examinePeer(member: MemberView, authority?: Authority, path?: MemberPath): Promise<Finding[]> {
+  const { name, verdict, addresses, witness } = member;
+  const places = addresses.map(placeOf).filter((place) => place !== undefined);
+  const place = places[0];
+  const about = `way to ${name}`;
+  if (!place) return [problem(about, 'no known IP address', `start its daemon: kontiki up`)];
+  const { host, port } = place;
+  try {
+    const startedMs = performance.now();
+    const socket = connect({ host, port });
+    socket.setTimeout(answerMs, () => socket.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
+    await once(socket, 'connect');
+    socket.destroy();
+    const way = `${host}:${port} is reachable in ${(performance.now() - startedMs).toFixed(1)} ms`;
+    const mtu = pathMtu(socketsTo(host, port));
+    const told = good(about, mtu === undefined ? way : `${way}, path MTU ${mtu}`);
+    const heard =
+      verdict === 'alive'
+        ? []
+        : [problem(about, `reachable, but its heartbeats do not arrive (${verdict})`, `on ${name}: kontiki logs`)];
+    if (!authority || witness) return [told, ...heard];
+    const { ca, apiPort } = authority;
+    return [told, ...heard, await examineClock(name, host, { ca, apiPort: member.apiPort ?? apiPort })];
+  } catch (error) {
+    if (isAtOtherSite(host, path)) {
+      const how = path?.via ? `through ${path.via.join(' and ')}` : 'by a connection that it opened, or at its external IP';
+      return [good(about, `${host}:${port} is unreachable from here, but the node is connected ${how}`)];
+    }
+    const cure = `check that ${name} is running (on that node: kontiki status), and that firewalls between the nodes allow TCP ${port}, UDP 8472 and 8473 and, for replicated volumes, TCP ${mirrorPort}`;
+    return [problem(about, `${host}:${port} is unreachable: ${errorMessage(error)}`, cure)];
+  }
+}
+
+/** Host and port from a multiaddr such as /ip4/10.0.0.2/tcp/7420/p2p/…, or from host:port. */
+export function placeOf(address: string): { host: string; port: number } | undefined {
+  const [, host, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? /^(.+):(\d+)$/.exec(address) ?? [];
+  return host && port ? { host, port: Number(port) } : undefined;
+}
+
+const socketsTo = (host: string, port: number) =>
+  spawnSync('ss', ['--tcp', '--info', '--numeric', '--no-header', 'dst', `${host}:${port}`], { encoding: 'utf8' }).stdout ?? '';
+
+/** The smallest of what the kernel has found out for the connections that stand, as `ss --info` tells. */
+export function pathMtu(sockets: string): number | undefined {
+  const found = [...sockets.matchAll(/\bpmtu:(\d+)/g)].map(([, bytes]) => Number(bytes));
+  return found.length > 0 ? Math.min(...found) : undefined;
+}
+
+async function examineClock(name: string, host: string, { ca, apiPort }: Authority): Promise<Finding> {
+  const about = `clock of ${name}`;
+  try {
+    const call = request({ host, port: apiPort, path: '/version', ca, timeout: answerMs, rejectUnauthorized: false });
+    call.on('timeout', () => call.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
+    call.end();
+    const [response] = (await once(call, 'response')) as [IncomingMessage];
+    const hereMs = Date.now();
+    const { authorizationError: distrust } = response.socket as TLSSocket;
+    response.destroy();
+    if (isOfUnknownAuthority(distrust)) {
+      const cure = `check that ${name} still has that IP address, and run on it: kontiki member list`;
+      return problem(`way to ${name}`, `the node at ${host}:${apiPort} belongs to another cluster`, cure);
+    }
+    // With clocks that far apart, the certificate of one seems too young or too old to the other.
+    if (distrust && !['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(String(distrust))) throw new Error(String(distrust));
+    const apartMs = Math.abs(Date.parse(response.headers.date ?? '') - hereMs);
+    if (apartMs <= clockMsMax) return good(about, 'in sync with this node');
+    const cure = 'on both nodes: apt install chrony; certificates and tokens depend on correct time';
+    return warning(about, `differs from this node's clock by ${Math.round(apartMs / 1000)} s`, cure);
+  } catch (error) {
+    return problem(
+      about,
+      `failed to get the time from its API server at ${host}:${apiPort}: ${errorMessage(error)}`,
+      `on ${name}: kontiki status`,
+    );
+  }
+}

@@ -1,0 +1,116 @@
+/** Names what is weaker than it need be, on this machine and in its cluster. All of it works, so these are hints. */
+import { existsSync } from 'node:fs';
+import { type KernelSecurity, kernelSecurity } from '../agent/runtime/kernel-security.ts';
+import { ruleAllowsResource } from '../api/access/rbac/rules.ts';
+import { domain } from '../api/admission/pod-security/policy.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { type AccessView, administers } from '../machinery/access/people.ts';
+import type { Client, ListOptions } from '../machinery/client/client.ts';
+import { clusterRoleBindings, clusterRoles, namespaces, roleBindings, roles } from '../machinery/resources.ts';
+import type { Namespace, PolicyRule, RoleBinding, Subject } from '../machinery/types.ts';
+import { type Finding, hint } from './finding.ts';
+
+const about = 'protection';
+/** Namespaces or people that a message names. */
+const namedMax = 3;
+
+function named(names: readonly string[]): string {
+  const more = names.length - namedMax;
+  return `${names.slice(0, namedMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+export function examineAppArmor(
+  { apparmor, selinux }: KernelSecurity = kernelSecurity,
+  isKnown = existsSync('/sys/module/apparmor'),
+): Finding[] {
+  if (apparmor) return [];
+  if (selinux) {
+    const message =
+      'SELinux is enabled, but Kontiki labels neither containers nor volumes, so it does not separate pods from the host';
+    return [hint(about, message, 'enforce Pod Security, and run untrusted pods with hostUsers: false')];
+  }
+  const state = isKnown ? 'AppArmor is disabled' : 'the kernel has no AppArmor support';
+  const cure = isKnown
+    ? 'boot the kernel with apparmor=1 security=apparmor, and apt install apparmor'
+    : "use Debian's kernel, and apt install apparmor";
+  return [hint(about, `${state}, so containers are confined only by namespaces and capabilities`, cure)];
+}
+
+/** What people may do who are not administrators by a kubeconfig of `kontiki kubeconfig`. */
+export interface Access {
+  /** Users and groups that were given a role. */
+  people: string[];
+  /** Where some of them may create pods, and no pod security level is chosen. */
+  openNamespaces: string[];
+}
+
+/** Kubernetes' own parts, and its groups, have names that begin with `system:`. */
+const isPerson = ({ kind, name }: Subject) => (kind === 'User' || kind === 'Group') && !name.startsWith('system:');
+/** Every cluster lets them read about itself, so they count only where pods are created. */
+const isEverybody = ({ name }: Subject) => name === 'system:authenticated' || name === 'system:unauthenticated';
+
+const workloads = [
+  ...['pods', 'replicationcontrollers'].map((resource) => ({ group: '', resource })),
+  ...['deployments', 'replicasets', 'statefulsets', 'daemonsets'].map((resource) => ({ group: 'apps', resource })),
+  ...['jobs', 'cronjobs'].map((resource) => ({ group: 'batch', resource })),
+];
+
+/** Whatever creates pods is as good as a pod. */
+const makesPods = (rules: readonly PolicyRule[]) =>
+  rules.some((rule) => workloads.some((workload) => ruleAllowsResource(rule, { verb: 'create', ...workload })));
+
+const hasLevel = ({ metadata }: Namespace) => metadata.labels?.[`${domain}/enforce`] !== undefined;
+
+export async function readAccess(client: Client, signal: AbortSignal): Promise<Access> {
+  // Whatever this machine has: without a quorum nobody knows better.
+  const options: ListOptions = { resourceVersion: '0', signal };
+  const [all, bindings, everywhere, own, shared] = await Promise.all([
+    client.list(namespaces, options),
+    client.list(roleBindings, options),
+    client.list(clusterRoleBindings, options),
+    client.list(roles, options),
+    client.list(clusterRoles, options),
+  ]);
+  const rulesOf = ({ metadata: { namespace }, roleRef }: RoleBinding) => {
+    const candidates =
+      roleRef.kind === 'Role' ? own.items.filter(({ metadata }) => metadata.namespace === namespace) : shared.items;
+    return candidates.find(({ metadata }) => metadata.name === roleRef.name)?.rules ?? [];
+  };
+  const ofPeople = bindings.items.filter(({ subjects = [] }) => subjects.some((one) => isPerson(one) || isEverybody(one)));
+  const open = new Set(ofPeople.filter((binding) => makesPods(rulesOf(binding))).map(({ metadata }) => metadata.namespace));
+  const subjects = [...bindings.items, ...everywhere.items].flatMap((binding) => binding.subjects ?? []);
+  return {
+    people: [...new Set(subjects.filter(isPerson).map(({ name }) => name))].sort(),
+    openNamespaces: all.items.filter((one) => open.has(one.metadata.name) && !hasLevel(one)).map(({ metadata }) => metadata.name),
+  };
+}
+
+/** Whoever has a copy of an administrator's kubeconfig is administrator, and all copies can only end together. */
+export function examineKubeconfigs(certificates: readonly AccessView[]): Finding[] {
+  const copied = certificates.filter((one) => one.copiedMs !== undefined && administers(one));
+  return copied.map(({ id, name, copiedMs = 0 }) => {
+    const message = `a kubeconfig of administrator ${name} was used from several hosts at the same time (${new Date(copiedMs).toISOString()})`;
+    const cure = `give each user their own: kontiki access add NAME --role cluster-admin; then revoke this one: kontiki access revoke ${id.slice(0, 12)}`;
+    return hint(about, message, cure);
+  });
+}
+
+/** `isWorker`: it serves the API through others, which keep the audit log. */
+export function examineAccess(
+  { people, openNamespaces }: Access,
+  { audit }: Pick<NodeConfig, 'audit'>,
+  isWorker: boolean,
+): Finding[] {
+  const found: Finding[] = [];
+  const [first] = openNamespaces;
+  if (first !== undefined) {
+    const message = `users can create privileged pods in ${named(openNamespaces)} and take over a node: no Pod Security level is enforced there`;
+    const cure = `kubectl label namespace ${first} ${domain}/enforce=baseline; add --dry-run=server to only list the pods that violate it`;
+    found.push(hint(about, message, cure));
+  }
+  if (people.length > 0 && !audit.enabled && !isWorker) {
+    const message = `besides the administrators, ${named(people)} can access the cluster, and audit logging is disabled on this node`;
+    found.push(hint(about, message, 'set audit.enabled: true in the configuration, and restart the daemon'));
+  }
+  return found;
+}

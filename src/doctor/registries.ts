@@ -1,0 +1,34 @@
+/** Checks the node's registries.yaml. */
+import { existsSync, statSync } from 'node:fs';
+import { RegistriesFile } from '../agent/images/registry/registries-file.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { type Finding, good, hint, problem, warning } from './finding.ts';
+
+const about = 'registries';
+
+/** Empty without the file. */
+export function examineRegistries({
+  registriesFile: file,
+  runtimeEndpoint,
+}: {
+  registriesFile: string;
+  runtimeEndpoint?: string;
+}): Finding[] {
+  if (!existsSync(file)) return [];
+  if (runtimeEndpoint) return [warning(about, `${file} has no effect with containerd`, "use containerd's hosts.toml instead")];
+  try {
+    const configs = [...new RegistriesFile(file).read().configs.values()];
+    const missing = configs
+      .flatMap(({ tls }) => [tls?.caFile, tls?.certFile, tls?.keyFile])
+      .find((path) => path && !existsSync(path));
+    if (missing) return [problem(about, `${file} names ${missing}, which does not exist`, 'create it, or correct the path')];
+    const isExposed = configs.some(({ credentials }) => credentials) && (statSync(file).mode & 0o004) !== 0;
+    return [
+      isExposed
+        ? hint(about, `every user can read the passwords in ${file}`, `chmod 600 ${file}`)
+        : good(about, `${file} is valid`),
+    ];
+  } catch (error) {
+    return [problem(about, `image pulls fail: ${errorMessage(error)}`, 'correct the file')];
+  }
+}

@@ -1,0 +1,45 @@
+/** Tells what this machine lacks for the settings of the cluster, and which keys of its own file they leave without effect. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { withSecrets } from '../cluster/alerts/receivers.ts';
+import type { SettingsReport } from '../cluster/settings/in-force.ts';
+import { openIdSettings } from '../config/open-id.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { type Finding, warning } from './finding.ts';
+
+/** Whichever machine leads reads the repositories. */
+export function examineRepositories(repositories: readonly unknown[], path = process.env.PATH ?? ''): Finding[] {
+  const hasGit = path.split(':').some((folder) => existsSync(join(folder, 'git')));
+  if (repositories.length === 0 || hasGit) return [];
+  return [
+    warning(
+      'manifests',
+      'git is not installed, so this node cannot sync Git repositories while it is the leader',
+      'apt install git',
+    ),
+  ];
+}
+
+/** The settings name files by their paths, and each machine that may lead needs its own copy. Workers are not told these sections. */
+export async function examineNamedFiles({ alerts, openId }: SettingsReport['now']): Promise<Finding[]> {
+  const cure = 'put the file on every control-plane node, or change the settings: kubectl edit clustersettings';
+  const findings: Finding[] = [];
+  const tell = (about: string, effect: string) => (error: unknown) =>
+    findings.push(warning(about, `${effect}: ${errorMessage(error)}`, cure));
+  for (const receiver of alerts?.receivers ?? [])
+    await withSecrets(receiver).catch(tell('alerts', 'a receiver gets no notifications while this node is the leader'));
+  if (openId) openIdSettings({ openId }, tell('sign-in', 'OIDC login through this node fails'));
+  return findings;
+}
+
+export function examineSettings(unheeded: readonly string[]): Finding[] {
+  if (unheeded.length === 0) return [];
+  return [
+    warning(
+      'settings',
+      `ClusterSettings overrides ${unheeded.join(', ')} in this node's configuration file`,
+      'remove it from the file, or change the cluster settings: kubectl edit clustersettings',
+    ),
+  ];
+}

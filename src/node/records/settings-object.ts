@@ -1,6 +1,0 @@
-/** Where the state has the object ClusterSettings. */
-import { clusterSettings } from '../../machinery/resources.ts';
-import { settingsName } from '../../machinery/settings/cluster-settings.ts';
-
-export const settingsPrefix = `/registry/${clusterSettings.group}/${clusterSettings.resource}/`;
-export const settingsObjectKey = `${settingsPrefix}${settingsName}`;

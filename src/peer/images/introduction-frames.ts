@@ -1,0 +1,77 @@
+/** What machines say to introduce workers to each other (introductions.ts). Pure. */
+import type { PeerAddress } from '../../transport/types.ts';
+
+/** The first byte of the frames; the rest is JSON. Other numbers than those of lease.ts, clients-led.ts, gossip-loop.ts and testimony.ts. */
+const frameKind = 7;
+const frameBytesMax = 16 * 1024;
+/** Names in one question. */
+export const namesMax = 16;
+/** The most machines that are introduced: so many are enough to share the work. */
+export const introducedMax = 4;
+
+export interface Introduced extends PeerAddress {
+  nodeName: string;
+}
+
+export type Message =
+  /** A worker wants to meet machines with these names. */
+  | { type: 'seek'; number: number; names: string[] }
+  /** It wants to meet machines that have this image. */
+  | { type: 'search'; number: number; image: string }
+  /** The number of machines that were asked to admit it. */
+  | { type: 'asked'; number: number; count: number }
+  /** Who has this image? */
+  | { type: 'find'; image: string }
+  | { type: 'found'; image: string }
+  | { type: 'admit'; number: number; guest: Introduced }
+  | { type: 'admitted'; number: number; guest: string }
+  /** This one has admitted the worker. */
+  | { type: 'meet'; number: number; host: Introduced }
+  /** The worker cannot reach this one. */
+  | { type: 'missed'; host: string }
+  /** Asks a worker to connect to this guest, so that the guest may reach it. */
+  | { type: 'call'; guest: string }
+  /** It is no member any more. */
+  | { type: 'removed'; peer: string };
+
+export function frameOf(message: Message): Uint8Array {
+  return Buffer.concat([Uint8Array.of(frameKind), Buffer.from(JSON.stringify(message))]);
+}
+
+const isText = (value: unknown): value is string => typeof value === 'string';
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value);
+const areTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every(isText);
+const areNames = (value: unknown) => areTexts(value) && value.length <= namesMax;
+
+function isIntroduced(value: unknown): boolean {
+  const { id, nodeName, addresses } = (value ?? {}) as Partial<Introduced>;
+  return isText(id) && isText(nodeName) && areTexts(addresses);
+}
+
+const fields: Record<string, Record<string, (value: unknown) => boolean>> = {
+  seek: { number: isCount, names: areNames },
+  search: { number: isCount, image: isText },
+  asked: { number: isCount, count: isCount },
+  find: { image: isText },
+  found: { image: isText },
+  admit: { number: isCount, guest: isIntroduced },
+  admitted: { number: isCount, guest: isText },
+  meet: { number: isCount, host: isIntroduced },
+  missed: { host: isText },
+  call: { guest: isText },
+  removed: { peer: isText },
+} satisfies Record<Message['type'], object>;
+
+/** Undefined for anything malformed: whoever sends it may be a thief. */
+export function messageOf(frame: Uint8Array): Message | undefined {
+  if (frame[0] !== frameKind || frame.length > frameBytesMax) return undefined;
+  let value: Record<string, unknown> | null;
+  try {
+    value = JSON.parse(Buffer.from(frame.subarray(1)).toString()) as Record<string, unknown> | null;
+  } catch {
+    return undefined;
+  }
+  const expected = isText(value?.type) && Object.hasOwn(fields, value.type) ? fields[value.type] : undefined;
+  const isWhole = expected && Object.entries(expected).every(([name, isRight]) => isRight(value?.[name]));
+  return isWhole ? (value as unknown as Message) : undefined;
+}

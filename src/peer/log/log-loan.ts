@@ -1,0 +1,125 @@
+/**
+ * While a machine is the only one with a log, its main thread borrows the end of that log (src/consensus/borrowed-log.ts). The way through the peer
+ * thread and back takes a quarter of a write's time.
+ *
+ * The order of messages keeps the two threads apart. Before the main thread asks anything else of the peer thread, it gives the log back, also
+ * if it has only asked for it so far. A loan that arrives after that is void.
+ */
+import { setImmediate as round } from 'node:timers/promises';
+import { BorrowedLog, type ConsensusNode, type FileLogStorage, type LoanUse, type LogLoan } from '../../consensus/index.ts';
+import type { Entry } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { type EntryBatch, packEntries, unpackEntries } from './entry-batch.ts';
+
+/** Reads wait, too, while the main thread writes. After a write that took this long it leaves the disk to the peer thread for a multiple of that. */
+const stallMs = 20;
+const rest = { factor: 50, msMax: 60_000 };
+
+/** Undefined: the loan was not used, or never arrived. */
+export type ReturnedLog = (Omit<LoanUse, 'entries'> & { entries: EntryBatch }) | undefined;
+
+export interface LogLenderOptions {
+  node: Pick<ConsensusNode, 'lend' | 'takeBack'>;
+  storage: Pick<FileLogStorage, 'lend' | 'takeBack'>;
+  /** Whether the disk is so fast that the main thread may wait for it. */
+  isFast: () => boolean;
+}
+
+/** The peer thread's side. */
+export class LogLender {
+  readonly #options: LogLenderOptions;
+  #returns = 0;
+  #isLent = false;
+
+  constructor(options: LogLenderOptions) {
+    this.#options = options;
+  }
+
+  /** `proposed`: the write that came with the question. Undefined unless consensus is alone and at rest afterwards. */
+  async lend(proposed: Promise<unknown>): Promise<LogLoan | undefined> {
+    const { node, storage, isFast } = this.#options;
+    const returns = this.#returns;
+    await proposed;
+    // Its entry is still on the way to the state machine.
+    await round();
+    if (returns !== this.#returns || !isFast() || !node.lend()) return undefined;
+    const loan = storage.lend();
+    if (loan) this.#isLent = true;
+    else node.takeBack([]);
+    return loan;
+  }
+
+  takeBack(returned: ReturnedLog): void {
+    this.#returns++;
+    if (!this.#isLent) return;
+    this.#isLent = false;
+    const entries = returned ? unpackEntries(returned.entries) : [];
+    this.#options.storage.takeBack({ bytes: 0, failure: undefined, ...returned, entries });
+    this.#options.node.takeBack(entries);
+  }
+}
+
+export interface LogBorrowerOptions {
+  propose(data: Uint8Array): Promise<unknown>;
+  /** The same, and asks for the log. */
+  proposeAndBorrow(data: Uint8Array): Promise<LogLoan | undefined>;
+  giveBack(returned: ReturnedLog): void;
+  /** The last entry that the store has applied. */
+  applied(): number;
+  /** Resolves when more entries may come. */
+  apply(entry: Entry): Promise<void>;
+  clock: Clock;
+}
+
+/** The main thread's side. */
+export class LogBorrower {
+  readonly #options: LogBorrowerOptions;
+  /** The loan, from the question on. The log is there when the answer is. */
+  #loan: { log?: BorrowedLog } | undefined;
+  #isApplying = false;
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: LogBorrowerOptions) {
+    this.#options = options;
+  }
+
+  /** Commits `data`: by itself if it has the log, otherwise as any proposal, after which it may have it. */
+  async propose(data: Uint8Array): Promise<void> {
+    const { propose, proposeAndBorrow, clock } = this.#options;
+    const entry = this.#append(data);
+    if (entry) return this.#apply(entry);
+    this.giveBack();
+    if (clock.monotonicMs() < this.#restsUntilMs) return void (await propose(data));
+    const asked: { log?: BorrowedLog } = {};
+    this.#loan = asked;
+    const loan = await proposeAndBorrow(data);
+    if (loan && this.#loan === asked) asked.log = new BorrowedLog(loan);
+  }
+
+  /** Must be called before anything else is asked of consensus. */
+  giveBack(): void {
+    if (!this.#loan) return;
+    const use = this.#loan.log?.close();
+    this.#loan = undefined;
+    this.#options.giveBack(use && { ...use, entries: packEntries(use.entries) });
+  }
+
+  #append(data: Uint8Array): Entry | undefined {
+    const { applied, clock } = this.#options;
+    const log = this.#loan?.log;
+    // A store that lags behind slows writes down by way of consensus.
+    if (!log || this.#isApplying || applied() !== log.lastIndex) return undefined;
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#restsUntilMs) return undefined;
+    const entry = log.append(data);
+    const tookMs = clock.monotonicMs() - beganMs;
+    if (tookMs > stallMs) this.#restsUntilMs = beganMs + tookMs + Math.min(rest.msMax, tookMs * rest.factor);
+    return entry;
+  }
+
+  async #apply(entry: Entry): Promise<void> {
+    this.#isApplying = true;
+    await this.#options.apply(entry);
+    this.#isApplying = false;
+  }
+}

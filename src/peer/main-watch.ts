@@ -1,0 +1,39 @@
+/**
+ * Lets the peer thread watch the main thread. When the main thread hangs, this machine serves nobody, although its consensus runs
+ * on. So the peer thread hands over leadership and ends the process; the service manager starts it again. Containers run on.
+ */
+
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { ThreadStack } from '../lib/thread-stack.ts';
+import { silenceMsMax, Watchdog } from '../lib/watchdog.ts';
+
+export interface MainWatchOptions {
+  /** Resolves when the main thread has answered. */
+  ask: () => Promise<unknown>;
+  look: () => Promise<ThreadStack | undefined>;
+  /** The kernel's view of the main thread, for when its stack cannot be read. */
+  state: () => string;
+  handOver: () => Promise<void>;
+  endProcess: () => void;
+  clock: Clock;
+  logger: Logger;
+}
+
+export function watchMainThread({ ask, look, state, handOver, endProcess, clock, logger }: MainWatchOptions): Watchdog {
+  const onSilent = async () => {
+    const seen = await look();
+    // The main thread may have answered meanwhile.
+    if (seen?.debugged || watch.silentMs < silenceMsMax) return;
+    const where = seen ? { stack: seen.stack } : { state: state() };
+    logger.error(
+      { code: 'MainThreadUnresponsive', ...where },
+      `the main thread has been unresponsive for ${watch.silentMs / 1000} s: exiting; containers keep running`,
+    );
+    await handOver();
+    endProcess();
+  };
+  const watch = new Watchdog({ clock, ask, onSilent });
+  watch.start();
+  return watch;
+}

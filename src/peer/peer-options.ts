@@ -1,0 +1,25 @@
+import { replicationSocketIn } from '../agent/mirror/peer-link.ts';
+import type { NodeConfig, NodePaths } from '../config/config.ts';
+import type { Identity } from '../data-dir/identity.ts';
+
+/** The peer thread's options that control-plane members and workers share. `awayUntilMs`: how long the others expect this machine to be away. */
+export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths, awayUntilMs: number | undefined) {
+  return {
+    id: identity.id,
+    privateKey: identity.privateKey,
+    incarnation: identity.incarnation,
+    nodeName: config.nodeName,
+    nodeIp: config.nodeIp,
+    externalIp: config.nodeExternalIp,
+    peerPort: config.peer.port,
+    agentSocket: paths.agentSocket,
+    agentExpectedUntilMs: awayUntilMs,
+    streamsSocket: paths.streamsSocket,
+    leaseSocket: paths.leaseSocket,
+    imagesSocket: paths.imagesSocket,
+    replicationSocket: replicationSocketIn(paths.agent),
+    aloneFile: paths.aloneFile,
+    doorSocket: paths.doorSocket,
+    logLevel: config.log.level,
+  };
+}

@@ -1,0 +1,128 @@
+/** The calls and notices between the main thread and the peer thread. */
+
+import type { LogLoan } from '../consensus/index.ts';
+import type { ConsensusStatus, Forgotten, MembershipChange } from '../consensus/types.ts';
+import type { LogLevel } from '../lib/logger.ts';
+import type { NodeHealthView } from '../machinery/node-health.ts';
+import type { LogPlace } from '../records/cluster-records.ts';
+import type { StateHash } from '../store/types.ts';
+import type { PeerAddress } from '../transport/types.ts';
+import type { EntryBatch } from './log/entry-batch.ts';
+import type { ReturnedLog } from './log/log-loan.ts';
+import type { StateJudgement } from './log/state-exchange.ts';
+
+/** A member, as far as the peer thread needs to know it. */
+export interface Member extends PeerAddress {
+  nodeName: string;
+  /** Whether it holds the log: see LogPlace. */
+  log?: LogPlace;
+}
+
+export interface PeerThreadOptions {
+  id: string;
+  /** Base64. */
+  privateKey: string;
+  incarnation: number;
+  nodeName: string;
+  nodeIp: string;
+  /** The address of 1:1 NAT. */
+  externalIp?: string | undefined;
+  peerPort: number;
+  /** Undefined on a worker, which holds no log and takes no part in consensus. */
+  raftDir: string | undefined;
+  /** The end of a log that was dropped earlier: see Forgotten. */
+  forgotten?: Forgotten | undefined;
+  agentSocket: string;
+  /** The wall time until which the agent may still be starting after a restart that the others were told of. */
+  agentExpectedUntilMs?: number | undefined;
+  streamsSocket: string;
+  leaseSocket: string;
+  /** Where this machine's agent tells others of its images. */
+  imagesSocket: string;
+  /** Where this node's replication process takes streams. Left out: it takes none. */
+  replicationSocket?: string;
+  /** See alone.ts. */
+  aloneFile: string;
+  /** The socket at which this machine's daemon serves other members when it holds the state: see MemberDoor. */
+  doorSocket: string;
+  /** The last entry that the store has on disk. */
+  durable: { index: number; term: number };
+  logLevel: LogLevel;
+}
+
+/** What the peer thread gets when it starts. */
+export interface PeerThreadData extends PeerThreadOptions {
+  /** See SolePeriod. */
+  sole: SharedArrayBuffer;
+}
+
+export interface Served {
+  by: string | undefined;
+  term: number;
+  leader: string | undefined;
+}
+
+/** Calls from the main thread. */
+export interface PeerCalls {
+  /** Connects to the members and starts consensus. Only `ask` works before this. */
+  start(argument: { members: Member[]; bootstrap: boolean; expectsLog: boolean; confirmed?: number | undefined }): Promise<void>;
+  addresses(argument: null): Promise<string[]>;
+  propose(data: Uint8Array): Promise<{ index: number }>;
+  /** The same, and asks for the end of the log: see log-loan.ts. */
+  proposeAndLend(data: Uint8Array): Promise<LogLoan | undefined>;
+  readIndex(argument: null): Promise<number>;
+  changeMembership(change: MembershipChange): Promise<void>;
+  transferLeadership(to: string): Promise<void>;
+  status(argument: null): Promise<ConsensusStatus>;
+  /** The machine that serves this worker, and what it has heard about the leader. */
+  served(argument: null): Promise<Served>;
+  /** See AskPeer. */
+  ask(argument: {
+    address: string;
+    request: Uint8Array;
+    peer?: string | undefined;
+  }): Promise<{ from: string; answer: Uint8Array }>;
+  askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
+  /** How far a member's log was on its disk, as its latest heartbeat said. */
+  loggedBy(peer: string): Promise<number | undefined>;
+  /** Members that do not accept this peer as a member. */
+  refusedBy(argument: null): Promise<string[]>;
+  stop(argument: null): Promise<void>;
+}
+
+/** Calls from the peer thread. */
+export interface MainCalls {
+  /** Resolves when the entries are applied in memory. */
+  apply(entries: EntryBatch): Promise<void>;
+  snapshotOpen(argument: null): Promise<{ stream: number; index: number; term: number }>;
+  /** Returns undefined at the end. */
+  snapshotNext(stream: number): Promise<Uint8Array | undefined>;
+  snapshotClose(stream: number): Promise<void>;
+  restoreOpen(meta: { index: number; term: number }): Promise<number>;
+  restoreChunk(argument: { stream: number; chunk: Uint8Array }): Promise<void>;
+  /** Resolves when the new state is in place and durable. */
+  restoreEnd(argument: { stream: number; complete: boolean }): Promise<void>;
+  answerAsk(argument: { from: string; request: Uint8Array }): Promise<Uint8Array>;
+  /** Answers as long as the thread does. Called every second, by which the main thread knows that the peer thread runs. */
+  alive(argument: null): Promise<void>;
+}
+
+/** Notices to the main thread. */
+export interface MainNotices {
+  changed: ConsensusStatus;
+  health: NodeHealthView[];
+  /** Sent when the comparison of this peer's state with the others' has a new result. */
+  stateJudged: StateJudgement;
+  fatal: { message: string; code: string | undefined };
+}
+
+/** Notices to the peer thread. */
+export interface PeerNotices {
+  durable: { index: number; term: number };
+  logReturned: ReturnedLog;
+  diskLow: boolean;
+  stateHashes: readonly StateHash[];
+  members: Member[];
+  /** Some member can be reached at this multiaddr; it is unknown which one. */
+  hint: string;
+}

@@ -1,0 +1,96 @@
+/** The peer thread's view of the replicated state machine: the store itself is in the main thread. */
+import type { Entry, StateMachine } from '../consensus/types.ts';
+import { type Deferred, deferred } from '../lib/deferred.ts';
+import { ownBytes } from '../lib/thread-rpc.ts';
+import { packEntries } from './log/entry-batch.ts';
+import type { MainCalls } from './peer-protocol.ts';
+
+type MainCaller = <Method extends keyof MainCalls>(
+  method: Method,
+  argument: Parameters<MainCalls[Method]>[0],
+) => ReturnType<MainCalls[Method]>;
+
+/** How many batches of entries may be unconfirmed by the main thread. The peer thread waits for it then. */
+const unconfirmedMax = 64;
+
+export class RemoteStateMachine implements StateMachine {
+  readonly #ask: MainCaller;
+  readonly #onFailure: (error: unknown) => void;
+  #durable: { index: number; term: number };
+  #unconfirmed = 0;
+  #room: Deferred<void> | undefined;
+  #failure: { error: unknown } | undefined;
+
+  /** `onFailure` is called at once when entries could not be applied; every later `apply` rejects with the same error. */
+  constructor(ask: MainCaller, durable: { index: number; term: number }, onFailure: (error: unknown) => void) {
+    this.#ask = ask;
+    this.#durable = durable;
+    this.#onFailure = onFailure;
+  }
+
+  setDurable(position: { index: number; term: number }): void {
+    if (position.index > this.#durable.index) this.#durable = position;
+  }
+
+  /**
+   * Resolves when the entries were sent. Calls reach the main thread in order, so later calls find these entries applied. Waits
+   * only when too many batches are unconfirmed.
+   */
+  async apply(entries: Entry[]): Promise<void> {
+    if (this.#failure) throw this.#failure.error;
+    this.#unconfirmed++;
+    this.#ask('apply', packEntries(entries)).then(
+      () => {
+        this.#unconfirmed--;
+        this.#room?.resolve();
+      },
+      (error: unknown) => {
+        this.#failure ??= { error };
+        this.#room?.reject(error);
+        this.#onFailure(error);
+      },
+    );
+    if (this.#unconfirmed < unconfirmedMax) return;
+    this.#room = deferred();
+    await this.#room.promise;
+    this.#room = undefined;
+  }
+
+  durable(): { index: number; term: number } {
+    return this.#durable;
+  }
+
+  async snapshot(signal: AbortSignal): Promise<{ index: number; term: number; chunks: AsyncIterable<Uint8Array> }> {
+    const { stream, index, term } = await this.#ask('snapshotOpen', null);
+    const ask = this.#ask;
+    // A transfer that fails before the first chunk never starts the generator below, and the main thread would keep the whole state for it.
+    const onAbort = () => void ask('snapshotClose', stream).catch(() => undefined);
+    signal.addEventListener('abort', onAbort, { once: true });
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      try {
+        for (;;) {
+          signal.throwIfAborted();
+          const chunk = await ask('snapshotNext', stream);
+          if (chunk === undefined) return;
+          yield chunk;
+        }
+      } finally {
+        signal.removeEventListener('abort', onAbort);
+        await ask('snapshotClose', stream);
+      }
+    }
+    return { index, term, chunks: chunks() };
+  }
+
+  async restore(meta: { index: number; term: number }, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const stream = await this.#ask('restoreOpen', meta);
+    let complete = false;
+    try {
+      for await (const chunk of chunks) await this.#ask('restoreChunk', { stream, chunk: ownBytes(chunk) });
+      complete = true;
+    } finally {
+      await this.#ask('restoreEnd', { stream, complete });
+    }
+    this.#durable = { index: meta.index, term: meta.term };
+  }
+}

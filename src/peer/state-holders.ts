@@ -1,0 +1,76 @@
+/**
+ * Which members hold the cluster's state. Only they speak for the cluster: take part in consensus, copy the state, and reach the agents of
+ * others. A witness only takes part in consensus. A worker that somebody has stolen cannot claim to be one. This machine's list may be old, so
+ * before it refuses a member it asks those that it knows to hold the state.
+ */
+import type { Clock } from '../lib/clock.ts';
+import { holdsState, isWitness } from '../records/cluster-records.ts';
+import type { Member } from './peer-protocol.ts';
+
+/** How long an answer counts. */
+const answerMs = 5_000;
+/** How many are asked at once. */
+const askedMax = 3;
+
+export interface StateHoldersOptions {
+  connected: () => readonly string[];
+  /** Asks `peer` whether `about` holds the state. Undefined when it does not answer. */
+  ask: (peer: string, about: string) => Promise<boolean | undefined>;
+  clock: Clock;
+}
+
+export class StateHolders {
+  readonly #options: StateHoldersOptions;
+  #recorded = new Set<string>();
+  #witnesses = new Set<string>();
+  readonly #asked = new Map<string, { holds: Promise<boolean>; sinceMs: number; answer?: boolean }>();
+
+  constructor(options: StateHoldersOptions) {
+    this.#options = options;
+  }
+
+  setMembers(members: readonly Member[]): void {
+    this.#recorded = new Set(members.filter(holdsState).map(({ id }) => id));
+    this.#witnesses = new Set(members.filter(isWitness).map(({ id }) => id));
+  }
+
+  /** This and the next two by this machine's own list. */
+  holdsState(peer: string): boolean {
+    return this.#recorded.has(peer);
+  }
+
+  isWitness(peer: string): boolean {
+    return this.#witnesses.has(peer);
+  }
+
+  holdsLog(peer: string): boolean {
+    return this.#recorded.has(peer) || this.#witnesses.has(peer);
+  }
+
+  /** Whether a member takes part in consensus, as far as is known now. If that is nothing, others are asked, and a later call knows. */
+  takesPart(peer: string): boolean {
+    if (this.holdsLog(peer)) return true;
+    void this.confirm(peer);
+    return this.#asked.get(peer)?.answer === true;
+  }
+
+  /** Never rejects. */
+  async confirm(peer: string): Promise<boolean> {
+    if (this.#recorded.has(peer)) return true;
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [other, { sinceMs }] of this.#asked) if (nowMs - sinceMs >= answerMs) this.#asked.delete(other);
+    const known = this.#asked.get(peer);
+    if (known) return known.holds;
+    const asking: { holds: Promise<boolean>; sinceMs: number; answer?: boolean } = { holds: this.#ask(peer), sinceMs: nowMs };
+    this.#asked.set(peer, asking);
+    asking.answer = await asking.holds;
+    return asking.answer;
+  }
+
+  async #ask(about: string): Promise<boolean> {
+    const { connected, ask } = this.#options;
+    const others = connected().filter((peer) => peer !== about && this.#recorded.has(peer));
+    const answers = await Promise.all(others.slice(0, askedMax).map((peer) => ask(peer, about).catch(() => undefined)));
+    return answers.includes(true);
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * The main thread and the agent open streams to other machines here. The first line names the peer, and the service unless it is the agent; then
+ * bytes pass through. The peer `*` stands for whichever machine serves this one, except the one named by a third word; it sends one byte before the
+ * others. `?` asks which machines there are (machinesQuestion). `@NAME` names a peer by its node.
+ */
+import { existsSync, rmSync } from 'node:fs';
+import { createServer, type Server } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { type Machines, machinesQuestion } from '../agent/images/sharing/messages.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { RelayedService } from './voter-relay.ts';
+
+/** The most bytes of the first line. */
+const lineBytesMax = 2_048;
+const openMs = 5_000;
+
+export interface StreamsServerOptions {
+  socketPath: string;
+  machines: (names: readonly string[], image: string | undefined) => Promise<Machines>;
+  /** See VoterRelay. */
+  openRelayed: (service: RelayedService, signal: AbortSignal, except: string | undefined) => Promise<Duplex>;
+  openStream: (peer: string, service: string, signal: AbortSignal) => Promise<Duplex>;
+  join: (left: Duplex, right: Duplex) => void;
+  logger: Logger;
+}
+
+export function serveStreams(options: StreamsServerOptions): Server {
+  const { socketPath, logger } = options;
+  if (existsSync(socketPath)) rmSync(socketPath);
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    passThrough(socket, options).catch((error: unknown) => {
+      logger.debug({ error }, 'stream to another node failed');
+      socket.destroy();
+    });
+  });
+  return server.listen(socketPath);
+}
+
+async function passThrough(socket: Duplex, { machines, openRelayed, openStream, join }: StreamsServerOptions): Promise<void> {
+  const { line, rest } = await firstLine(socket);
+  const [peer, second, third] = line.split(' ') as [string, string?, string?];
+  if (peer === machinesQuestion) {
+    const found = await machines(second ? second.split(',') : [], third);
+    return void socket.end(`${JSON.stringify(found)}\n`);
+  }
+  if (peer === '*') {
+    const gone = new AbortController();
+    socket.once('close', () => gone.abort(new Error('the caller disconnected')));
+    const stream = await openRelayed(second as RelayedService, gone.signal, third);
+    socket.write('\n');
+    return join(socket, stream);
+  }
+  const name = peer.startsWith('@') ? peer.slice(1) : undefined;
+  const id = name === undefined ? peer : (await machines([name], undefined)).others.find(({ nodeName }) => nodeName === name)?.id;
+  if (id === undefined) throw new Error(`no link to node ${name}`);
+  const stream = await openStream(id, second ?? 'agent', AbortSignal.timeout(openMs));
+  if (rest.length > 0) stream.write(rest);
+  join(socket, stream);
+}
+
+/** Reads up to the first line feed. */
+function firstLine(socket: Duplex): Promise<{ line: string; rest: Buffer }> {
+  return new Promise((resolve, reject) => {
+    let seen = Buffer.alloc(0);
+    const onData = (chunk: Buffer) => {
+      seen = Buffer.concat([seen, chunk]);
+      const end = seen.indexOf(10);
+      if (end < 0 && seen.length < lineBytesMax) return;
+      socket.off('data', onData);
+      socket.pause();
+      if (end < 0) reject(new Error('no peer specified'));
+      else resolve({ line: seen.subarray(0, end).toString(), rest: seen.subarray(end + 1) });
+    };
+    socket.on('data', onData);
+    socket.once('end', () => reject(new Error('the caller disconnected')));
+    socket.once('error', reject);
+  });
+}

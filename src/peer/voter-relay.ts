@@ -1,0 +1,177 @@
+/**
+ * Opens streams from this machine to one that holds the state. It picks a living voter in contact with the quorum and stays with
+ * it. When that voter is lost or cut off, its open streams end, and another voter is picked. A stream that could not be opened is
+ * tried on other voters, so whoever gets one knows that none of its request was sent before.
+ */
+import type { Duplex } from 'node:stream';
+import { type Clock, delay } from '../lib/clock.ts';
+import { errorMessage } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import { NodeError } from '../lib/node-error.ts';
+import type { Random } from '../lib/random.ts';
+
+/** A voter as its heartbeats describe it. */
+export interface HeardVoter {
+  peer: string;
+  verdict: 'alive' | 'suspect' | 'dead';
+  /** 0 when it is cut off from the quorum. */
+  leaseMs: number;
+}
+
+/** The services that control-plane members offer to other members: API, control socket, and the API for clients of that member. */
+export const relayedServices = ['door-api', 'door-control', 'door-clients'] as const;
+export type RelayedService = (typeof relayedServices)[number];
+
+/** An election takes a second. After this time, the caller learns that nobody serves. */
+export const openPatienceMs = 10_000;
+/** How long one voter is tried. */
+const attemptMs = 2_000;
+const retryMs = 100;
+/** A voter that could not be reached is avoided for this long, if there are others. */
+const avoidedMs = 2_000;
+/** Streams of this worker to the other machine: of its agent (relayedMax), and of clients (clientsMax). */
+export const relayStreamsMax = 1_000;
+
+export interface VoterRelayOptions {
+  /** Members that are connected and may hold the state. */
+  linked: () => string[];
+  voters: () => HeardVoter[];
+  openStream: (peer: string, service: RelayedService, signal: AbortSignal) => Promise<Duplex>;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+}
+
+/**
+ * Chooses the voter to ask, and keeps `present` as long as no other is better. Living voters in contact with the quorum are best.
+ * Without one it takes any that can be reached, which can at least report what it knows. Pure.
+ */
+export function chooseVoter(
+  linked: readonly string[],
+  voters: readonly HeardVoter[],
+  present: string | undefined,
+  random: Random,
+): string | undefined {
+  const heard = new Map(voters.map((voter) => [voter.peer, voter]));
+  const rank = (peer: string) => {
+    const voter = heard.get(peer);
+    if (!voter) return 2;
+    return voter.verdict === 'alive' && voter.leaseMs > 0 ? 0 : 1;
+  };
+  const best = Math.min(...linked.map(rank));
+  const choice = linked.filter((peer) => rank(peer) === best);
+  if (present !== undefined && choice.includes(present)) return present;
+  return choice[random.int(Math.max(1, choice.length))];
+}
+
+export class VoterRelay {
+  readonly #options: VoterRelayOptions;
+  readonly #streams = new Set<Duplex>();
+  readonly #avoided = new Map<string, number>();
+  #present: string | undefined;
+
+  constructor(options: VoterRelayOptions) {
+    this.#options = options;
+  }
+
+  /** The voter that is used now. */
+  get present(): string | undefined {
+    return this.#present;
+  }
+
+  /** Must be called when heartbeats or links have changed. */
+  review(): void {
+    const { logger } = this.#options;
+    const before = this.#present;
+    const next = this.#choose();
+    if (next === before) return;
+    this.#present = next;
+    logger.info({ from: before, to: next }, 'switched to another control-plane node');
+    for (const stream of [...this.#streams])
+      stream.destroy(new NodeError('NoVoter', 'lost the connection to the control-plane node'));
+  }
+
+  /**
+   * Opens a stream that the other machine's daemon has accepted, on a machine other than `except`. Rejects with NodeError
+   * 'NoVoter', or with the signal's reason.
+   */
+  async open(service: RelayedService, signal: AbortSignal, except?: string): Promise<Duplex> {
+    const { clock, logger } = this.#options;
+    if (this.#streams.size >= relayStreamsMax)
+      throw new NodeError('NoVoter', `more than ${relayStreamsMax} streams to other nodes are open`);
+    const untilMs = clock.monotonicMs() + openPatienceMs;
+    let failure: unknown;
+    do {
+      this.review();
+      const peer = this.#present === except ? this.#options.linked().find((other) => other !== except) : this.#present;
+      if (peer !== undefined) {
+        try {
+          return this.#track(await this.#attempt(peer, service, signal));
+        } catch (error) {
+          signal.throwIfAborted();
+          failure = error;
+          logger.debug({ peer, error: errorMessage(error) }, 'a control-plane node is unreachable');
+          this.#avoided.set(peer, clock.monotonicMs() + avoidedMs);
+          if (this.#choose() !== peer) continue;
+        }
+      }
+      await delay(clock, retryMs, signal);
+    } while (clock.monotonicMs() < untilMs);
+    const why = failure === undefined ? 'none is connected' : errorMessage(failure);
+    throw new NodeError('NoVoter', `no control-plane node is reachable: ${why}`, {}, failure);
+  }
+
+  #choose(): string | undefined {
+    const { linked, voters, clock, random } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const [peer, untilMs] of this.#avoided) if (untilMs <= nowMs) this.#avoided.delete(peer);
+    const all = linked();
+    const willing = all.filter((peer) => !this.#avoided.has(peer));
+    return chooseVoter(willing.length > 0 ? willing : all, voters(), this.#present, random);
+  }
+
+  /** The other daemon sends one byte when it has accepted the stream. */
+  async #attempt(peer: string, service: RelayedService, signal: AbortSignal): Promise<Duplex> {
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(attemptMs)]);
+    const stream = await this.#options.openStream(peer, service, bounded);
+    try {
+      await takenByte(stream, bounded);
+      return stream;
+    } catch (error) {
+      stream.destroy();
+      throw error;
+    }
+  }
+
+  #track(stream: Duplex): Duplex {
+    this.#streams.add(stream);
+    stream.once('close', () => this.#streams.delete(stream));
+    return stream;
+  }
+}
+
+/** Reads exactly the one byte that precedes everything else. */
+export function takenByte(stream: Duplex, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const settle = (error?: unknown) => {
+      stream.off('readable', onReadable);
+      stream.off('end', onEnd);
+      stream.off('close', onEnd);
+      stream.off('error', settle);
+      signal.removeEventListener('abort', onAbort);
+      if (error === undefined) resolve();
+      else reject(error);
+    };
+    const onReadable = () => {
+      if (stream.read(1) !== null) settle();
+    };
+    const onEnd = () => settle(new NodeError('NoVoter', 'the remote node did not accept the stream'));
+    const onAbort = () => settle(signal.reason);
+    stream.on('readable', onReadable);
+    stream.once('end', onEnd);
+    stream.once('close', onEnd);
+    stream.once('error', settle);
+    signal.addEventListener('abort', onAbort, { once: true });
+    if (signal.aborted) onAbort();
+  });
+}

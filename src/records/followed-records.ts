@@ -1,0 +1,21 @@
+import type { StoreReader, Watch } from '../store/types.ts';
+
+/** Calls `onChange` after each change of these records, and when the whole state was replaced. Returns the function that stops it. */
+export function followRecords(store: StoreReader, keys: readonly string[], onChange: () => void): () => void {
+  const watches = new Map<string, Watch>();
+  const follow = (key: string) => {
+    const watch = store.watch(key, store.revision, {
+      onEvents: onChange,
+      onEnd: (reason) => {
+        if (reason !== 'restored') return;
+        follow(key);
+        onChange();
+      },
+    });
+    watches.set(key, watch);
+  };
+  for (const key of keys) follow(key);
+  return () => {
+    for (const watch of watches.values()) watch.cancel();
+  };
+}

@@ -1,0 +1,265 @@
+/** The cluster's certificate authority, and the certificates that it issues (ECDSA P-256). */
+import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
+import type { Clock } from '../lib/clock.ts';
+import { extensions, signedCertificate, subjectName, subjectOf } from './certificate-form.ts';
+import type { AuthorityRecord } from './cluster-records.ts';
+import { hashOfAuthority } from './join-token.ts';
+
+const dayMs = 86_400_000;
+const authorityDays = 3650;
+export const adminDays = 365;
+/** Certificates start to be valid this long ago, because clocks of other machines may be behind, often by the hours of a time zone. */
+const backdateMs = dayMs;
+/** The same for certificates from signing requests, which may be short-lived. Kubernetes' signer uses this value too. */
+const signedBackdateMs = 300_000;
+
+export interface IssuedCertificate {
+  /** PEM. */
+  cert: string;
+  key: string;
+}
+
+export async function createAuthority(clock: Clock, commonName: string): Promise<AuthorityRecord> {
+  const { publicKey, privateKey } = newKeys();
+  const cert = authorityCertificate(subjectName([['CN', commonName]]), publicKey, privateKey, clock);
+  return { cert, key: keyToPem(privateKey) };
+}
+
+/**
+ * The same authority with a certificate that is good for longer. Name and key stay, so all certificates that it has issued stay good, and
+ * whoever trusts the former certificate trusts new ones until that ends.
+ */
+export async function renewAuthority(authority: AuthorityRecord, clock: Clock): Promise<AuthorityRecord> {
+  const former = new X509Certificate(authority.cert);
+  const cert = authorityCertificate(subjectOf(former), publicKeyOf(former), createPrivateKey(authority.key), clock);
+  return { ...authority, cert, tokenHash: hashOfAuthority(authority) };
+}
+
+/**
+ * Another authority with a key and a name of its own. The present one signs its certificate too, as a bridge for clients that know only the
+ * present one, and its private key is forgotten. `lostMs`: see FormerAuthority.
+ */
+export async function replaceAuthority(present: AuthorityRecord, clock: Clock, lostMs?: number): Promise<AuthorityRecord> {
+  const next = await createAuthority(clock, `kontiki-ca-${randomBytes(4).toString('hex')}`);
+  const bridge = bridgeTo(next, present);
+  const replaced = { cert: present.cert, bridge, replacedMs: clock.wallMs(), ...(lostMs === undefined ? {} : { lostMs }) };
+  // Whoever has the key of the present one may have those of former ones, from the same disk.
+  const earlier = (present.former ?? []).map((each) =>
+    lostMs === undefined ? each : { ...each, lostMs: Math.min(lostMs, each.lostMs ?? lostMs) },
+  );
+  return { ...next, former: [replaced, ...earlier] };
+}
+
+/** The certificate of `next` as `present` signs it. */
+function bridgeTo(next: AuthorityRecord, present: AuthorityRecord): string {
+  const [subject, issuer] = [new X509Certificate(next.cert), new X509Certificate(present.cert)];
+  const [publicKey, issuerKey] = [publicKeyOf(subject), publicKeyOf(issuer)];
+  const { authority, signsCertificates, ownKey, keyOfIssuer } = extensions;
+  const content = {
+    serialNumber: serialNumber(),
+    issuer: subjectOf(issuer),
+    subject: subjectOf(subject),
+    from: issuer.validFromDate,
+    until: issuer.validToDate,
+    publicKey,
+    extensions: [authority, signsCertificates, ownKey(publicKey), keyOfIssuer(issuerKey)],
+  };
+  return signedCertificate(content, createPrivateKey(present.key));
+}
+
+/** The authorities of certificates that people and programs may still use, newest first. */
+export const acceptedAuthorities = ({ cert, former = [] }: AuthorityRecord): string =>
+  [cert, ...former.map((each) => each.cert)].join('\n');
+
+/** The authorities of certificates that machines may show, newest first. Clients should know these and no others. */
+export const shownAuthorities = ({ cert, former = [] }: AuthorityRecord): string =>
+  [cert, ...former.filter(({ retired }) => !retired).map((each) => each.cert)].join('\n');
+
+/** Changes whenever machines need other certificates. */
+export const authorityMark = (authority: AuthorityRecord): string =>
+  createHash('sha256')
+    .update(`${acceptedAuthorities(authority)} ${shownAuthorities(authority)}`)
+    .digest('hex');
+
+/** A certificate of this authority, followed by what clients need that know only a former one. */
+const withBridges = (certificate: string, { former = [] }: AuthorityRecord): string =>
+  [certificate, ...former.map(({ bridge }) => bridge)].join('\n');
+
+/** The wall time until which the authority's certificate is good. */
+export function authorityEndMs({ cert }: AuthorityRecord): number {
+  return new X509Certificate(cert).validToDate.getTime();
+}
+
+function authorityCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyObject, clock: Clock): string {
+  const content = {
+    serialNumber: serialNumber(),
+    issuer: name,
+    subject: name,
+    // Good at any time until its end: if this clock is ahead, nobody could reach the cluster before the time that it shows.
+    from: new Date(0),
+    until: new Date(clock.wallMs() + authorityDays * dayMs),
+    publicKey,
+    extensions: [extensions.authority, extensions.signsCertificates, extensions.ownKey(publicKey)],
+  };
+  return signedCertificate(content, privateKey);
+}
+
+export interface CertificateRequest {
+  commonName: string;
+  organizations: string[];
+  usage: 'server' | 'client';
+  /** DNS names and IP addresses of a server. */
+  names?: string[];
+  days: number;
+}
+
+/** Makes a key and a certificate for it. */
+export async function issueCertificate(
+  authority: AuthorityRecord,
+  request: CertificateRequest,
+  clock: Clock,
+): Promise<IssuedCertificate> {
+  const { commonName, organizations, usage, names = [], days } = request;
+  const { publicKey, privateKey } = newKeys();
+  const cert = issued(authority, {
+    from: new Date(clock.wallMs() - backdateMs),
+    until: new Date(clock.wallMs() + days * dayMs),
+    subject: subjectName([...organizations.map((name) => ['O', name] as const), ['CN', commonName]]),
+    publicKey,
+    extensions: [extensions.signs, extensions.usage(usage), ...(names.length > 0 ? [extensions.names(names)] : [])],
+  });
+  return { cert, key: keyToPem(privateKey) };
+}
+
+/** What somebody else's certificate will say. Everything is in DER. */
+export interface AskedCertificate {
+  subject: Uint8Array;
+  publicKey: Uint8Array;
+  extensions: readonly Uint8Array[];
+  seconds: number;
+}
+
+/** Signs a certificate for somebody else's key, valid no longer than the authority itself. Returns PEM. */
+export function signCertificate(authority: AuthorityRecord, { seconds, ...asked }: AskedCertificate, clock: Clock): string {
+  const endMs = Math.min(clock.wallMs() + seconds * 1000, authorityEndMs(authority));
+  return issued(authority, { ...asked, from: new Date(clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
+}
+
+function issued(authority: AuthorityRecord, content: Omit<AskedCertificate, 'seconds'> & Record<'from' | 'until', Date>): string {
+  const issuer = new X509Certificate(authority.cert);
+  const certificate = signedCertificate(
+    {
+      ...content,
+      serialNumber: serialNumber(),
+      issuer: subjectOf(issuer),
+      extensions: [extensions.noAuthority, extensions.keyOfIssuer(publicKeyOf(issuer)), ...content.extensions],
+    },
+    createPrivateKey(authority.key),
+  );
+  return withBridges(certificate, authority);
+}
+
+/** 16 random bytes as a positive number. */
+function serialNumber(): Buffer {
+  const bytes = randomBytes(16);
+  bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x01;
+  return bytes;
+}
+
+/** The public one in DER. */
+export function newKeys(): { publicKey: Buffer; privateKey: KeyObject } {
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  return { publicKey: publicKey.export({ type: 'spki', format: 'der' }), privateKey };
+}
+
+const publicKeyOf = ({ publicKey }: X509Certificate) => publicKey.export({ type: 'spki', format: 'der' });
+
+export const keyToPem = (key: KeyObject): string => key.export({ type: 'pkcs8', format: 'pem' }).toString().trimEnd();
+
+/** A kubeconfig with one cluster, user and context, and embedded credentials. `user` is how it calls its user. */
+export function kubeconfig(options: {
+  server: string;
+  ca: string;
+  client: IssuedCertificate;
+  cluster: string;
+  user: string;
+  namespace?: string | undefined;
+}): string {
+  const { server, ca, client, cluster, user, namespace } = options;
+  const base64 = (text: string) => Buffer.from(text).toString('base64');
+  // Some names would be something else in YAML, such as a number.
+  const name = (text: string) => (/^[a-z][\w.@+-]*$/i.test(text) ? text : JSON.stringify(text));
+  const where = namespace === undefined ? '' : `\n    namespace: ${name(namespace)}`;
+  const owner = name(`${cluster}-${user}`);
+  return `apiVersion: v1
+kind: Config
+current-context: ${cluster}
+clusters:
+- name: ${cluster}
+  cluster:
+    server: ${server}
+    certificate-authority-data: ${base64(ca)}
+contexts:
+- name: ${cluster}
+  context:
+    cluster: ${cluster}
+    user: ${owner}${where}
+users:
+- name: ${owner}
+  user:
+    client-certificate-data: ${base64(client.cert)}
+    client-key-data: ${base64(clientKeyPem(client.key))}
+`;
+}
+
+/** Java's fabric8 client recognizes an EC key only in the form that client-go writes: SEC 1, not PKCS #8. */
+function clientKeyPem(pem: string): string {
+  const key = createPrivateKey(pem);
+  return key.asymmetricKeyType === 'ec' ? key.export({ type: 'sec1', format: 'pem' }).toString() : pem;
+}
+
+/** Whom a kubeconfig is for, and how long. */
+export interface KubeconfigRequest {
+  name: string;
+  groups: string[];
+  days: number;
+  /** URL of the API. */
+  server: string;
+  namespace?: string | undefined;
+}
+
+/** The user of administrators' kubeconfigs. The group may do everything. */
+export const administrator = { name: 'kubernetes-admin', groups: ['system:masters'], days: adminDays };
+
+/** Makes a certificate and a kubeconfig with it. */
+export async function newKubeconfig(
+  authority: AuthorityRecord,
+  { name, groups, days, server, namespace }: KubeconfigRequest,
+  clock: Clock,
+): Promise<{ cert: string; kubeconfig: string }> {
+  const request = { commonName: name, organizations: groups, usage: 'client' as const, days };
+  const client = await issueCertificate(authority, request, clock);
+  const user = name === administrator.name ? 'admin' : name;
+  return {
+    cert: client.cert,
+    kubeconfig: kubeconfig({ server, ca: shownAuthorities(authority), client, cluster: 'kontiki', user, namespace }),
+  };
+}
+
+/** Makes a kubeconfig for a new administrator, valid for a year. Only for machines without the registry of certificates. */
+export async function adminKubeconfig(authority: AuthorityRecord, server: string, clock: Clock): Promise<string> {
+  return (await newKubeconfig(authority, { ...administrator, server }, clock)).kubeconfig;
+}
+
+/** The wall time until which the certificate in an administrator's kubeconfig is good; 0 when it is unreadable or not of this authority. */
+export function adminEndMs(text: string, authority: AuthorityRecord): number {
+  const [, data] = /client-certificate-data: (\S+)/.exec(text) ?? [];
+  const ca = `certificate-authority-data: ${Buffer.from(shownAuthorities(authority)).toString('base64')}\n`;
+  if (data === undefined || !text.includes(ca)) return 0;
+  try {
+    return new X509Certificate(Buffer.from(data, 'base64')).validToDate.getTime();
+  } catch {
+    // Somebody has edited the file.
+    return 0;
+  }
+}

@@ -1,0 +1,12 @@
+/** What registries have said that tags mean, by the image's normalized name. */
+import { decodeJson } from '../lib/bytes.ts';
+import type { KeptTag } from '../machinery/pods/tag-digests.ts';
+import type { StoreReader } from '../store/types.ts';
+
+export const keptTagPrefix = '/kontiki/tags/';
+export const keptTagKey = (image: string) => `${keptTagPrefix}${image}`;
+
+export function keptTag(store: Pick<StoreReader, 'get'>, image: string): KeptTag {
+  const record = store.get(keptTagKey(image));
+  return record ? decodeJson<KeptTag>(record.value) : {};
+}

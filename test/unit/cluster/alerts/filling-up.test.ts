@@ -1,0 +1,40 @@
+/** Who can say that a disk or a volume will be full: the machine that has it, not whoever writes an event. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { fillingUp } from '../../../../src/cluster/alerts/filling-up.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
+import { events, nodes, persistentVolumes } from '../../../../src/machinery/resources.ts';
+import type { Event } from '../../../../src/machinery/types.ts';
+import { fillsUpAnnotation, fillsUpValue } from '../../../../src/machinery/volumes/filling-up.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { nodeNamed } from '../../controllers/cluster.ts';
+import { MemoryClient } from '../../machinery/client/memory-client.ts';
+
+const hour = 3_600_000;
+
+test('disks and volumes fill up as their machines have measured lately, and not as an event of anybody says', async () => {
+  const clock = new ManualClock();
+  const client = new MemoryClient({ clock, random: seededRandom(1) });
+  await client.create(events, {
+    metadata: { name: 'a', namespace: 'shop' },
+    ...{ type: 'Normal', reason: 'FillsUp', message: 'my queue will be full in about 2 hours' },
+    involvedObject: { kind: 'Pod', namespace: 'shop', name: 'web' },
+    lastTimestamp: new Date(clock.wallMs()).toISOString(),
+  } as Event);
+  assert.equal(await fillingUp(client, clock), []);
+  const told = (value: string) => ({ annotations: { [fillsUpAnnotation]: value } });
+  const claimRef = { kind: 'PersistentVolumeClaim', namespace: 'shop', name: 'db' };
+  const machine = (name: string, value: string) => ({ ...nodeNamed(name), metadata: { name, ...told(value) } });
+  await client.create(nodes, machine('one', fillsUpValue(clock.wallMs(), 9 * hour)));
+  await client.create(nodes, machine('silent', fillsUpValue(clock.wallMs() - hour, 9 * hour)));
+  await client.create(nodes, machine('edited', 'soon'));
+  const volume = { metadata: { name: 'pv', ...told(fillsUpValue(clock.wallMs(), 2 * hour)) }, spec: { claimRef } };
+  await client.create(persistentVolumes, volume as unknown as PersistentVolume);
+  assert.equal(await fillingUp(client, clock), [
+    { what: 'disk', name: 'one', inMs: 9 * hour },
+    { what: 'volume', name: 'shop/db', inMs: 2 * hour },
+  ]);
+});
+
+test.run();

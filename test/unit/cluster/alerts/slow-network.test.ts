@@ -1,0 +1,55 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { machineTroubles, slowDisks, slowNetwork } from '../../../../src/cluster/alerts/slow-network.ts';
+import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
+
+type Bad = Pick<NonNullable<NodeHealthView['badLinks']>[number], 'trouble' | 'amount'>;
+const loss: Bad = { trouble: 'loss', amount: 0.05 };
+
+/** Each of `links` is found by the first of its two machines. All but `w` vote. */
+function told(machines: string, links: string[], bad = loss): string[] {
+  const views = [...machines].map((nodeName) => ({
+    nodeName,
+    badLinks: links.filter((link) => link[0] === nodeName).map((link) => ({ to: link[1]!, ...bad })),
+  }));
+  return slowNetwork(views, new Set([...machines].filter((name) => name !== 'w'))).map(({ cause }) => cause);
+}
+
+test('the machine is named whose connections are bad, or else the connection', () => {
+  const lost = (between: string) => `the network between ${between} has 5 % packet loss`;
+  assert.equal(told('abc', []), []);
+  assert.equal(told('abc', ['ab']), [lost('a and b')]);
+  assert.equal(told('ab', ['ab', 'ba']), [lost('a and b')]);
+  assert.equal(told('abc', ['ab', 'cb']), [lost('b and the other nodes')]);
+  assert.equal(told('abcde', ['ab', 'ac', 'da', 'ce']), [lost('a and the other nodes'), lost('c and e')]);
+  assert.equal(told('abc', ['ab', 'bc', 'ca']), [lost('the nodes')]);
+});
+
+test('a long way matters between machines that vote', () => {
+  const far: Bad = { trouble: 'delay', amount: 200 };
+  assert.match(told('abc', ['ab'], far).join(), /round-trip time between .* is 200 ms/);
+  assert.equal(told('abw', ['aw', 'wb'], far), []);
+});
+
+test('the disk is named that takes long for writes', () => {
+  const views = [{ nodeName: 'a', syncMs: 3 }, { nodeName: 'b', syncMs: 400 }, { nodeName: 'c' }];
+  assert.equal(
+    slowDisks(views).map(({ cause }) => cause),
+    ['the disk of b has a write latency of 400 ms'],
+  );
+});
+
+test('machines know the present alerts that are about them', () => {
+  const alert = (id: string, endedMs?: number) => ({
+    ...{ id, name: 'X', about: '', cause: id, cure: 'mend it', sinceMs: 0, told: [], toldEnd: [] },
+    ...(endedMs && { endedMs }),
+  });
+  const alerts = ['network/all', 'network/a/b', 'slow-disks/a', 'machines/a'].map((id) => alert(id));
+  assert.equal(machineTroubles({ alerts: [...alerts, alert('network/c', 5)] }), [
+    { machines: 'all', cause: 'network/all', cure: 'mend it' },
+    { machines: ['a', 'b'], cause: 'network/a/b', cure: 'mend it' },
+    { machines: ['a'], cause: 'slow-disks/a', cure: 'mend it' },
+  ]);
+});
+
+test.run();

@@ -1,0 +1,277 @@
+/** Who makes backups of the state, and when: machines that share one record of them, under simulated time. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { currentBackupKey, setBackupKey } from '../../../../src/api/backup-key.ts';
+import { statusText } from '../../../../src/cli/machines/status-text.ts';
+import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
+import { openBackups } from '../../../../src/cluster/alerts/rules.ts';
+import { type BackupBook, type BackupNews, backupNews, StoredBackupBook } from '../../../../src/cluster/backup/book.ts';
+import { BackupKeeper, type BackupKeeperOptions } from '../../../../src/cluster/backup/keeper.ts';
+import { backupName, backupOf, oldBackups } from '../../../../src/cluster/backup/names.ts';
+import { backupStatus, overdueVolumes } from '../../../../src/cluster/backup/plan.ts';
+import { bookRoutes, relayedBook } from '../../../../src/cluster/backup/relayed-book.ts';
+import type { BackupTask } from '../../../../src/cluster/backup/tasks.ts';
+import { examineBackups } from '../../../../src/doctor/backups.ts';
+import { delay } from '../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { newRecoveryKey } from '../../../../src/lib/places/encryption.ts';
+import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
+import { backedUp, backupWanted } from '../../../../src/machinery/volumes/backups.ts';
+import { localSource } from '../../../../src/machinery/volumes/local.ts';
+import { memberKey } from '../../../../src/records/cluster-records.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { storeOfOne } from '../state/store-of-one.ts';
+
+const [minute, hour] = [60_000, 3_600_000];
+const names = ['one', 'two', 'three'];
+
+/** Machines whose backups take a while. `fails` says why one cannot make any; a machine in `cut` reaches nobody. */
+async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number }) {
+  const clock = new ManualClock();
+  const { store, put } = await storeOfOne();
+  for (const nodeName of names) await put(memberKey(nodeName), Buffer.from(JSON.stringify({ id: nodeName, nodeName })));
+  const stored = new StoredBackupBook(store);
+  const [fails, cut] = [new Map<string, string>(), new Set<string>()];
+  const [busy, overlaps, saved, pruned] = [new Set<string>(), [] as string[], [] as string[], [] as string[]];
+  const decided: boolean[] = [];
+  const bookOf = (nodeName: string): BackupBook => {
+    const reach = async <T>(call: Promise<T>): Promise<T> => {
+      if (!cut.has(nodeName)) return call;
+      call.catch(() => undefined);
+      throw new Error('no quorum');
+    };
+    const none = () => reach(Promise.resolve());
+    return {
+      read: (signal) => none().then(() => stored.read(signal)),
+      moveTurn: (change, signal) => none().then(() => stored.moveTurn(change, signal)),
+      setMaker: (change, signal) => none().then(() => stored.setMaker(change, signal)),
+      setLast: (last, signal) => none().then(() => stored.setLast(last, signal)),
+    };
+  };
+  const runOf =
+    (nodeName: string) =>
+    async ({ name, isUndecided }: BackupTask, _: unknown, signal: AbortSignal) => {
+      if (name) decided.push(!isUndecided);
+      if (busy.size > 0) overlaps.push(`${nodeName} beside ${[...busy]}`);
+      busy.add(nodeName);
+      try {
+        await delay(clock, name ? takesMs : 1_000, signal);
+        if (fails.has(nodeName)) throw new Error(fails.get(nodeName));
+        (name ? saved : pruned).push(nodeName);
+        return { bytes: 7 };
+      } finally {
+        busy.delete(nodeName);
+      }
+    };
+  const keepers = names.map(
+    (nodeName) =>
+      new BackupKeeper({
+        ...{ nodeName, book: bookOf(nodeName), run: runOf(nodeName) as BackupKeeperOptions['run'], clock, logger: silentLogger },
+        settings: { place: { to: '/nas', onRootDisk: false, s3: { addressing: 'auto' } }, everyMs, keep: 3 },
+        clusterId: async () => '0123456789',
+        snapshot: async () => (async function* () {})(),
+      }),
+  );
+  for (const keeper of keepers) keeper.start();
+  const news = () => stored.read(new AbortController().signal);
+  const stop = () => Promise.all(keepers.map((keeper) => keeper.stop()));
+  return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, keepers, news, stop };
+}
+
+test('one machine at a time makes the backups, one in each period', async () => {
+  for (const takesMs of [5_000, 30_000]) {
+    const { clock, overlaps, saved, pruned, stop } = await cluster({ everyMs: 2 * minute, takesMs });
+    await clock.advance(hour);
+    assert.equal(overlaps, []);
+    assert.ok(saved.length >= 26 && saved.length <= 31, `${saved.length} backups`);
+    assert.is(pruned.length, saved.length);
+    await stop();
+  }
+});
+
+test('a machine that is cut off gives up before another takes over, and removes nothing', async () => {
+  const { clock, cut, busy, overlaps, saved, pruned, stop } = await cluster({ everyMs: hour, takesMs: 10 * minute });
+  await clock.until(() => busy.size > 0, 'the first backup is begun');
+  const [first = ''] = busy;
+  cut.add(first);
+  await clock.until(() => saved.length > 0, 'another machine has made it', 20 * minute);
+  assert.not.equal(saved, [first]);
+  await clock.advance(minute);
+  assert.equal([overlaps, pruned.includes(first)], [[], false]);
+  await stop();
+});
+
+test('where one fails the next tries at once; status tells why, and what is overdue', async () => {
+  const { clock, fails, saved, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
+  fails.set('one', 'not mounted').set('two', 'not mounted');
+  await clock.until(() => saved.length > 0, 'the third machine has made one');
+  assert.equal(saved, ['three']);
+  fails.set('three', 'full');
+  const text = async () => {
+    const backups = backupStatus({ ...(await news()), key: { recipient: null, sinceMs: 0 } }, clock.wallMs());
+    return statusText({ nodeName: 'a', pid: 1, backups }).split('\n').slice(1, -1);
+  };
+  assert.match((await text()).join('\n'), /^backups: next due 2030-01-01 01:00 UTC; .* 00:00 UTC by three to \/nas$/);
+  await clock.advance(2 * hour);
+  const [first = '', ...problems] = await text();
+  assert.match(first, /^backups: OVERDUE since 2030-01-01 01:00 UTC; /);
+  assert.equal(problems, ['  one: not mounted', '  three: full', '  two: not mounted']);
+  await stop();
+});
+
+test('backups that others can read are told of until somebody has decided about them', async () => {
+  const { store, put } = await storeOfOne();
+  const signal = new AbortController().signal;
+  const makers = [{ nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 }];
+  const told = () => {
+    const status = backupStatus({ ...backupNews(store), makers }, 0);
+    return [backupLines(status).length, openBackups(status).length, examineBackups(status).length];
+  };
+  assert.equal(told(), [2, 1, 1]);
+  assert.equal(openBackups({ makers: [] }), []);
+  const { recipient } = await newRecoveryKey();
+  const set = (asked: Record<string, unknown>) =>
+    setBackupKey(store, asked, 5, signal).then(
+      (key) => key.recipient,
+      ({ code }) => code,
+    );
+  for (const bad of [{ recipient }, { revision: 0 }, { recipient: `${recipient.slice(0, -1)}1`, revision: 0 }])
+    assert.is(await set(bad), 400);
+  assert.is(await set({ recipient, revision: 0 }), recipient);
+  assert.equal(told(), [1, 0, 0]);
+  assert.is(await set({ recipient: '', revision: 0 }), 409);
+  const { revision, ...key } = await currentBackupKey(store, signal);
+  assert.equal(key, { recipient, sinceMs: 5 });
+  await put('/unrelated', Buffer.from('x'));
+  assert.is(await set({ recipient: '', revision: revision }), null);
+  assert.equal(told(), [1, 0, 0]);
+});
+
+test('a backup tells its place whether somebody has decided who may read it', async () => {
+  const { clock, store, saved, decided, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
+  await clock.until(() => saved.length > 0, 'the first is made');
+  await setBackupKey(store, { recipient: '', revision: 0 }, 5, new AbortController().signal);
+  await clock.until(() => saved.length > 1, 'the second is made', 2 * hour);
+  assert.equal(decided, [false, true]);
+  await stop();
+});
+
+test('a person can have one made at any time, through a worker as well', async () => {
+  const { clock, saved, keepers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
+  await clock.until(() => saved.length > 0 && busy.size === 0, 'the first is made');
+  await clock.advance(minute);
+  const asked = keepers[1]!.now();
+  await clock.advance(minute);
+  assert.is((await asked).nodeName, 'two');
+  assert.is((await news()).last?.savedMs, (await asked).savedMs);
+
+  const routes = bookRoutes({ read: news } as never);
+  const relay = {
+    call: (method: string, path: string, body: unknown, signal: AbortSignal) => routes[`${method} ${path}`]!(body, signal),
+  };
+  const book = relayedBook(relay as never);
+  assert.equal(await book.read(new AbortController().signal), await news());
+  await stop();
+});
+
+test('other settings count at once: another place, none, and one again', async () => {
+  const { clock, saved, keepers, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
+  await clock.until(() => saved.length > 0, 'the first is made');
+  const makers = async () => (await news()).makers.map(({ to, everyMs }) => `${to} ${everyMs / minute}`);
+  const follow = async (to: string | undefined, every: number) => {
+    const place = to === undefined ? undefined : { to, onRootDisk: false, s3: { addressing: 'auto' as const } };
+    for (const keeper of keepers) keeper.follow(place && { place, everyMs: every, keep: 3 });
+    await clock.advance(1_000);
+  };
+  await follow('s3://other', 10 * minute);
+  assert.equal(await makers(), Array(3).fill('s3://other 10'));
+  await clock.until(() => saved.length > 1, 'the next is made by the new period', 11 * minute);
+  await follow(undefined, 0);
+  assert.equal(await makers(), []);
+  const before = saved.length;
+  await clock.advance(hour);
+  assert.is(saved.length, before);
+  await follow('/nas', hour);
+  await clock.until(() => saved.length > before, 'an overdue one is made', minute);
+  await stop();
+});
+
+test('the machine that made the last backup makes the next, since the place may be missing on the others', async () => {
+  const { clock, saved, stop } = await cluster({ everyMs: 10 * minute, takesMs: 1_000 });
+  await clock.advance(2 * hour);
+  assert.equal([new Set(saved).size, saved.length > 10], [1, true]);
+  await stop();
+});
+
+test('one that a person asks for waits until the same machine has made the one that was due', async () => {
+  const { clock, saved, overlaps, keepers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
+  await clock.until(() => busy.size > 0, 'the first is begun');
+  const [name = ''] = busy;
+  const asked = keepers[names.indexOf(name)]!.now();
+  await clock.advance(minute);
+  assert.is((await asked).nodeName, name);
+  assert.equal([saved, overlaps], [[name, name], []]);
+  assert.ok((await news()).makers.every(({ problem }) => !problem));
+  await stop();
+});
+
+test('a time in the future, which only a wrong clock writes, holds up no backup', () => {
+  const maker = { nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 };
+  const last = { name: 'x', to: '/nas', nodeName: 'one', savedMs: 100 * hour, bytes: 1 };
+  const news: BackupNews = { makers: [maker], last };
+  assert.is(backupStatus(news, 10 * hour).nextMs, 10 * hour);
+  assert.is(backupStatus({ makers: [], last }, 500 * hour).isOverdue, false);
+});
+
+test('volumes whose backup is missing are told, with the reason where their machine makes none', () => {
+  const volume = (name: string, node: string, savedMs?: number) => ({
+    metadata: {
+      name,
+      creationTimestamp: new Date(0).toISOString(),
+      annotations: { [backupWanted]: 'true', ...(savedMs === undefined ? {} : { [backedUp]: new Date(savedMs).toISOString() }) },
+    },
+    spec: { csi: localSource(name, node), claimRef: { namespace: 'default', name } },
+    status: { phase: 'Bound' },
+  });
+  const volumes = [
+    volume('fine', 'one', 9 * hour),
+    volume('old', 'one', 8 * hour),
+    volume('new', 'one'),
+    volume('elsewhere', 'two', 9 * hour),
+  ];
+  const makers = [{ nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 }];
+  const shared = overdueVolumes(volumes as object as PersistentVolume[], makers, 10 * hour, hour);
+  assert.equal(
+    shared.map(({ claim }) => claim),
+    ['default/old', 'default/new'],
+    'the cluster says where all machines make backups',
+  );
+  const overdue = overdueVolumes(volumes as object as PersistentVolume[], makers, 10 * hour);
+  const status = { ...backupStatus({ makers: [] }, 0), overdueVolumes: overdue };
+  assert.equal(backupLines(status).slice(1), [
+    'backups of 3 volumes: OVERDUE; kubectl describe pvc shows why',
+    '  default/old on one: last backup 1970-01-01 08:00 UTC',
+    '  default/new on one: never backed up',
+    '  default/elsewhere on two: last backup 1970-01-01 09:00 UTC; backup.to is not set',
+  ]);
+});
+
+test('names sort by time; what another cluster or a person has made is never removed, nor the last one', () => {
+  const made = [3, 1, 2].map((day) => backupName(Date.UTC(2030, 0, day), '01234567-89'));
+  const nowMs = Date.UTC(2030, 0, 3);
+  const others = [backupName(0, 'abcdef01-23'), 'monday.snapshot', `${made[1]}.old`];
+  assert.is(made[0], '2030-01-03T000000Z-01234567.snapshot');
+  assert.is(backupOf(made[0]!)?.savedAt, '2030-01-03T00:00:00Z');
+  assert.equal(oldBackups([...others, ...made], '01234567-89', 2, nowMs), [made[1]]);
+  assert.equal(oldBackups([...others, ...made], '01234567-89', 0, nowMs), [made[1], made[2]]);
+  assert.equal(oldBackups(others, '01234567-89', 1, nowMs), []);
+});
+
+test('after a wrong clock, retention deletes neither the backup just made nor the earlier ones', () => {
+  const named = (year: number, days: number[]) => days.map((day) => backupName(Date.UTC(year, 0, day), '01234567'));
+  const [ahead, behind] = [named(2030, [1, 2]), named(1970, [1, 2, 3])];
+  assert.equal(oldBackups([...ahead, ...behind], '01234567', 2, Date.UTC(1970, 0, 3)), [behind[0]]);
+  assert.equal(oldBackups([...ahead, ...behind], '01234567', 2, Date.UTC(2030, 0, 2)), behind);
+});
+
+test.run();

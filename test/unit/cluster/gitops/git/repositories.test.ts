@@ -1,0 +1,188 @@
+/** Real repositories on this disk, read by git as from a server. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Repositories } from '../../../../../src/cluster/gitops/git/repositories.ts';
+import type { RepositoryState } from '../../../../../src/cluster/gitops/survey.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { contentsAt } from '../../../../../src/machinery/manifests/below.ts';
+import type { RepositoryConfig } from '../../../../../src/machinery/settings/repositories.ts';
+
+const map = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`;
+
+/** The real kustomize runs in test/system/gitops. This one returns the file that the kustomizations here name. */
+function read(state: RepositoryState | undefined) {
+  const { files, path } = state!.wanted!.open();
+  return contentsAt(files, path, {
+    kustomize: async (build) => build.files.get('plain/a.yaml') ?? { failure: 'app/link.yaml: no such file or directory' },
+    ageKeys: async () => [],
+  });
+}
+
+function repositoryAt(folder: string) {
+  mkdirSync(folder);
+  const git = (...args: string[]) => {
+    const who = ['-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', '-c', 'commit.gpgsign=false'];
+    return execFileSync('git', [...who, ...args], { cwd: folder, stdio: ['ignore', 'pipe', 'ignore'] })
+      .toString()
+      .trim();
+  };
+  git('init', '--quiet', '--initial-branch=trunk');
+  return {
+    git,
+    commit(subject: string, files: Record<string, string>) {
+      for (const [name, content] of Object.entries(files)) {
+        mkdirSync(dirname(join(folder, name)), { recursive: true });
+        writeFileSync(join(folder, name), content);
+      }
+      git('add', '--all');
+      git('commit', '--quiet', '--message', subject);
+      return git('rev-parse', 'HEAD').slice(0, 8);
+    },
+  };
+}
+
+async function withRepositories(
+  configs: RepositoryConfig[],
+  run: (root: string, next: (change?: () => void) => Promise<RepositoryState[]>) => Promise<void>,
+): Promise<void> {
+  const root = mkdtempSync(join(tmpdir(), 'kontiki-git-'));
+  const folder = join(root, 'own');
+  const secret = async () => ({ data: { password: Buffer.from('word').toString('base64') } }) as never;
+  const repositories = new Repositories({ configured: () => configs, secret, folder, clock: systemClock, logger: silentLogger });
+  /** What is known after the next news. */
+  const next = async (change = () => {}) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const stop = repositories.onChange(resolve);
+    change();
+    repositories.start();
+    repositories.now();
+    await promise;
+    stop();
+    return repositories.states();
+  };
+  try {
+    await run(root, next);
+  } finally {
+    await repositories.stop();
+    assert.ok(
+      readdirSync(folder).every((name) => !name.startsWith('fetch-')),
+      'nothing is left on the disk',
+    );
+    rmSync(root, { recursive: true });
+  }
+}
+
+test('the latest commit of a branch, as manifests or as a kustomization', async () => {
+  const configs: RepositoryConfig[] = [{ git: '', path: 'plain' }];
+  await withRepositories(configs, async (root, next) => {
+    const home = repositoryAt(join(root, 'home'));
+    configs[0]!.git = `file://${join(root, 'home')}`;
+    symlinkSync('/etc/passwd', join(root, 'home', 'link.yaml'));
+    const first = home.commit('Begin\u0007', {
+      'plain/a.yaml': map('a'),
+      'plain/deeper/b.yaml': map('b'),
+      'plain/.hidden/c.yaml': 'no: manifest',
+      'plain/off.yaml': 'no: manifest',
+      'plain/off.yaml.skip': '',
+      'built/kustomization.yaml': 'resources: [../plain/a.yaml]\n',
+    });
+    const names = async ([state]: RepositoryState[]) =>
+      (await read(state)).manifests.map(({ object, file }) => `${file} ${object.metadata.name}`);
+    const states = await next();
+    assert.equal(await names(states), ['plain/a.yaml a', 'plain/deeper/b.yaml b']);
+    assert.is(states[0]?.id, 'git/home');
+    assert.equal([states[0]?.wanted?.title, states[0]?.wanted?.program], [`trunk ${first} (Begin )`, `home ${first}`]);
+    home.git('checkout', '--quiet', '-b', 'test');
+    const second = home.commit('Change', { 'plain/a.yaml': map('changed') });
+    const changed = await next(() =>
+      configs.splice(0, 1, { git: `file://${join(root, 'home')}`, branch: 'test', path: 'built', name: 'x' }),
+    );
+    assert.equal(await names(changed), ['built/kustomization.yaml changed']);
+    assert.is(changed[0]?.wanted?.title, `test ${second} (Change)`);
+    rmSync(join(root, 'home'), { recursive: true });
+    const [gone] = await next();
+    assert.ok(gone?.trouble?.includes('fatal: '));
+    assert.is(gone?.wanted?.trouble, gone?.trouble);
+    assert.is(gone?.wanted?.title, `test ${second} (Change)`, 'what was read still counts');
+  });
+});
+
+test('a tag or a commit pins the version', async () => {
+  const configs: RepositoryConfig[] = [];
+  await withRepositories(configs, async (root, next) => {
+    const home = repositoryAt(join(root, 'home'));
+    const git = `file://${join(root, 'home')}`;
+    const first = home.commit('One', { 'a.yaml': map('one') });
+    home.git('tag', 'light');
+    home.git('tag', '--message', 'Release', 'v1.0');
+    const hash = home.git('rev-parse', 'HEAD');
+    home.commit('Two', { 'a.yaml': map('two') });
+    const at = async (branch: string) => (await next(() => configs.splice(0, 1, { git, path: '', branch })))[0];
+    for (const [branch, shown] of [['light'], ['v1.0'], [hash, 'commit']] as [string, string?][]) {
+      const state = await at(branch);
+      assert.is(state?.wanted?.title, `${shown ?? branch} ${first} (One)`);
+      assert.is((await read(state)).manifests[0]?.object.metadata.name, 'one');
+    }
+    assert.match((await at(first))?.trouble ?? '', 'all 40 digits');
+  });
+});
+
+test('files up to 16 MiB are read; larger ones, symlinks, submodules and LFS pointers are reported', async () => {
+  const configs: RepositoryConfig[] = [{ git: '', path: 'app' }];
+  await withRepositories(configs, async (root, next) => {
+    const home = repositoryAt(join(root, 'home'));
+    const git = `file://${join(root, 'home')}`;
+    configs[0]!.git = git;
+    const comment = (mebibytes: number) => `#${'x'.repeat(mebibytes << 20)}\n`;
+    const first = home.commit('Begin', {
+      'app/large.yaml': map('large') + comment(2),
+      'app/huge.yaml': map('huge') + comment(16),
+      'app/video.mp4': comment(16),
+      'app/stored.yaml': 'version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n',
+      'built/kustomization.yaml': 'resources: [../app/link.yaml]\n',
+      'linked/a.yaml': map('a'),
+    });
+    symlinkSync('large.yaml', join(root, 'home', 'app', 'link.yaml'));
+    symlinkSync('../built/kustomization.yaml', join(root, 'home', 'linked', 'kustomization.yaml'));
+    home.git('add', '--all');
+    home.git('update-index', '--add', '--cacheinfo', `160000,${home.git('rev-parse', first)},app/vendor`);
+    home.git('commit', '--quiet', '--message', 'Link');
+    const { manifests, unread } = await read((await next())[0]);
+    assert.equal(
+      manifests.map(({ file }) => file),
+      ['app/large.yaml'],
+    );
+    assert.equal(unread, [
+      'app/huge.yaml is larger than 16 MiB',
+      'app/link.yaml is a symlink',
+      'app/stored.yaml is stored in Git LFS',
+      'app/vendor is a submodule',
+    ]);
+    for (const path of ['built', 'linked']) {
+      const [state] = await next(() => configs.splice(0, 1, { git, path }));
+      assert.match(await read(state).then(String, String), /is a symlink/);
+    }
+  });
+});
+
+test('what cannot be read is told, without the password', async () => {
+  const configs: RepositoryConfig[] = [{ git: 'http://127.0.0.1/a.git', path: '', secret: 'default/word' }];
+  await withRepositories(configs, async (root, next) => {
+    mkdirSync(join(root, 'own'));
+    assert.equal(await next(), [{ id: 'git/a', mode: 'confirm', trouble: 'password authentication requires an https URL' }]);
+    repositoryAt(join(root, 'empty'));
+    const git = `file://${join(root, 'empty')}`;
+    assert.equal(await next(() => configs.splice(0, 1, { git, path: '' })), [
+      { id: 'git/empty', mode: 'confirm', trouble: 'the repository is empty' },
+    ]);
+    const branch = await next(() => configs.splice(0, 1, { git, path: '', branch: 'none' }));
+    assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', trouble: 'branch none not found' }]);
+  });
+});
+
+test.run();

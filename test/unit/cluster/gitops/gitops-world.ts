@@ -1,0 +1,212 @@
+/** A whole cluster whose leader syncs the manifests directories of two nodes and any number of repositories. */
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { manifestLines } from '../../../../src/cli/machines/manifests-text.ts';
+import { clusterOf } from '../../../../src/cluster/gitops/daemon-part.ts';
+import { FolderKeeper } from '../../../../src/cluster/gitops/folder-keeper.ts';
+import type { Commit } from '../../../../src/cluster/gitops/git/commit.ts';
+import { wantedCommit } from '../../../../src/cluster/gitops/git/repositories.ts';
+import { ManifestsKeeper } from '../../../../src/cluster/gitops/keeper.ts';
+import { type PruneResult, pruneReport } from '../../../../src/cluster/gitops/pruning/records.ts';
+import { pruneRoutes } from '../../../../src/cluster/gitops/pruning/routes.ts';
+import { manifestStatus } from '../../../../src/cluster/gitops/report.ts';
+import { hashOf } from '../../../../src/cluster/gitops/saved-files.ts';
+import type { RepositoryState } from '../../../../src/cluster/gitops/survey.ts';
+import { toolsOf } from '../../../../src/cluster/gitops/tools.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { NodeError } from '../../../../src/lib/node-error.ts';
+import { EventRecorder } from '../../../../src/machinery/client/events.ts';
+import type { Tools } from '../../../../src/machinery/manifests/below.ts';
+import { filesOf, type Gap } from '../../../../src/machinery/manifests/files.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import type { ManifestsConfig, RepositoryConfig } from '../../../../src/machinery/settings/repositories.ts';
+import { ifFound } from '../../../../src/machinery/status.ts';
+import type { KubeObject } from '../../../../src/machinery/types.ts';
+import { memberKey } from '../../../../src/records/cluster-records.ts';
+import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
+
+const { signal } = new AbortController();
+export const namespace = 'shop';
+
+export interface Machine {
+  folder: string;
+  isAway?: boolean;
+  write(name: string, text: string, ageSeconds?: number): void;
+  remove(name: string): void;
+  /** Polls the directory; twice is what it takes until a change counts. */
+  look(times?: number): Promise<void>;
+}
+
+/** A Git server. The leader sees `commit` only when it fetches. */
+export interface Remote extends RepositoryConfig {
+  commit: Commit;
+  trouble?: string | undefined;
+}
+
+export interface World extends WholeCluster {
+  machines: Record<'a' | 'b', Machine>;
+  settings: Pick<ManifestsConfig, 'undoChanges' | 'directory'>;
+  /** Tier 1 has no kustomize, so by default every build fails. test/system/gitops runs the real one. */
+  programs: Pick<Tools, 'kustomize'>;
+  /** The configured repositories by name. */
+  remotes: Map<string, Remote>;
+  /** Polls all sources without moving the clock. */
+  poll(): Promise<void>;
+  /** Polls all sources, and lets the leader do what there is to do. */
+  settle(): Promise<void>;
+  /** Replaces the leader. `between` happens while there is none. */
+  restart(between?: () => Promise<unknown> | undefined): Promise<void>;
+  /** Confirms the list with this id, by default the current one. */
+  confirm(id?: string): Promise<PruneResult>;
+  /** Action and reason for each dropped object that is not pruned. */
+  pending(): Record<string, string>;
+  find<T extends KubeObject>(resource: r.Resource<T>, name: string, inNamespace?: string): Promise<T | undefined>;
+  /** The names of the ConfigMaps in `namespace`, sorted and separated by spaces. */
+  maps(): Promise<string>;
+  lines(): string[];
+  /** The targets of the leader's removals, from its log. */
+  removals: unknown[];
+}
+
+export function commitOf(files: Record<string, string | Buffer>, gaps: Record<string, Gap> = {}): Commit {
+  const contents = new Map(Object.entries(files).map(([path, text]) => [path, Buffer.from(text)]));
+  const hash = hashOf(Buffer.from(JSON.stringify([files, gaps])));
+  return { branch: 'main', hash, subject: 'Change', files: filesOf(contents, new Map(Object.entries(gaps))) };
+}
+
+export const map = (name: string, value = '1', metadata = '') =>
+  `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}, namespace: ${namespace}${metadata && `, ${metadata}`}}\ndata:\n  value: "${value}"\n---\n`;
+
+/** One ConfigMap for each word. */
+export const maps = (names: string) =>
+  names
+    .split(' ')
+    .map((name) => map(name))
+    .join('');
+
+function machineAt(folder: string, nodeName: string, { store, clock }: WholeCluster): Machine {
+  mkdirSync(folder);
+  const keeper = new FolderKeeper({ folder, nodeName, store, clock, logger: silentLogger });
+  let writes = 0;
+  return {
+    folder,
+    write(name, text, ageSeconds = 0) {
+      mkdirSync(dirname(join(folder, name)), { recursive: true });
+      writeFileSync(join(folder, name), text);
+      // The clock stands still, and yet no two files have the same time.
+      const seconds = (clock.wallMs() + ++writes) / 1_000 - ageSeconds;
+      utimesSync(join(folder, name), seconds, seconds);
+    },
+    remove: (name) => rmSync(join(folder, name), { recursive: true }),
+    async look(times = 2) {
+      for (let time = 0; time < times; time++) await keeper.look(signal);
+    },
+  };
+}
+
+export async function withGitOps(run: (world: World) => Promise<void>): Promise<void> {
+  const root = mkdtempSync(join(tmpdir(), 'kontiki-manifests-'));
+  try {
+    await withWholeCluster((cluster) => runIn(cluster, root, run));
+  } finally {
+    rmSync(root, { recursive: true });
+  }
+}
+
+async function runIn(cluster: WholeCluster, root: string, run: (world: World) => Promise<void>): Promise<void> {
+  const { store, clock, api, client } = cluster;
+  const machines = { a: machineAt(join(root, 'a'), 'a', cluster), b: machineAt(join(root, 'b'), 'b', cluster) };
+  const members = Object.keys(machines).map((nodeName) => ({
+    type: 'put' as const,
+    key: memberKey(nodeName),
+    value: Buffer.from(JSON.stringify({ id: nodeName, nodeName, log: 'held' })),
+  }));
+  await store.write({ conditions: [], operations: members });
+  await client.create(r.namespaces, { metadata: { name: namespace } });
+  const settings: World['settings'] = { undoChanges: false, directory: { prune: 'confirm' } };
+  const remotes = new Map<string, Remote>();
+  let fetched: RepositoryState[] = [];
+  let onChange = () => {};
+  const fetch = () => {
+    fetched = [...remotes].map(([name, remote]): RepositoryState => {
+      const { commit, trouble, prune: mode = 'confirm' } = remote;
+      const id = `git/${name}`;
+      if (trouble) return { ...fetched.find((one) => one.id === id), id, mode, trouble };
+      return { id, mode, wanted: wantedCommit(name, remote, commit), fetchedMs: clock.monotonicMs() };
+    });
+    onChange();
+  };
+  const warnings: unknown[] = [];
+  const removals: unknown[] = [];
+  const programs: World['programs'] = { kustomize: async () => ({ failure: 'kustomize is not installed' }) };
+  const noSandbox = () => Promise.reject(new NodeError('ProgramFailed', 'no sandbox'));
+  const lead = () => {
+    const keeper = new ManifestsKeeper({
+      store,
+      cluster: clusterOf({ api, store, clock }),
+      tools: (signal) => ({ ...toolsOf(noSandbox, client, signal), kustomize: (build) => programs.kustomize(build) }),
+      repositories: { states: () => fetched, now: fetch },
+      onChange(listener) {
+        onChange = listener;
+        return () => {};
+      },
+      settings: () => settings,
+      events: new EventRecorder({ client, component: 'manifests', clock, logger: silentLogger }),
+      clock,
+      logger: {
+        ...silentLogger,
+        info: (fields) => void ('target' in fields && removals.push(fields.target)),
+        warn: (fields) => void ('error' in fields && warnings.push(fields.error)),
+      },
+    });
+    keeper.start();
+    return keeper;
+  };
+  let keeper = lead();
+  const poll = async () => {
+    for (const one of Object.values(machines)) if (!one.isAway) await one.look();
+    fetch();
+  };
+  const world: World = {
+    ...cluster,
+    ...{ machines, settings, programs, remotes, removals, poll },
+    async settle() {
+      await poll();
+      await clock.advance(25_000);
+      if (warnings.length > 0) throw warnings[0];
+    },
+    async restart(between) {
+      await keeper.stop();
+      await between?.();
+      keeper = lead();
+    },
+    async confirm(id = pruneReport(store).id) {
+      const answer = pruneRoutes(store, clock)['POST /manifests/prune']!({ id }, signal) as Promise<PruneResult>;
+      let isAnswered = false;
+      const end = () => {
+        isAnswered = true;
+      };
+      answer.then(end, end);
+      await clock.until(() => isAnswered, 'the answer to the confirmation');
+      return answer;
+    },
+    pending: () =>
+      Object.fromEntries(pruneReport(store).pending.map(({ object, action, reason }) => [object, `${action} ${reason}`])),
+    async find(resource, name, inNamespace = namespace) {
+      const found = await ifFound(client.get(resource, name, resource.namespaced ? { namespace: inNamespace } : {}));
+      return found?.metadata.deletionTimestamp ? undefined : found;
+    },
+    async maps() {
+      const { items } = await client.list(r.configMaps, { namespace });
+      const names = items.map(({ metadata }) => metadata.name).filter((name) => name !== 'kube-root-ca.crt');
+      return names.sort().join(' ');
+    },
+    lines: () => manifestLines(manifestStatus(store)),
+  };
+  try {
+    await run(world);
+  } finally {
+    await keeper.stop();
+  }
+}

@@ -1,0 +1,156 @@
+/** Who may write a HelmChart, and when Helm runs. test/system/gitops runs the real Helm. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { HelmController } from '../../../../../src/cluster/gitops/helm/controller.ts';
+import { errorMessage } from '../../../../../src/lib/errors.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { type HelmChartSpec, helmChartConfigs, helmCharts } from '../../../../../src/machinery/helm-charts.ts';
+import * as r from '../../../../../src/machinery/resources.ts';
+import { ifFound } from '../../../../../src/machinery/status.ts';
+import { type WholeCluster, withWholeCluster } from '../../../controllers/whole-cluster.ts';
+
+const namespace = 'default';
+const crd = 'helmcharts.helm.cattle.io';
+
+interface World extends WholeCluster {
+  /** Helm's verbs so far. */
+  runs: string[];
+  helm: { fails: boolean };
+  create(name: string, spec?: HelmChartSpec, annotations?: Record<string, string>): Promise<unknown>;
+  state(name: string): Promise<string | undefined>;
+}
+
+/** The stand-in for Helm stores a revision with the labels that it is given. */
+const withController = (run: (world: World) => Promise<void>) =>
+  withWholeCluster(async (cluster) => {
+    const { client, store, clock } = cluster;
+    const runs: string[] = [];
+    const helm = { fails: false };
+    const controller = new HelmController({
+      ...{ client, store, clock, logger: silentLogger, events: { record() {} }, kubeconfig: async () => '' },
+      async sandbox({ commands }) {
+        const [, verb = '', ...args] = commands.at(-1)!;
+        runs.push(verb);
+        const given = args.find((one) => one.startsWith('--labels='))?.slice('--labels='.length);
+        if (given) {
+          const own = Object.fromEntries(given.split(',').map((pair) => pair.split('=')));
+          const labels = { ...own, owner: 'helm', name: args[1], version: own['kontiki.io/revision'] };
+          await client.create(r.secrets, { metadata: { name: `release-${runs.length}`, labels } }, { namespace });
+        }
+        if (helm.fails) throw new Error('a hook has failed');
+        return Buffer.alloc(0);
+      },
+    });
+    controller.start();
+    try {
+      await run({
+        ...cluster,
+        ...{ runs, helm },
+        async create(name, spec = {}, annotations = {}) {
+          await client.create(
+            helmCharts,
+            { metadata: { name, annotations }, spec: { chart: 'oci://a/b', ...spec } },
+            { namespace },
+          );
+          await clock.advance(1_000);
+        },
+        async state(name) {
+          const chart = await ifFound(client.get(helmCharts, name, { namespace }));
+          return chart ? chart.status?.conditions?.[0]?.reason : 'gone';
+        },
+      });
+    } finally {
+      await controller.stop();
+    }
+  });
+
+test('all rights in a namespace are not enough to write a HelmChart or a HelmChartConfig', async () => {
+  await withWholeCluster(async ({ api, client }) => {
+    const rules = [{ apiGroups: ['*'], resources: ['*'], verbs: ['*'] }];
+    await client.create(r.roles, { metadata: { name: 'all' }, rules }, { namespace });
+    const roleRef = { apiGroup: r.roles.group, kind: 'Role', name: 'all' };
+    await client.create(
+      r.roleBindings,
+      { metadata: { name: 'ann' }, roleRef, subjects: [{ kind: 'User', name: 'ann' }] },
+      { namespace },
+    );
+    const ann = api.client({ name: 'ann', groups: [] });
+    for (const resource of [helmCharts, helmChartConfigs]) {
+      const object = () => ({ metadata: { name: 'a' }, spec: { valuesContent: 'a: 1' } });
+      assert.match(await ann.create(resource, object(), { namespace }).then(String, errorMessage), 'only a cluster-admin');
+      await client.create(resource, object(), { namespace });
+      const patch = (change: object) => ann.patch(resource, 'a', 'merge', change, { namespace }).then(() => 'done', errorMessage);
+      assert.match(await patch({ spec: { valuesContent: 'a: 2' } }), 'only a cluster-admin');
+      assert.is(await patch({ metadata: { labels: { a: 'b' } } }), 'done');
+    }
+  });
+});
+
+test('Helm runs once for each configuration, and waits for a missing Secret', async () => {
+  await withController(async ({ client, clock, runs, create, state }) => {
+    await create('a', { valuesSecrets: [{ name: 'values', keys: ['v'] }] });
+    assert.equal([runs, await state('a')], [[], 'Failed']);
+    await client.create(r.secrets, { metadata: { name: 'values' }, stringData: { v: 'a: 1' } }, { namespace });
+    await clock.advance(30_000);
+    assert.equal([runs, await state('a')], [['upgrade'], 'Deployed']);
+    await client.patch(r.secrets, 'values', 'merge', { stringData: { v: 'a: 2' } }, { namespace });
+    await clock.advance(30_000);
+    assert.equal(runs, ['upgrade', 'upgrade']);
+  });
+});
+
+test('a failed release is retried or left, and never uninstalled', async () => {
+  await withController(async ({ clock, runs, helm, create, state }) => {
+    helm.fails = true;
+    await create('left', { failurePolicy: 'abort' });
+    await create('retried', { failurePolicy: 'reinstall' });
+    await clock.advance(45_000);
+    assert.equal([runs, await state('left'), await state('retried')], [Array(4).fill('upgrade'), 'Aborted', 'Failed']);
+  });
+});
+
+test('deleting uninstalls only a release that this HelmChart has installed and still manages', async () => {
+  await withController(async ({ client, clock, runs, create, state }) => {
+    const labels = { owner: 'helm', name: 'manual', version: '1' };
+    await client.create(r.secrets, { metadata: { name: 'manual', labels } }, { namespace });
+    await create('manual', { chart: '' });
+    await create('foreign', {}, { 'helmcharts.cattle.io/managed-by': 'helm-controller' });
+    for (const name of ['kept', 'own']) await create(name);
+    await client.patch(
+      helmCharts,
+      'kept',
+      'merge',
+      { metadata: { annotations: { 'helmcharts.helm.cattle.io/unmanaged': '' } } },
+      { namespace },
+    );
+    for (const name of ['manual', 'foreign', 'kept', 'own']) {
+      await client.delete(helmCharts, name, { namespace });
+      await clock.advance(1_000);
+      assert.is(await state(name), 'gone', name);
+    }
+    assert.equal(runs, ['upgrade', 'upgrade', 'uninstall']);
+  });
+});
+
+test('deleting the CRD uninstalls nothing', async () => {
+  await withController(async ({ client, clock, runs, create }) => {
+    await create('a');
+    await client.delete(r.customResourceDefinitions, crd);
+    await clock.advance(30_000);
+    assert.equal([runs, await ifFound(client.get(r.customResourceDefinitions, crd))], [['upgrade'], undefined]);
+  });
+});
+
+test('a controller that brings its own CRD gets the charts', async () => {
+  await withController(async ({ client, clock, runs, create }) => {
+    await create('a');
+    const patch = [{ op: 'add', path: '/spec/names/shortNames', value: ['hc'] }];
+    await client.patch(r.customResourceDefinitions, crd, 'json', patch, { fieldManager: 'helm-controller' });
+    await create('b');
+    await clock.advance(15_000);
+    const { metadata } = await client.get(helmCharts, 'a', { namespace });
+    assert.equal([runs, metadata.finalizers ?? [], metadata.annotations ?? {}], [['upgrade'], [], {}]);
+  });
+});
+
+test.run();

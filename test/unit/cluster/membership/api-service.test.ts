@@ -1,0 +1,109 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { announceDemotion, clientsLeft, leaveService, returnToService } from '../../../../src/cluster/membership/api-service.ts';
+import { pathsOf } from '../../../../src/config/config.ts';
+import type { NodePaths } from '../../../../src/config/paths.ts';
+import { seededRandom } from '../../../../src/lib/random.ts';
+import { endpointSlices } from '../../../../src/machinery/resources.ts';
+import { conflict } from '../../../../src/machinery/status.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryClient } from '../../machinery/client/memory-client.ts';
+
+const { signal } = new AbortController();
+const inNamespace = { namespace: 'default' };
+
+async function served(...ips: string[]) {
+  const client = new MemoryClient({ clock: new ManualClock(), random: seededRandom(1) });
+  const endpoints = ips.map((ip) => ({ addresses: [ip], conditions: { ready: true } }));
+  await client.create(
+    endpointSlices,
+    { metadata: { name: 'kubernetes' }, addressType: 'IPv4', ports: [{ port: 6443 }], endpoints },
+    inNamespace,
+  );
+  const slice = () => client.get(endpointSlices, 'kubernetes', inNamespace);
+  const addresses = async () => (await slice()).endpoints?.flatMap((endpoint) => endpoint.addresses);
+  return { client, slice, addresses };
+}
+
+test('a machine that stops is taken out of the service of the API, and comes back', async () => {
+  const { client, slice, addresses } = await served('10.0.0.1', '10.0.0.2', '10.0.0.3');
+  const left = await leaveService(client, '10.0.0.2', signal);
+  assert.equal(await addresses(), ['10.0.0.1', '10.0.0.3']);
+  assert.is(left, Number((await slice()).metadata.resourceVersion));
+  assert.is(await leaveService(client, '10.0.0.2', signal), left);
+  await returnToService(client, '10.0.0.2', 7_000, signal);
+  assert.equal(await addresses(), ['10.0.0.1', '10.0.0.3'], 'at another port than the others');
+  await returnToService(client, '10.0.0.2', 6443, signal);
+  await returnToService(client, '10.0.0.2', 6443, signal);
+  assert.equal(await addresses(), ['10.0.0.1', '10.0.0.2', '10.0.0.3']);
+});
+
+test('the only machine stays in the service, and nobody has to be asked', async () => {
+  const { client, addresses } = await served('10.0.0.1');
+  assert.is(await leaveService(client, '10.0.0.1', signal), undefined);
+  assert.equal(await addresses(), ['10.0.0.1']);
+});
+
+test('two machines that stop at once both leave', async () => {
+  const { client, addresses } = await served('10.0.0.1', '10.0.0.2', '10.0.0.3');
+  let refused = 0;
+  const update: typeof client.update = (resource, object, options) => {
+    if (refused++ > 0) return client.update(resource, object, options);
+    return leaveService(client, '10.0.0.3', signal).then(() => {
+      throw conflict(endpointSlices, 'kubernetes');
+    });
+  };
+  const late = { get: client.get.bind(client), update } as unknown as typeof client;
+  await leaveService(late, '10.0.0.2', signal);
+  assert.equal(await addresses(), ['10.0.0.1']);
+});
+
+/** Stand-ins for the agent and for the daemon, which answers for the other nodes. `asked` collects their requests. */
+async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'kontiki-left-'));
+  const inFolder = (name: string) => join(folder, name);
+  const paths = {
+    ...pathsOf(folder),
+    agentSocket: inFolder('agent'),
+    leaseSocket: inFolder('lease'),
+    awayFile: inFolder('away'),
+  };
+  const asked: string[] = [];
+  const servers = ['agent', 'lease'].map((name) =>
+    createServer((request, response) => {
+      asked.push(`${name} ${request.url}`);
+      response.end();
+    }).listen(inFolder(name)),
+  );
+  try {
+    await Promise.all(servers.map((server) => once(server, 'listening')));
+    await use(paths, asked);
+  } finally {
+    for (const server of servers) {
+      server.closeAllConnections();
+      server.close();
+    }
+    rmSync(folder, { recursive: true });
+  }
+}
+
+test('clients have left when this machine and all others lead them elsewhere', () =>
+  withSockets(async (paths, asked) => {
+    await clientsLeft(paths, 17);
+    assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
+    await clientsLeft({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, 18);
+    assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
+  }));
+
+test('a demoted node waits for the other nodes, but not for its own agent, which gets no more updates', () =>
+  withSockets(async (paths, asked) => {
+    await announceDemotion(paths, new ManualClock(), async () => 17);
+    assert.equal(asked, ['lease /led/17']);
+  }));
+
+test.run();

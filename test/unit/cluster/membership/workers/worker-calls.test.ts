@@ -1,0 +1,117 @@
+import { X509Certificate } from 'node:crypto';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { savesVolumes } from '../../../../../src/cluster/backup/settings.ts';
+import { type SignedCertificate, workerCalls } from '../../../../../src/cluster/membership/workers/worker-calls.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { seededRandom } from '../../../../../src/lib/random.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../../../src/machinery/kind-types.ts';
+import { persistentVolumeClaims, persistentVolumes } from '../../../../../src/machinery/resources.ts';
+import { backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
+import { localSource } from '../../../../../src/machinery/volumes/local.ts';
+import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
+import { askedCertificate } from '../../../../../src/records/machine-certificate.ts';
+import { createAuthority } from '../../../../../src/records/pki.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+import { MemoryClient } from '../../../machinery/client/memory-client.ts';
+import { storeOfOne } from '../../state/store-of-one.ts';
+
+const record = (id: string, apiAddress: string): MemberRecord => ({
+  id,
+  nodeName: `${id}-name`,
+  addresses: [],
+  apiAddress,
+  apiPort: 6443,
+});
+
+async function calls() {
+  const { store, put } = await storeOfOne();
+  for (const member of [record('w', '10.0.0.9'), record('v', '10.0.0.1')]) await put(memberKey(member.id), encodeRecord(member));
+  const authority = await createAuthority(systemClock, 'ca');
+  const made: string[] = [];
+  const routes = Object.fromEntries(
+    [
+      'GET /members',
+      'POST /tokens',
+      'POST /cluster/record',
+      'POST /cluster/log',
+      'POST /cluster/away',
+      'POST /cluster/backups',
+      'POST /snapshot',
+    ].map((name) => [name, async (_?: unknown) => made.push(name)]),
+  );
+  const asked: unknown[] = [];
+  routes['POST /cluster/backup-settings'] = async (body?: unknown) => asked.push(body);
+  const offered = workerCalls(record('w', '10.0.0.9'), routes, { store, authority, clock: systemClock });
+  const call = (name: string, body?: unknown) => {
+    const route = offered[name];
+    if (!route) throw new Error(`not offered: ${name}`);
+    return route(body, AbortSignal.timeout(240_000));
+  };
+  return { call, made, asked, authority };
+}
+
+const fails = (answer: Promise<unknown>, why: RegExp) =>
+  answer.then(
+    () => assert.unreachable(),
+    (error: Error) => assert.match(error.message, why),
+  );
+
+test('a worker speaks for itself only, and takes only its own steps', async () => {
+  const { call, made } = await calls();
+  assert.throws(() => call('POST /tokens'), /not offered/);
+  await call('GET /members');
+  await call('POST /cluster/record', { record: record('w', '10.0.0.9') });
+  await call('POST /cluster/log', { id: 'w', from: 'called', to: 'held' });
+  await call('POST /cluster/away', { nodeName: 'w-name' });
+  await call('POST /cluster/backups', { name: 'setMaker', argument: { nodeName: 'w-name' } });
+  await call('POST /snapshot', { encrypted: true });
+  assert.is(made.length, 6);
+  await fails(call('POST /snapshot', undefined), /may only make requests about itself/);
+  await fails(call('POST /cluster/record', { record: record('v', '10.0.0.9') }), /may only make requests about itself/);
+  await fails(call('POST /cluster/log', { id: 'w', from: 'none', to: 'held' }), /may only make requests about itself/);
+  await fails(call('POST /cluster/log', { id: 'w', from: 'none', to: 'called' }), /may only make requests about itself/);
+  await fails(call('POST /cluster/away', { nodeName: 'v-name' }), /may only make requests about itself/);
+  await fails(
+    call('POST /cluster/backups', { name: 'moveTurn', argument: { to: { nodeName: 'v-name' } } }),
+    /may only make requests about itself/,
+  );
+  assert.is(made.length, 6);
+});
+
+test('it gets the keys for backups only for claims on its own disk that want them, whatever it says itself', async () => {
+  const { call, asked } = await calls();
+  await call('POST /cluster/backup-settings', { nodeName: 'v-name' });
+  assert.equal(asked, [{ nodeName: 'w-name' }]);
+  const clock = new ManualClock();
+  const client = new MemoryClient({ clock, random: seededRandom(1) });
+  const wants = { annotations: { [backupWanted]: 'true' } };
+  const volume = { metadata: { name: 'a', ...wants }, spec: { csi: localSource('a', 'w-name') } };
+  await client.create<PersistentVolume>(persistentVolumes, volume);
+  const claim = { metadata: { name: 'data', namespace: 'default' }, spec: { volumeName: 'a' } };
+  await client.create<PersistentVolumeClaim>(persistentVolumeClaims, claim, { namespace: 'default' });
+  assert.is(await savesVolumes(client, 'w-name'), false);
+  await client.patch(persistentVolumeClaims, 'data', 'merge', { metadata: wants }, { namespace: 'default' });
+  assert.equal([await savesVolumes(client, 'w-name'), await savesVolumes(client, 'v-name')], [true, false]);
+});
+
+test('its certificate is for its own name and addresses, whatever it asks for', async () => {
+  const { call, authority } = await calls();
+  const { question } = await askedCertificate('kubernetes', ['10.0.0.9']);
+  const { cert, ca } = (await call('POST /cluster/certificate', question)) as SignedCertificate;
+  assert.is(ca, authority.cert);
+  const made = new X509Certificate(cert);
+  assert.ok(made.checkIssued(new X509Certificate(authority.cert)));
+  assert.equal(
+    [made.checkHost('w-name'), made.checkIP('10.0.0.9'), made.checkHost('kubernetes')],
+    ['w-name', '10.0.0.9', undefined],
+  );
+  for (const address of ['10.0.0.1', 'kubernetes.default']) {
+    await fails(
+      call('POST /cluster/certificate', (await askedCertificate('w-name', [address])).question),
+      /the address does not belong to that node/,
+    );
+  }
+});
+
+test.run();

@@ -1,0 +1,333 @@
+/** What a machine without a log lives by: whom it asks, what it is told, and what its record says. */
+
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { tmpdir } from 'node:os';
+import { Duplex, PassThrough, Readable } from 'node:stream';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { placeOfNewcomer } from '../../../../../src/cluster/membership/entering/join.ts';
+import type { MemberQuestions } from '../../../../../src/cluster/membership/entering/member-questions.ts';
+import { DismissalWatch } from '../../../../../src/cluster/membership/leaving/dismissal-watch.ts';
+import { controlPlaneSize } from '../../../../../src/cluster/membership/voting/control-plane-size.ts';
+import { clusterRoutes, type MemberUpdate } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
+import { MemberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
+import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
+import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
+import { machineRoutes } from '../../../../../src/daemon/control/machine-routes.ts';
+import { memberRoutes } from '../../../../../src/daemon/control/member-routes.ts';
+import { workerRoutes } from '../../../../../src/daemon/control/worker-routes.ts';
+import { decodeJson } from '../../../../../src/lib/bytes.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../../src/lib/random.ts';
+import { endpointSlices } from '../../../../../src/machinery/resources.ts';
+import { chooseVoter, type HeardVoter, VoterRelay } from '../../../../../src/peer/voter-relay.ts';
+import {
+  encodeRecord,
+  type LogPlace,
+  type MemberRecord,
+  memberKey,
+  type Wanted,
+} from '../../../../../src/records/cluster-records.ts';
+import { meshMax } from '../../../../../src/records/links.ts';
+import { putOwnFacts, setLogPlace } from '../../../../../src/records/member-record.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+import { MemoryClient } from '../../../machinery/client/memory-client.ts';
+import { storeOfOne } from '../../state/store-of-one.ts';
+
+const random = seededRandom(1);
+const heard = (peer: string, more: Partial<HeardVoter> = {}): HeardVoter => ({ peer, verdict: 'alive', leaseMs: 3_000, ...more });
+
+test('a worker takes every command that a machine with the state takes', () => {
+  const known = workerRoutes({} as never);
+  const names = Object.keys({ ...machineRoutes({ state: {} } as never), ...memberRoutes({} as never) });
+  assert.equal(
+    names.filter((name) => !(name in known)),
+    [],
+  );
+});
+
+test('a worker tells its status while the machines that it asks fail one after the other', async () => {
+  const calls: { path: string; reject: (error: Error) => void }[] = [];
+  const unhandled: unknown[] = [];
+  const note = (error: unknown) => unhandled.push(error);
+  process.on('unhandledRejection', note);
+  const routes = workerRoutes({
+    config: { nodeName: 'w', api: { port: 6443 }, manifestsPath: '/nonexistent' },
+    relay: { call: (_method: string, path: string) => new Promise((_, reject) => calls.push({ path, reject })) },
+    peer: { call: async () => ({ by: undefined, term: 1, leader: undefined }) },
+    agent: {},
+    parts: () => [],
+    members: () => [],
+    settings: () => undefined,
+  } as never);
+  const answer = routes['GET /status']!(undefined as never, new AbortController().signal);
+  while (calls.length < 3) await new Promise((resolve) => setImmediate(resolve));
+  for (const { reject } of calls.toReversed()) {
+    reject(new Error('socket hang up'));
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  assert.is(((await answer) as { nodeName: string }).nodeName, 'w');
+  process.off('unhandledRejection', note);
+  assert.equal(unhandled, []);
+});
+
+test('the voter that serves is kept as long as it is as good as any', () => {
+  const voters = [heard('a'), heard('b'), heard('c', { leaseMs: 0 }), heard('d', { verdict: 'suspect' })];
+  const linked = ['a', 'b', 'c', 'd', 'learner'];
+  for (const present of ['a', 'b']) assert.is(chooseVoter(linked, voters, present, random), present);
+  for (const present of ['c', 'd', 'learner', 'gone', undefined]) {
+    assert.ok(['a', 'b'].includes(chooseVoter(linked, voters, present, random) ?? ''), `from ${present}`);
+  }
+  assert.is(chooseVoter(['b', 'c'], voters, 'a', random), 'b', 'it is linked no more');
+});
+
+test('without a quorum the voter that is there stays, and a machine of which nothing was heard is better than none', () => {
+  const cut = [heard('a', { leaseMs: 0 }), heard('b', { leaseMs: 0 })];
+  assert.is(chooseVoter(['a', 'b'], cut, 'b', random), 'b');
+  assert.is(chooseVoter(['unheard'], [], undefined, random), 'unheard');
+  assert.is(chooseVoter(['unheard', 'a'], cut, undefined, random), 'a');
+  assert.is(chooseVoter([], cut, 'a', random), undefined);
+});
+
+/** A stream of which the test has both ends. */
+function streamPair(): { near: Duplex; far: Duplex } {
+  const [there, back] = [new PassThrough(), new PassThrough()];
+  return { near: Duplex.from({ readable: back, writable: there }), far: Duplex.from({ readable: there, writable: back }) };
+}
+
+function relay(peers: Record<string, 'takes' | 'refuses' | 'is busy'>, voters: HeardVoter[]) {
+  const asked: string[] = [];
+  const made = new VoterRelay({
+    linked: () => Object.keys(peers),
+    voters: () => voters,
+    openStream: async (peer) => {
+      asked.push(peer);
+      if (peers[peer] === 'refuses') throw new Error(`${peer} refuses`);
+      const { near, far } = streamPair();
+      for (const end of [near, far]) end.on('error', () => undefined);
+      if (peers[peer] === 'takes') far.write(`\n${peer}`);
+      else far.end();
+      return near;
+    },
+    clock: systemClock,
+    random,
+    logger: silentLogger,
+  });
+  return { made, asked };
+}
+
+test('a stream that one does not take is opened to another, and its bytes are those of the other side', async () => {
+  const { made, asked } = relay({ a: 'refuses', b: 'is busy', c: 'takes' }, [heard('a'), heard('b'), heard('c')]);
+  const stream = await made.open('door-api', AbortSignal.timeout(240_000));
+  assert.is(asked.at(-1), 'c');
+  assert.is(made.present, 'c');
+  assert.is(String(await new Promise((resolve) => stream.once('data', resolve))), 'c');
+  const other = await relay({ a: 'takes', b: 'takes' }, [heard('a')]).made.open(
+    'door-control',
+    AbortSignal.timeout(240_000),
+    'a',
+  );
+  assert.is(
+    String(await new Promise((resolve) => other.once('data', resolve))),
+    'b',
+    'the machine that is excepted is not asked',
+  );
+});
+
+test('what is open to a machine ends when it is cut off, and not before', async () => {
+  const voters = [heard('a')];
+  const peers: Record<string, 'takes'> = { a: 'takes' };
+  const { made } = relay(peers, voters);
+  const stream = await made.open('door-api', AbortSignal.timeout(240_000));
+  const closed = new Promise((resolve) => stream.once('close', resolve));
+  made.review();
+  assert.is(stream.destroyed, false);
+  peers.b = 'takes';
+  voters.splice(0, 1, heard('a', { leaseMs: 0 }), heard('b'));
+  made.review();
+  assert.is(made.present, 'b');
+  await closed;
+  const gone = new AbortController();
+  const waiting = relay({}, []).made.open('door-api', gone.signal);
+  gone.abort(new Error('the caller disconnected'));
+  await waiting.then(
+    () => assert.unreachable(),
+    (error: Error) => assert.is(error.message, 'the caller disconnected'),
+  );
+});
+
+const record = (id: string, more: Partial<MemberRecord> = {}): MemberRecord => ({
+  ...{ id, nodeName: `node-${id}`, addresses: ['/ip4/10.0.0.1/tcp/7420'], apiAddress: '10.0.0.1', apiPort: 6443 },
+  ...more,
+});
+
+test('new members are known at once although the disk is full, and written down when it no longer is', () => {
+  const parent = mkdtempSync(`${tmpdir()}/kontiki-members-`);
+  try {
+    const file = `${parent}/data/members.json`;
+    const known = new KnownMembers(file);
+    const members = [{ id: 'a', nodeName: 'node-a', addresses: ['/ip4/10.0.0.1/tcp/7420'] }];
+    const told: unknown[] = [];
+    const take = () => known.take(members, (news) => told.push(news));
+    // Nothing can be written there yet.
+    assert.throws(take);
+    assert.equal([known.list, told], [members, [members]]);
+    mkdirSync(`${parent}/data`);
+    take();
+    assert.is(told.length, 1);
+    assert.equal(new KnownMembers(file).list, members);
+  } finally {
+    rmSync(parent, { recursive: true });
+  }
+});
+
+test('so many hold the log as can vote, and of few machines all', () => {
+  assert.equal([1, 2, 3, 4, 5, 6, 7, 300].map(controlPlaneSize), [1, 2, 3, 3, 5, 5, 5, 5]);
+});
+
+test('a newcomer holds the log from the start when it will be needed', () => {
+  const others = (text: string) =>
+    [...text].map((mark, n) => {
+      const log: LogPlace | undefined = { h: 'held', c: 'called', n: 'none', d: 'dismissed' }[mark] as LogPlace | undefined;
+      const wanted: Wanted = mark === 'w' ? 'client' : mark === 'g' ? 'gone' : 'auto';
+      return record(String(n), { wanted, ...(log ? { log } : {}) });
+    });
+  const table: [string, string][] = [
+    ['h', 'held'],
+    ['hh', 'held'],
+    ['hhh', 'none'],
+    ['hhhn', 'held'],
+    ['hhhc', 'held'],
+    ['hhhhh', 'none'],
+    ['hhd', 'held'],
+    ['hhhw', 'none'],
+    ['hhg', 'held'],
+    ['oo', 'held'],
+    ['ooo', 'none'],
+  ];
+  for (const [before, place] of table) assert.is(placeOfNewcomer(others(before)), place, before);
+});
+
+test('a place is only left for the next one, and what others wrote into a record stays', async () => {
+  const { store, put } = await storeOfOne();
+  const log = () => decodeJson<MemberRecord>(store.get(memberKey('b'))?.value ?? Buffer.from('{}')).log;
+  assert.is(await setLogPlace(store, 'b', ['none'], 'called'), false, 'no record');
+  await put(memberKey('b'), encodeRecord(record('b', { wanted: 'voter', log: 'none' })));
+  assert.is(await setLogPlace(store, 'b', ['held'], 'dismissed'), false);
+  assert.is(log(), 'none');
+  assert.is(await setLogPlace(store, 'b', ['none'], 'called'), true);
+  assert.is(log(), 'called');
+  assert.is(await putOwnFacts(store, record('b', { apiPort: 7, log: 'held' })), true);
+  const now = decodeJson<MemberRecord>(store.get(memberKey('b'))?.value ?? Buffer.from('{}'));
+  assert.equal([now.apiPort, now.wanted, now.log], [7, 'voter', 'called']);
+  assert.is(await putOwnFacts(store, record('c')), false, 'who was removed does not come back');
+  await put(memberKey('old'), encodeRecord(record('old')));
+  await putOwnFacts(store, record('old'));
+  assert.is(decodeJson<MemberRecord>(store.get(memberKey('old'))?.value ?? Buffer.from('{}')).log, 'held');
+});
+
+test('members are followed line by line, from a read that is up to date, and again after a loss', async () => {
+  const { store, put } = await storeOfOne();
+  await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
+  let index = 5;
+  const settings = () => ({ held: [], loadBalancer: { addresses: [] } });
+  const client = () => new MemoryClient({ clock: systemClock, random });
+  const given = { store, applied: () => index, asks: {} as MemberQuestions, settings, client, clock: systemClock };
+  const routes = clusterRoutes(given);
+  const seen: MemberUpdate[] = [];
+  const waiting: { count: number; resolve: () => void }[] = [];
+  const reached = (count: number) => new Promise<void>((resolve) => waiting.push({ count, resolve }));
+  let answer: Readable | undefined;
+  const feed = new MemberFeed({
+    relay: {
+      stream: async (_method, _path, _body, signal) => {
+        const bytes = await routes['GET /cluster/members']?.(undefined, signal);
+        answer = Readable.from(bytes as AsyncIterable<Uint8Array>, { objectMode: false });
+        return answer as never;
+      },
+    },
+    onUpdate: async (news) => {
+      seen.push(news);
+      for (const { count, resolve } of waiting) if (seen.length >= count) resolve();
+      if (seen.length === 2) throw new Error('the connection breaks');
+    },
+    clock: systemClock,
+    logger: silentLogger,
+  });
+  const first = reached(1);
+  feed.start();
+  await first;
+  assert.equal(seen[0], { index: 5, members: [{ ...plain(record('b')), log: 'none' }], settings: settings() });
+  index = 9;
+  const third = reached(3);
+  await setLogPlace(store, 'b', ['none'], 'called');
+  await third;
+  assert.is(seen[1]?.index, 9);
+  assert.is(seen[2]?.members[0]?.log, 'called', 'told again after the loss');
+  await feed.stop();
+});
+
+test('members can be followed while a wrong state is replaced, and again afterwards', async () => {
+  const { store, local, put } = await storeOfOne();
+  await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
+  const routes = clusterRoutes({
+    ...{ store, applied: () => 1, asks: {} as MemberQuestions, clock: systemClock },
+    settings: () => ({ held: [], loadBalancer: { addresses: [] } }),
+    client: () => new MemoryClient({ clock: systemClock, random: seededRandom(1) }),
+  });
+  const { signal } = new AbortController();
+  const first = async () => {
+    const news = (await routes['GET /cluster/members']?.(undefined, signal)) as AsyncGenerator<Uint8Array>;
+    const { value } = await news.next();
+    return { news, members: decodeJson<MemberUpdate>(value as Uint8Array).members };
+  };
+  const { news } = await first();
+  // Until the restore has ended, nothing may be read.
+  store.suspend('it differs from the others');
+  const { chunks, ...position } = local.snapshot();
+  await local.restore(position, chunks);
+  store.suspend(undefined);
+  assert.is((await news.next()).done, true, 'the worker asks again');
+  assert.equal((await first()).members, [{ ...plain(record('b')), log: 'none' }]);
+});
+
+test('a worker that serves again is taken into the service of the API, but not in a large cluster', async () => {
+  const { store, put } = await storeOfOne();
+  const client = new MemoryClient({ clock: systemClock, random });
+  const slice = { metadata: { name: 'kubernetes' }, addressType: 'IPv4', ports: [{ port: 6443 }], endpoints: [] };
+  await client.create(endpointSlices, slice, { namespace: 'default' });
+  const routes = clusterRoutes({ store, client: () => client, clock: systemClock } as never);
+  const serves = async (number: number) => {
+    const worker = record(`w${number}`, { log: 'none', apiAddress: `10.0.0.${number}`, apiPort: 6443 });
+    await put(memberKey(worker.id), encodeRecord(worker));
+    await routes['POST /cluster/serves']?.({ nodeName: worker.nodeName }, new AbortController().signal);
+    return (await client.get(endpointSlices, 'kubernetes', { namespace: 'default' })).endpoints?.length;
+  };
+  for (let number = 1; number <= meshMax; number++) assert.is(await serves(number), number);
+  assert.is(await serves(meshMax + 1), meshMax);
+});
+
+const plain = ({ id, nodeName, addresses }: MemberRecord) => ({ id, addresses, nodeName });
+
+test('a machine without a leader gives up its log when the others know it as a worker, also when it has missed how that came', async () => {
+  for (const log of ['dismissed', 'none', 'called', 'held', undefined] as const) {
+    const clock = new ManualClock();
+    const news: MemberUpdate = { index: 7, members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }] };
+    const dismissed: number[] = [];
+    const watch = new DismissalWatch({
+      id: 'a',
+      status: () => ({ role: 'follower', leader: undefined }) as ConsensusStatus,
+      relay: { stream: async () => Readable.from([Buffer.from(`${JSON.stringify(news)}\n`)]) as unknown as IncomingMessage },
+      onDismissed: (index) => dismissed.push(index),
+      ...{ clock, logger: silentLogger },
+    });
+    watch.start();
+    await clock.advance(2_000);
+    await watch.stop();
+    assert.equal(dismissed, log === 'held' || log === undefined ? [] : [7], log);
+  }
+});
+
+test.run();

@@ -1,0 +1,130 @@
+/** Whole upgrades, step by step, of machines that do what they are told, or do not. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { changed } from '../../../../src/cluster/upgrade/orders.ts';
+import { after, nextStep, readyPods, type SeenMachine, worsePods } from '../../../../src/cluster/upgrade/plan.ts';
+import type { Pod } from '../../../../src/machinery/types.ts';
+import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
+import type { UpgradeRecord } from '../../../../src/records/upgrade-record.ts';
+
+const test = suite('upgrade plan');
+const program = (build: string): ProgramFacts => ({ owner: 'kontiki', architecture: 'amd64', build });
+const machine = (name: string, more: Partial<SeenMachine> = {}): SeenMachine => ({
+  id: name,
+  name,
+  leads: false,
+  inControlPlane: true,
+  isReady: true,
+  program: program('old'),
+  ...more,
+});
+const order = (more: Partial<UpgradeRecord> = {}): UpgradeRecord => ({
+  id: 'o',
+  version: '2',
+  files: { amd64: { build: 'new', sha256: '', bytes: 1 } },
+  holder: 'a',
+  to: 'new',
+  changed: [],
+  ...more,
+});
+const cluster = () => [
+  machine('a', { leads: true }),
+  machine('b'),
+  machine('c'),
+  machine('d', { inControlPlane: false }),
+  machine('e', { inControlPlane: false, program: { owner: 'apt', architecture: 'amd64' } }),
+];
+
+/** Goes on until nothing moves any more. `follow` is what the machine does whose turn it is. Returns the machines in the order of their turns. */
+function play(machines: SeenMachine[], record: UpgradeRecord, follow: (machine: SeenMachine, to: 'new' | 'old') => void) {
+  const turns: string[] = [];
+  let present = record;
+  for (let round = 0; round < 100 && present.endedMs === undefined; round++) {
+    // Whoever waits has waited for long enough.
+    const step = nextStep(present, machines, [], () => Number.POSITIVE_INFINITY);
+    if (step.do === 'wait') break;
+    if (step.do === 'begin') turns.push(step.peer);
+    present = after(present, step, {}, 1);
+    const turn = machines.find(({ id }) => id === present.turn);
+    if (turn) follow(turn, present.to);
+  }
+  return { turns, record: present, builds: machines.map(({ program }) => program?.build) };
+}
+
+const obey = (one: SeenMachine, to: 'new' | 'old') => {
+  one.program = program(to);
+};
+
+test('machines with the state come first, the leader last of these; what belongs to apt is left alone', () => {
+  const { turns, record, builds } = play(cluster(), order(), obey);
+  assert.equal(
+    [turns, builds],
+    [
+      ['b', 'c', 'a', 'd'],
+      ['new', 'new', 'new', 'new', undefined],
+    ],
+  );
+  assert.ok(record.endedMs);
+  const machines = cluster().map((one) => (one.program?.owner === 'apt' ? one : { ...one, program: program('new') }));
+  const back = play(machines, changed(record, { undo: true }), obey);
+  assert.equal(
+    [back.turns, back.builds],
+    [
+      ['b', 'c', 'a', 'd'],
+      ['old', 'old', 'old', 'old', undefined],
+    ],
+  );
+  assert.throws(() => changed(back.record, { undo: true }), /already rolled back/);
+});
+
+test('when a machine went back by itself, those before it go back, too, and nobody else changes', () => {
+  const { turns, record, builds } = play(cluster(), order(), (one, to) => {
+    if (one.id === 'c' && to === 'new') one.program = { ...program('old'), failed: { order: 'o', what: 'returned' } };
+    else obey(one, to);
+  });
+  assert.equal(turns, ['b', 'c', 'b']);
+  assert.equal(builds, ['old', 'old', 'old', 'old', undefined]);
+  assert.equal(record.trouble, { machine: 'c', what: 'returned' });
+  assert.ok(record.endedMs);
+});
+
+test('a machine that is not ready with the new version goes back first', () => {
+  const { record, builds } = play(cluster(), order(), (one, to) => {
+    obey(one, to);
+    one.isReady = one.id !== 'c' || to === 'old';
+  });
+  assert.equal([record.trouble, builds.includes('new')], [{ machine: 'c', what: 'unready' }, false]);
+});
+
+test('pods decide, too, after a while', () => {
+  const machines = cluster().map((one) => (one.id === 'b' ? { ...one, program: program('new') } : one));
+  const record = order({ turn: 'b', changed: ['b'] });
+  const step = (worse: string[], ms: number) => nextStep(record, machines, worse, () => ms);
+  assert.equal([step([], 5_000).do, step([], 10_000).do, step(['shop/web'], 10_000).do], ['wait', 'accept', 'wait']);
+  assert.equal(step(['shop/web'], 180_000), { do: 'go back', trouble: { machine: 'b', what: 'pods', detail: 'shop/web' } });
+});
+
+test('nobody gets a turn while it is paused, or a machine with the state is missing', () => {
+  const next = (machines: SeenMachine[], record = order()) => nextStep(record, machines, [], () => 0).do;
+  assert.is(next(cluster()), 'begin');
+  assert.is(next(cluster(), order({ paused: true })), 'wait');
+  assert.is(next([...cluster(), machine('f', { isReady: false })]), 'wait');
+  assert.is(next([...cluster(), machine('f', { isReady: false, inControlPlane: false })]), 'begin');
+});
+
+test('pods that were ready must be so again without a restart; they may end, and others may be new', () => {
+  const pod = (uid: string, ready: boolean, restartCount = 0, phase = 'Running') =>
+    ({
+      metadata: { uid, name: uid, namespace: 'n' },
+      status: {
+        phase,
+        conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
+        containerStatuses: [{ restartCount }],
+      },
+    }) as unknown as Pod;
+  const before = readyPods([pod('a', true, 3), pod('b', true), pod('c', false), pod('d', true), pod('e', true)]);
+  const now = [pod('a', true, 3), pod('b', false), pod('c', false), pod('d', true, 1), pod('e', false, 0, 'Succeeded')];
+  assert.equal(worsePods(before, [...now, pod('f', false)]), ['n/b', 'n/d']);
+});
+
+test.run();

@@ -1,0 +1,78 @@
+/** The daemon's watch over its agent. */
+import { spawn } from 'node:child_process';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { AgentOptions } from '../../../../src/agent/agent-options.ts';
+import { AgentProcess } from '../../../../src/daemon/agent/agent-process.ts';
+import { delay, systemClock } from '../../../../src/lib/clock.ts';
+import { createLogger } from '../../../../src/lib/logger.ts';
+
+test('an agent that hangs is told of with its stack, killed, and started anew', async () => {
+  const place = mkdtempSync(join(tmpdir(), 'kontiki-hang-'));
+  try {
+    const program = fileURLToPath(new URL('./hanging-agent.ts', import.meta.url));
+    const args = ['--disable-warning=ExperimentalWarning', program, 'daemon', place];
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 300_000 });
+    let text = '';
+    child.stderr.on('data', (chunk) => {
+      text += chunk;
+    });
+    const code = await new Promise((resolve) => child.once('close', resolve));
+    assert.is(code, 0, text);
+    // A busy process may just wait for the disk, such as for a page of its program.
+    assert.match(text, /"level":"error".*"code":"AgentUnresponsive","silentMs":30000,"pid":\d+,"state":"(is busy|waits[^"]*)"/);
+    assert.match(text, /at spinForEver \(.*hanging-agent\.ts:\d+:\d+\)/);
+    assert.match(text, /"code":"AgentExited"/);
+  } finally {
+    rmSync(place, { recursive: true });
+  }
+});
+
+test('an agent that dies while the machine is switched off has a successor that ends the pods', async () => {
+  const place = mkdtempSync(join(tmpdir(), 'kontiki-end-'));
+  const agent = new AgentProcess({
+    agent: { dataDir: place, switchOffGrace: { totalMs: 600_000, criticalMs: 0 } } as AgentOptions,
+    entry: fileURLToPath(new URL('./ending-agent.ts', import.meta.url)),
+    clock: systemClock,
+    logger: createLogger('node', 'error'),
+  });
+  try {
+    agent.start();
+    await agent.endPods();
+    assert.equal(readdirSync(place).sort(), ['died', 'ended']);
+  } finally {
+    await agent.stop();
+    rmSync(place, { recursive: true });
+  }
+});
+
+test('an agent that was prepared begins when the daemon does', async () => {
+  const place = mkdtempSync(join(tmpdir(), 'kontiki-begin-'));
+  const agent = new AgentProcess({
+    agent: { dataDir: place } as AgentOptions,
+    entry: fileURLToPath(new URL('./waiting-agent.ts', import.meta.url)),
+    clock: systemClock,
+    logger: createLogger('node', 'error'),
+  });
+  const told = async (count: number) => {
+    while (readdirSync(place).length < count) await delay(systemClock, 5);
+    return readdirSync(place).sort();
+  };
+  try {
+    agent.prepare();
+    assert.equal(await told(1), ['1 waits']);
+    agent.start();
+    assert.equal(await told(2), ['1 waits', '2 begins']);
+    process.kill(agent.pid!, 'SIGKILL');
+    assert.equal(await told(3), ['1 waits', '2 begins', '3 works']);
+  } finally {
+    await agent.stop();
+    rmSync(place, { recursive: true });
+  }
+});
+
+test.run();

@@ -1,0 +1,52 @@
+/** Two processes in one file: a daemon that keeps an agent running, on a clock that it moves itself, and that agent, which hangs the first time. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { AgentAnswer, AgentOptions } from '../../../../src/agent/agent-options.ts';
+import { AgentProcess } from '../../../../src/daemon/agent/agent-process.ts';
+import { createLogger } from '../../../../src/lib/logger.ts';
+import { silenceMsMax } from '../../../../src/lib/watchdog.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const [, , given = '', folder] = process.argv;
+if (folder === undefined) runAgent((JSON.parse(given) as AgentOptions).dataDir);
+else await runDaemon(folder);
+
+function runAgent(place: string): void {
+  const [hung, well] = [`${place}/hung`, `${place}/well`];
+  process.on('message', () => {
+    const answer: AgentAnswer = { executorSilentMs: 0, debugged: false };
+    process.send?.(answer);
+    if (existsSync(hung)) return writeFileSync(well, '');
+    writeFileSync(hung, '');
+    spinForEver();
+  });
+  process.on('SIGTERM', () => process.exit(0));
+}
+
+function spinForEver(): never {
+  for (;;) Math.random();
+}
+
+async function runDaemon(place: string): Promise<void> {
+  const clock = new ManualClock();
+  const entry = fileURLToPath(import.meta.url);
+  const agent = new AgentProcess({
+    agent: { dataDir: place } as AgentOptions,
+    entry,
+    clock,
+    logger: createLogger('node', 'info'),
+  });
+  agent.start();
+  await until(() => existsSync(`${place}/hung`));
+  const { pid } = agent;
+  await clock.advance(silenceMsMax + 2_000);
+  await until(() => !existsSync(`/proc/${pid}`));
+  // The pause before the next one.
+  await clock.advance(1_000);
+  await until(() => existsSync(`${place}/well`));
+  await agent.stop();
+}
+
+async function until(fact: () => boolean): Promise<void> {
+  while (!fact()) await new Promise((resolve) => setTimeout(resolve, 5));
+}

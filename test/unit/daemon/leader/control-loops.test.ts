@@ -1,0 +1,258 @@
+/** The thread of the control loops: it does its work through the registry of this one, and its end and its standstills are noticed. */
+import { Worker } from 'node:worker_threads';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { createApi } from '../../../../src/api/index.ts';
+import { kinds } from '../../../../src/api/kinds/index.ts';
+import type { HealthTable } from '../../../../src/cluster/membership/health-table.ts';
+import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
+import { type RunControlLoopsOptions, runControlLoops } from '../../../../src/daemon/leader/control-loops-handle.ts';
+import { LoopStalls, setAsideKeys } from '../../../../src/daemon/watchdog/loop-stalls.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { deferred } from '../../../../src/lib/deferred.ts';
+import type { KontikiError } from '../../../../src/lib/errors.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { systemRandom } from '../../../../src/lib/random.ts';
+import { silenceMsMax } from '../../../../src/lib/watchdog.ts';
+import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import { serviceUnavailable } from '../../../../src/machinery/status.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryCluster } from '../../api/memory-cluster.ts';
+import { TestHealth } from '../../api/widgets.ts';
+
+/** The loops' thread reads all of its sources first. */
+const patienceMs = 120_000;
+
+async function started(given: Partial<RunControlLoopsOptions> = {}) {
+  const store = await MemoryCluster.open();
+  const api = createApi({
+    store,
+    kinds,
+    agents: { connect: () => Promise.reject(serviceUnavailable('no agent here')) },
+    nodeHealth: new TestHealth(),
+    ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+    serviceCidr: '10.43.0.0/16',
+    nodePortRange: { from: 30_000, to: 32_767 },
+  });
+  await api.bootstrap(AbortSignal.timeout(patienceMs));
+  /** What the loops follow, by the keys' prefix. */
+  const followed: string[] = [];
+  const watch = store.watch.bind(store);
+  store.watch = (prefix, ...rest) => {
+    followed.push(prefix);
+    return watch(prefix, ...rest);
+  };
+  // Nothing is signed here.
+  const authority = { cert: 'a certificate', key: 'its key' };
+  const term = new AbortController();
+  let tell: (views: NodeHealthView[]) => void = () => {};
+  const onUpdate = (follower: typeof tell) => {
+    tell = follower;
+    return () => {};
+  };
+  const health = { list: () => [], onUpdate } as unknown as HealthTable;
+  const options = {
+    ...{ api, health, podCidr: '10.42.0.0/16', nodeName: 'a', logLevel: 'error' as const },
+    ...{
+      keys: { credentials: { rootCertificate: authority.cert }, onChange: () => () => undefined },
+      certificates: certificateSigner(authority, systemClock, async () => undefined),
+    },
+    apiAddresses: () => [{ ip: '10.0.0.1', port: 6443 }],
+    keepTag: async () => false,
+    scheduler: { defaultSpread: [], rebalancing: { enabled: false, pauseSeconds: 1 } },
+    prepared: Promise.resolve(),
+    setAside: () => [],
+    clock: systemClock,
+    ...given,
+  };
+  const ended = runControlLoops(options, term.signal);
+  return { options, store, api, followed, client: api.client(), tell: (views: NodeHealthView[]) => tell(views), term, ended };
+}
+
+/** Resolves with the first event of the watch for which it holds. */
+async function seen<T extends r.Resource>(
+  { client }: Awaited<ReturnType<typeof started>>,
+  resource: T,
+  test: (type: string, name: string) => boolean,
+): Promise<void> {
+  for await (const { type, object } of client.watch(resource, { signal: AbortSignal.timeout(patienceMs) })) {
+    if ('name' in object.metadata && test(type, object.metadata.name)) return;
+  }
+}
+
+test('loops act, also on kinds that are defined later, until the term ends', async () => {
+  const it = await started();
+  try {
+    const { client } = it;
+    // Made by a loop from what another one was asked on this thread.
+    await seen(it, r.endpointSlices, (_, name) => name === 'kubernetes');
+    const names = { plural: 'gadgets', singular: 'gadget', kind: 'Gadget', listKind: 'GadgetList' };
+    const schema = { openAPIV3Schema: { type: 'object' } };
+    const versions = [{ name: 'v1', served: true, storage: true, schema }];
+    const spec = { group: 'test.kontiki', scope: 'Namespaced', names, versions };
+    const definitions = { group: 'apiextensions.k8s.io', version: 'v1', resource: 'customresourcedefinitions' };
+    const definition = { ...definitions, kind: 'CustomResourceDefinition', namespaced: false } as r.Resource;
+    await client.create(definition, { metadata: { name: 'gadgets.test.kontiki' }, spec } as never);
+    const gadgets: r.Resource = { group: 'test.kontiki', version: 'v1', resource: 'gadgets', kind: 'Gadget', namespaced: true };
+    while (!it.api.kinds().some(({ plural }) => plural === 'gadgets')) await new Promise((resolve) => setImmediate(resolve));
+    await client.create(r.namespaces, { metadata: { name: 'going' } });
+    await client.create(gadgets, { metadata: { name: 'a' } }, { namespace: 'going' });
+    const gone = seen(it, r.namespaces, (type, name) => type === 'DELETED' && name === 'going');
+    await client.delete(r.namespaces, 'going');
+    await gone;
+    assert.equal((await client.list(gadgets)).items, []);
+    for (const kind of ['pods', 'nodes']) {
+      const copies = it.followed.filter((prefix) => prefix === `/registry/core/${kind}/`);
+      assert.is(copies.length, 1, `controllers and scheduler share one copy of ${kind}`);
+    }
+    it.term.abort(new Error('leadership lost'));
+    await it.ended;
+  } finally {
+    it.term.abort();
+    await it.api.close();
+  }
+});
+
+test('a thread that ends by itself is an error of whoever runs it', async () => {
+  const it = await started();
+  try {
+    await seen(it, r.endpointSlices, (_, name) => name === 'kubernetes');
+    // It cannot bear that: a defect, as far as this thread can tell.
+    it.tell(null as never);
+    const message = await it.ended.then(
+      () => 'ended well',
+      (error: Error) => error.message,
+    );
+    assert.match(message, /null/);
+  } finally {
+    it.term.abort();
+    await it.api.close();
+  }
+});
+
+const replicaSet = (name: string) => {
+  const labels = { app: name };
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'main', image: 'busybox' }] } };
+  return { metadata: { name }, spec: { replicas: 1, selector: { matchLabels: labels }, template } };
+};
+
+/** See spinning-loops.ts. `standing` resolves when the next defect has done its work. */
+async function withDefects() {
+  const clock = new ManualClock(Date.now());
+  let stands = deferred<void>();
+  const start: RunControlLoopsOptions['start'] = (_, options) => {
+    const worker = new Worker(new URL('./spinning-loops.ts', import.meta.url), options);
+    worker.on('message', (messages: { notice?: string }[]) => {
+      if (messages.some(({ notice }) => notice === 'stands')) stands.resolve();
+    });
+    return worker;
+  };
+  const standing = async () => {
+    await stands.promise;
+    stands = deferred();
+  };
+  return { it: await started({ start, clock }), clock, standing };
+}
+
+/** `standstill` resolves when the loops have stood still and the leader has done what follows. */
+function judge({ it: { client, store }, clock, standing }: Awaited<ReturnType<typeof withDefects>>) {
+  let handedOver = 0;
+  const handOver = async () => void handedOver++;
+  const stalls = new LoopStalls({ store, client, handOver, clock, logger: silentLogger });
+  const standstill = async (ended: Promise<void>): Promise<KontikiError> => {
+    await standing();
+    const failed = ended.then(
+      () => undefined,
+      (error: KontikiError) => error,
+    );
+    // The thread may have answered a moment ago.
+    await clock.advance(silenceMsMax + 2_000);
+    const error = await failed;
+    assert.ok(error);
+    await stalls.take(error);
+    return error;
+  };
+  return { standstill, stalls, handedOver: () => handedOver };
+}
+
+test('a loop that waits for what never comes is found, though its thread answers', async () => {
+  const { it, clock, standing } = await withDefects();
+  try {
+    await it.client.create(r.replicaSets, replicaSet('wait') as never, { namespace: 'default' });
+    await standing();
+    const failed = it.ended.then(
+      () => undefined,
+      (error: KontikiError) => error,
+    );
+    await clock.advance(2_000);
+    const error = await failed;
+    assert.ok(error);
+    assert.is(error.code, 'LoopsStandStill');
+    assert.is((error.fields.work as { key: string }).key, 'default/wait');
+  } finally {
+    it.term.abort();
+    await it.api.close();
+  }
+});
+
+test('a loop that never comes back is found with its key and its stack; the key is set aside until its object changes', async () => {
+  const world = await withDefects();
+  const { it, clock } = world;
+  try {
+    const { client, options, store } = it;
+    const { standstill, handedOver } = judge(world);
+    await client.create(r.replicaSets, replicaSet('spin') as never, { namespace: 'default' });
+    const { code, fields } = await standstill(it.ended);
+    assert.is(code, 'LoopsStandStill');
+    const { loop, key } = fields.work as { loop: string; key: string };
+    assert.equal([loop, key], ['replicaset', 'default/spin']);
+    assert.match((fields.stack as string[])[0]!, /^spinForEver .*spinning-loops\.ts:\d+$/);
+    assert.is(handedOver(), 0);
+    const events = (await client.list(r.events, { namespace: 'default' })).items.filter(({ reason }) => reason === 'SetAside');
+    assert.equal(
+      events.map(({ type, involvedObject }) => [type, involvedObject?.kind, involvedObject?.name]),
+      [['Warning', 'ReplicaSet', 'spin']],
+    );
+
+    // The next thread, here or on the next leader, does the work of others.
+    const again = runControlLoops({ ...options, setAside: () => setAsideKeys(store, clock) }, it.term.signal);
+    await client.create(r.replicaSets, replicaSet('fine') as never, { namespace: 'default' });
+    await seen(it, r.pods, (type, name) => type === 'ADDED' && name.startsWith('fine-'));
+    const status = { replicas: 0, observedGeneration: 1 };
+    await client.patch(r.replicaSets, 'spin', 'merge', { status }, { namespace: 'default', subresource: 'status' });
+    await client.create(r.replicaSets, replicaSet('fine-too') as never, { namespace: 'default' });
+    await seen(it, r.pods, (type, name) => type === 'ADDED' && name.startsWith('fine-too-'));
+
+    // Somebody has changed it: it gets another chance. The second standstill costs the leader its office.
+    const change = { metadata: { annotations: { changed: 'yes' } } };
+    await client.patch(r.replicaSets, 'spin', 'merge', change, { namespace: 'default' });
+    await standstill(again);
+    assert.is(handedOver(), 1);
+    assert.is(setAsideKeys(store, clock).length, 1);
+  } finally {
+    it.term.abort();
+    await it.api.close();
+  }
+});
+
+test('loops that hang outside the work on any key are ended; the second time another machine leads', async () => {
+  const world = await withDefects();
+  const { it, clock } = world;
+  try {
+    const { standstill, stalls, handedOver } = judge(world);
+    await it.client.create(r.replicaSets, replicaSet('stray') as never, { namespace: 'default' });
+    const error = await standstill(it.ended);
+    const { code, fields } = error;
+    assert.equal([code, fields.work, handedOver()], ['LoopsStandStill', undefined, 0]);
+    assert.match((fields.stack as string[])[0]!, /^spinForEver /);
+    await stalls.take(error);
+    assert.is(handedOver(), 1);
+    assert.equal(setAsideKeys(it.store, clock), []);
+  } finally {
+    it.term.abort();
+    await it.api.close();
+  }
+});
+
+test.run();

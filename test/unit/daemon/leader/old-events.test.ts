@@ -1,0 +1,56 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { eventsMax, oldEvents } from '../../../../src/daemon/leader/old-events.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryCluster } from '../../api/memory-cluster.ts';
+
+const minuteMs = 60_000;
+
+async function cluster() {
+  const store = await MemoryCluster.open();
+  const clock = new ManualClock();
+  const put = (...keys: string[]) =>
+    store.write({
+      conditions: [],
+      operations: keys.map((key) => ({ type: 'put', key: `/registry/core/${key}`, value: Buffer.from('{}') })),
+    });
+  const left = () => store.list('/registry/core/').records.map(({ key }) => key.replace('/registry/core/', ''));
+  return { store, clock, put, left };
+}
+
+test('events go an hour after they have happened last, and nothing else goes', async () => {
+  const { store, clock, put, left } = await cluster();
+  await put('pods/shop/a', ...Array.from({ length: 200 }, (_, index) => `events/shop/a.${index}`));
+  const task = oldEvents({ store, clock, logger: silentLogger });
+  task.start();
+  await clock.advance(30 * minuteMs);
+  await put('events/shop/a.7', 'events/shop/b.1');
+  await clock.advance(29 * minuteMs);
+  assert.is(left().length, 202);
+  await clock.advance(minuteMs);
+  assert.equal(left(), ['events/shop/a.7', 'events/shop/b.1', 'pods/shop/a']);
+  await clock.advance(31 * minuteMs);
+  assert.equal(left(), ['pods/shop/a']);
+  const { writes } = store;
+  await clock.advance(5 * minuteMs);
+  assert.is(store.writes, writes, 'nothing is written when nothing is old');
+  await task.stop();
+});
+
+test('of too many events the oldest go within a minute, whatever their names', async () => {
+  const { store, clock, put, left } = await cluster();
+  const task = oldEvents({ store, clock, logger: silentLogger });
+  task.start();
+  for (const name of ['z', 'again', 'a', 'stays']) await put(`events/first/${name}`);
+  for (let count = 2; count < eventsMax; count += 100) {
+    await put(...Array.from({ length: Math.min(100, eventsMax - count) }, (_, index) => `events/later/${count + index}`));
+  }
+  await put('events/first/again');
+  await clock.advance(minuteMs);
+  assert.is(left().length, eventsMax);
+  assert.equal(left().slice(0, 2), ['events/first/again', 'events/first/stays']);
+  await task.stop();
+});
+
+test.run();

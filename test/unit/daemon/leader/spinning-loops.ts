@@ -1,0 +1,43 @@
+/**
+ * The thread of the control loops with three defects: whoever makes a pod for something called `spin` never comes back, and for `wait` waits
+ * for ever. Who only hears of something called `stray` does not come back either. It says so before.
+ */
+import { parentPort } from 'node:worker_threads';
+import { ThreadClient } from '../../../../src/api/clients/thread-client.ts';
+import { LoopProgress } from '../../../../src/machinery/client/loop-progress.ts';
+
+const { create } = ThreadClient.prototype;
+ThreadClient.prototype.create = function (resource, object, options) {
+  const { generateName } = (object as { metadata: { generateName?: string } }).metadata;
+  if (resource.resource === 'pods' && generateName === 'spin-') spinForEver();
+  if (resource.resource === 'pods' && generateName === 'wait-') return waitForEver();
+  return create.call(this, resource, object, options) as never;
+};
+
+const { streamEvents } = ThreadClient.prototype;
+ThreadClient.prototype.streamEvents = function (told) {
+  if (Buffer.from(told.bytes).includes('"name":"stray"')) spinForEver();
+  streamEvents.call(this, told);
+};
+
+// For ever is soon enough.
+const { report } = LoopProgress.prototype;
+LoopProgress.prototype.report = function () {
+  return report.call(this).map((one) => (one.work?.key === 'default/wait' ? { ...one, ageMs: one.ageMs + 3_600_000 } : one));
+};
+
+function tell(): void {
+  parentPort?.postMessage([{ notice: 'stands', argument: null }]);
+}
+
+function waitForEver(): Promise<never> {
+  tell();
+  return new Promise(() => {});
+}
+
+function spinForEver(): never {
+  tell();
+  for (;;) Math.random();
+}
+
+await import('../../../../src/daemon/leader/control-loops.ts');

@@ -1,0 +1,34 @@
+/** The cluster keeps what registries say that tags mean. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { tagKeeper } from '../../../../src/daemon/leader/tag-keeper.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { serviceUnavailable } from '../../../../src/machinery/status.ts';
+import { keptTag } from '../../../../src/records/tag-record.ts';
+import { MemoryCluster } from '../../api/memory-cluster.ts';
+
+const digest = (digit: string) => `docker.io/library/web@sha256:${digit.repeat(64)}`;
+
+test('what a registry has said is kept, and is asked for only when a pod runs another image', async () => {
+  const store = await MemoryCluster.open();
+  const asked: string[] = [];
+  let answer: string | undefined = digest('1');
+  const askAgent = async ({ nodeName, path }: { nodeName: string; path: string }) => {
+    asked.push(`${nodeName}${path}`);
+    if (answer === undefined) throw serviceUnavailable('the registry is away');
+    return { digest: answer };
+  };
+  const keep = tagKeeper({ store, api: { askAgent }, nodeName: 'leader', logger: silentLogger });
+  const runs = (running: string) => keep({ image: 'web:1', digest: running, secrets: [] });
+  const kept = () => keptTag(store, 'docker.io/library/web:1').digest;
+  assert.equal([await runs(digest('1')), kept()], [true, digest('1')]);
+  assert.equal([await runs(digest('1')), asked], [true, ['leader/tag-digest']]);
+  answer = undefined;
+  assert.equal([await runs(digest('2')), kept()], [false, digest('1')]);
+  // A pod says what it likes. The registry decides.
+  answer = digest('3');
+  assert.equal([await runs(digest('2')), kept()], [true, digest('3')]);
+  assert.is(asked.length, 3);
+});
+
+test.run();

@@ -1,0 +1,36 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
+import { keepKubeconfig } from '../../../src/daemon/serving.ts';
+import { createAuthority } from '../../../src/records/pki.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const dayMs = 86_400_000;
+const config = { nodeIp: '10.0.0.1', api: { port: 6443 } } as NodeConfig;
+
+test("a start renews the machine's kubeconfig before its certificate ends, and when the authority is another one", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/kontiki-kubeconfig-`);
+  try {
+    const paths = pathsOf(folder);
+    const { startMs } = new ManualClock();
+    const [first, second] = [await createAuthority(new ManualClock(), 'ca'), await createAuthority(new ManualClock(), 'ca')];
+    const after = async (days: number, authority = first) => {
+      await keepKubeconfig(config, authority, paths, new ManualClock(startMs + days * dayMs));
+      return readFileSync(paths.kubeconfig, 'utf8');
+    };
+    const made = await after(0);
+    assert.is(await after(100), made);
+    const renewed = await after(300);
+    assert.is.not(renewed, made);
+    assert.is(await after(400), renewed);
+    assert.is.not(await after(400, second), renewed);
+    writeFileSync(paths.kubeconfig, made.replace(/(client-certificate-data: ).*/, '$1edited'));
+    assert.match(await after(0), /client-certificate-data: LS0/);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test.run();

@@ -1,0 +1,155 @@
+/** A witness says what it runs, and follows an upgrade, with no more HTTP than it speaks itself. */
+import { hash } from 'node:crypto';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { clusterRoutes } from '../../../../src/cluster/membership/workers/cluster-routes.ts';
+import { witnessCalls } from '../../../../src/cluster/membership/workers/worker-calls.ts';
+import { KeptFiles } from '../../../../src/cluster/upgrade/kept-files.ts';
+import { upgradeRoutes } from '../../../../src/cluster/upgrade/orders.ts';
+import { callOver, jsonOf } from '../../../../src/daemon/witness/calls.ts';
+import { WitnessUpgrade } from '../../../../src/daemon/witness/upgrade.ts';
+import { OwnProgram } from '../../../../src/data-dir/own-program.ts';
+import { decodeJson } from '../../../../src/lib/bytes.ts';
+import { delay, systemClock } from '../../../../src/lib/clock.ts';
+import { createLogger } from '../../../../src/lib/logger.ts';
+import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
+import { putUpgrade } from '../../../../src/records/upgrade-record.ts';
+import { ControlServer } from '../../../../src/rpc/control-server.ts';
+import { storeOfOne } from '../../cluster/state/store-of-one.ts';
+
+const test = suite('upgrade of a witness');
+const folder = mkdtempSync(join(tmpdir(), 'kontiki-witness-'));
+const closing: (() => Promise<void>)[] = [];
+test.after(async () => {
+  for (const close of closing) await close();
+  rmSync(folder, { recursive: true });
+});
+
+async function until(condition: () => boolean): Promise<void> {
+  const patience = AbortSignal.timeout(240_000);
+  while (!condition()) {
+    patience.throwIfAborted();
+    await delay(systemClock, 10);
+  }
+}
+
+const architecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
+const logger = createLogger('test', 'fatal' as 'error');
+const programOf = (version: string) =>
+  Buffer.from(
+    `#!/bin/sh\n# Kontiki ${version} for ${architecture}: a script\necho ${version}\nexit\nA=1 KONTIKI_BUILD=${version}-b exec it\n`,
+  );
+const witness: MemberRecord = {
+  ...{ id: 'w', nodeName: 'small', addresses: [], apiAddress: '10.0.0.9', apiPort: 6443 },
+  log: 'witness',
+};
+
+/** A machine that holds the state, and streams to what it offers the witness. */
+async function other() {
+  const { store, local, put } = await storeOfOne();
+  await put(memberKey('w'), encodeRecord(witness));
+  const files = new KeptFiles(mkdtempSync(join(folder, 'kept-')), systemClock);
+  const unused = () => {
+    throw new Error('not for a witness');
+  };
+  const asks = { answerFor: unused };
+  const cluster = clusterRoutes({ store, applied: () => 1, asks, settings: unused, client: unused, clock: systemClock });
+  const control = new ControlServer({}, logger);
+  const routes = witnessCalls(witness, { ...cluster, ...upgradeRoutes({ ownId: 'h', store, files }) });
+  const door = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, routes));
+  const path = join(mkdtempSync(join(folder, 'door-')), 'socket');
+  await new Promise<void>((resolve) => door.listen(path, resolve));
+  closing.push(async () => {
+    door.close();
+    await control.close();
+  });
+  const asked: (string | undefined)[] = [];
+  return {
+    store,
+    files,
+    asked,
+    open: async (peer?: string) => {
+      asked.push(peer);
+      return connect({ path, allowHalfOpen: true });
+    },
+    record: () => decodeJson<MemberRecord>(local.get(memberKey('w'))!.value),
+  };
+}
+
+test('a call brings what the other machine answers, bytes as they are, or its complaint', async () => {
+  const machine = await other();
+  const { signal } = new AbortController();
+  const ask = async (call: string, argument?: object) => callOver(await machine.open(), call, argument, signal);
+  assert.equal(await jsonOf(await ask('GET /upgrade')), { upgrade: null });
+  const content = Buffer.alloc(3_000_000, 'bytes of a program ');
+  const sha256 = hash('sha256', content);
+  for (let from = 0; from < content.length; from += 2 ** 20)
+    await machine.files.add({ sha256, from, data: content.subarray(from, from + 2 ** 20).toString('base64') });
+  await machine.files.finish(sha256).catch(() => undefined);
+  const got: Uint8Array[] = [];
+  for await (const chunk of await ask('POST /upgrade/file', { sha256, from: 7 })) got.push(chunk);
+  assert.is(Buffer.compare(Buffer.concat(got), content.subarray(7)), 0);
+  for (const [call, why] of [
+    ['POST /tokens', /does not serve POST \/tokens/],
+    ['POST /cluster/record', /does not serve/],
+  ] as const)
+    await ask(call, { sha256: '../x' }).then(
+      () => assert.unreachable(),
+      (error: Error) => assert.match(error.message, why),
+    );
+});
+
+test('it tells what it runs, and takes the new program when it is its turn', async () => {
+  const machine = await other();
+  const place = join(mkdtempSync(join(folder, 'place-')), 'kontiki');
+  writeFileSync(place, programOf('1'), { mode: 0o755 });
+  const content = programOf('2');
+  const sha256 = hash('sha256', content);
+  await machine.files.add({ sha256, from: 0, data: content.toString('base64') });
+  const { version, architecture: _own, ...file } = await machine.files.finish(sha256);
+  const order = {
+    ...{ id: 'o', version, files: { [architecture]: file } },
+    ...{ holder: 'h', to: 'new' as const, changed: ['w'] },
+  };
+  await machine.store.write({ conditions: [], operations: [putUpgrade({ ...order, turn: 'w' })] });
+  const env = { KONTIKI_FILE: place, KONTIKI_BUILD: '1-b', KONTIKI_SERVICE: 'runit' };
+  const start = (build: string, restart: () => void) => {
+    const program = new OwnProgram({ ...env, KONTIKI_BUILD: build }, 'file:///x');
+    const upgrade = new WitnessUpgrade({ id: 'w', open: machine.open, restart, clock: systemClock, logger, program });
+    upgrade.start();
+    return upgrade;
+  };
+  const { promise: replaced, resolve: restart } = Promise.withResolvers<void>();
+  const before = start('1-b', restart);
+  await replaced;
+  await before.stop();
+  assert.is(machine.record().program?.build, '1-b');
+  assert.is(machine.record().log, 'witness');
+  assert.ok(machine.asked.includes('h'), 'the file comes from the machine that has it');
+  assert.equal(readFileSync(`${place}.next`), content);
+  // What its script does at a start.
+  writeFileSync(`${place}.starts`, 'a start\n');
+  await machine.store.write({ conditions: [], operations: [putUpgrade(order)] });
+  const after = start('2-b', () => assert.unreachable());
+  await until(() => !existsSync(`${place}.starts`) && !existsSync(`${place}.trial`));
+  assert.equal((await after.report(AbortSignal.timeout(60_000)))?.running, ['small']);
+  await after.stop();
+  assert.equal([machine.record().program?.build, readFileSync(place, 'utf8')], ['2-b', String(content)]);
+});
+
+test('where apt owns the program, it says so and asks no more', async () => {
+  const machine = await other();
+  const program = new OwnProgram({}, 'file:///usr/lib/kontiki/dist/witness.js');
+  const restart = () => assert.unreachable();
+  const upgrade = new WitnessUpgrade({ id: 'w', open: machine.open, restart, clock: systemClock, logger, program });
+  upgrade.start();
+  await until(() => machine.record().program !== undefined);
+  await upgrade.stop();
+  assert.equal([machine.record().program?.owner, machine.asked], ['apt', [undefined]]);
+});
+
+test.run();

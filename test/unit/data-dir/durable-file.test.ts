@@ -1,0 +1,123 @@
+/** Every file that a daemon keeps about itself: killed or without power at any moment, it finds the old content or the new one. */
+
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { beginStaging, commitStaging, finishStaging } from '../../../src/cluster/backup/recovery/staging.ts';
+import { finishReplacement } from '../../../src/cluster/membership/entering/replacement.ts';
+import { pathsOf } from '../../../src/config/config.ts';
+import { readClusterKeys, writeClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
+import { writeDurably } from '../../../src/data-dir/durable-file.ts';
+import { type Identity, readIdentity, saveIdentity } from '../../../src/data-dir/identity.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { killedAnywhere, notDurable } from '../../support/disk.ts';
+import { withFolder } from '../cluster/backup/recovery/cluster-files.ts';
+
+const identity: Identity = { id: 'old', privateKey: 'key', incarnation: 3, nodeName: 'one', member: true, founder: false };
+
+/** What a machine's data folder holds, all of it made by `owner`. */
+function fill(folder: string, owner: string): void {
+  for (const piece of ['raft', 'store']) {
+    mkdirSync(join(folder, piece), { recursive: true });
+    writeFileSync(join(folder, piece, 'owner'), owner);
+  }
+  writeFileSync(join(folder, 'members.json'), owner);
+  writeFileSync(join(folder, 'identity.json'), JSON.stringify({ ...identity, id: owner }));
+}
+
+function ownersIn(folder: string): string[] {
+  const found = ['raft/owner', 'store/owner', 'members.json']
+    .map((name) => join(folder, name))
+    .filter((file) => existsSync(file));
+  return [...found.map((file) => readFileSync(file, 'utf8')), readIdentity(pathsOf(folder))?.id ?? 'nobody'];
+}
+
+test('identity, members and key are the old or the new ones after a kill at any step', async () => {
+  await withFolder(async (folder) => {
+    const file = join(folder, 'file');
+    const seen = new Set<string>();
+    killedAnywhere(
+      () => writeDurably(file, 'old'),
+      () => writeDurably(file, 'new content'),
+      () => seen.add(readFileSync(file, 'utf8')),
+    );
+    assert.equal([...seen], ['old', 'new content']);
+  });
+});
+
+test('what was written stays written without power', async () => {
+  await withFolder(async (folder) => {
+    const paths = pathsOf(folder);
+    assert.equal(
+      notDurable(() => saveIdentity(paths, identity)),
+      [],
+    );
+    assert.equal(readIdentity(paths), identity);
+    const keys = [Buffer.alloc(32, 7), Buffer.alloc(32, 8)];
+    assert.equal(
+      notDurable(() => writeClusterKeys(paths.clusterKey, keys)),
+      [],
+    );
+    assert.equal(readClusterKeys(paths.clusterKey), keys);
+  });
+});
+
+test('a recovery replaces everything or nothing, whatever its step at which the process or the power goes', async () => {
+  await withFolder(async (folder) => {
+    const outcomes = new Set<string>();
+    killedAnywhere(
+      () => {
+        rmSync(folder, { recursive: true });
+        fill(folder, 'old');
+        fill(beginStaging(folder), 'new');
+      },
+      () => commitStaging(folder, 'replaced'),
+      () => {
+        finishStaging(folder);
+        outcomes.add(ownersIn(folder).join());
+        if (ownersIn(folder).includes('new')) assert.equal(ownersIn(join(folder, 'replaced')), Array(4).fill('old'));
+      },
+    );
+    assert.equal([...outcomes], ['old,old,old,old', 'new,new,new,new']);
+    const again = () => {
+      fill(beginStaging(folder), 'newer');
+      commitStaging(folder, 'replaced-again');
+    };
+    assert.equal(notDurable(again), []);
+  });
+});
+
+test('a damaged machine never speaks for its old identity with an empty log, killed at any step of its change', async () => {
+  await withFolder(async (folder) => {
+    const paths = pathsOf(folder);
+    const next = { id: 'next', privateKey: 'other', folder: 'damaged-1', reason: 'rot' };
+    const spent = { ...identity, replacement: next };
+    killedAnywhere(
+      () => {
+        rmSync(folder, { recursive: true });
+        fill(folder, 'old');
+        saveIdentity(paths, spent);
+      },
+      () => finishReplacement(folder, paths, spent, silentLogger),
+      () => {
+        const found = readIdentity(paths)!;
+        if (found.id === 'old') {
+          assert.equal(found.replacement, next);
+          finishReplacement(folder, paths, found, silentLogger);
+        }
+        assert.is(readIdentity(paths)?.id, 'next');
+        assert.not.ok(existsSync(paths.raft) || existsSync(paths.store));
+        assert.is(readFileSync(join(folder, 'damaged-1/raft/owner'), 'utf8'), 'old');
+      },
+    );
+    fill(folder, 'old');
+    rmSync(join(folder, 'damaged-1'), { recursive: true });
+    assert.equal(
+      notDurable(() => finishReplacement(folder, paths, spent, silentLogger)),
+      [],
+    );
+  });
+});
+
+test.run();

@@ -1,0 +1,38 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { parseConfig } from '../../../src/config/config.ts';
+import { examineDevices } from '../../../src/doctor/devices.ts';
+
+test('the devices of a machine come with the lines for them, and missing ones are told', () => {
+  const root = mkdtempSync(join(tmpdir(), 'kontiki-dev-'));
+  const files = ['serial/by-id/usb-stick', 'ttyUSB0', 'dri/card0', 'dri/renderD128', 'video0', 'nvidia0', 'nvidiactl', 'null'];
+  for (const file of files) {
+    mkdirSync(dirname(join(root, file)), { recursive: true });
+    writeFileSync(join(root, file), '');
+  }
+  const devices = [
+    { name: 'home.example/gpu', paths: [`${root}/dri:/dev/dri`], count: 2 },
+    { name: 'home.example/nvidia', paths: ['nvidia.com/gpu=0'], count: 1 },
+    { name: 'home.example/tuner', paths: [`${root}/dvb/adapter0`], count: 1 },
+  ];
+  const findings = examineDevices(devices, root);
+  assert.equal(
+    findings.map(({ state, message }) => [state, message.replaceAll(root, '/dev')]),
+    [
+      ['warning', 'home.example/tuner: /dev/dvb/adapter0 does not exist'],
+      ['good', 'serial device /dev/serial/by-id/usb-stick'],
+      ['good', 'camera or capture card /dev/video0'],
+      ['good', 'GPU /dev/dri/renderD128, available to pods'],
+      ['good', 'GPU /dev/nvidia0'],
+    ],
+  );
+  const line = findings[1]?.cure?.replaceAll(root, '/dev').split(': - ')[1];
+  assert.is(line, '{name: home.example/serial, paths: [/dev/serial/by-id/usb-stick]}');
+  assert.is(parseConfig(`agent: {devices: [${line}]}`, 'x').agent.devices.length, 1, 'the line can be used as it is');
+  rmSync(root, { recursive: true });
+});
+
+test.run();

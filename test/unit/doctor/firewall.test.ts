@@ -1,0 +1,53 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { parseConfig } from '../../../src/config/config.ts';
+import { examineFirewall, type HostFirewalls } from '../../../src/doctor/firewall.ts';
+
+const config = parseConfig('agent: { kubeletPort: 10255, podRoutes: wireguard }', 'test');
+const own = 'table ip kontiki {\n\tchain c {\n\t\tip saddr 10.42.0.0/16 accept\n\t}\n}\n';
+const examine = (firewalls: Partial<HostFirewalls>, isRunning = true) =>
+  examineFirewall(config, { nftables: own, iptables: [], hasFirewallCmd: true, ...firewalls }, isRunning);
+const states = (...args: Parameters<typeof examine>) => examine(...args).map(({ state }) => state);
+const iptables = (...lines: string[]) => ({ iptables: [{ program: 'iptables-legacy', listing: lines.join('\n') }] });
+const table = (name: string, ...lines: string[]) => ({
+  nftables: `${own}table ${name} {\n\tchain main {\n\t\t${lines.join('\n\t\t')}\n\t}\n}\n`,
+});
+const everyPort = ['80', '443', '6443', '7420', '10255', '10260', '5353', '8472', '8473', '51820'];
+const portsIn = (fix = '') => everyPort.filter((port) => fix.match(/\d+/g)?.includes(port));
+
+test('a host without a firewall has no findings', () => {
+  assert.equal(examine({}), []);
+  assert.equal(examine(iptables('-P FORWARD ACCEPT')), []);
+});
+
+test("Docker's FORWARD DROP is a problem only if a running daemon has not added its rules", () => {
+  assert.equal(states(iptables('-P FORWARD DROP')), ['problem']);
+  assert.equal(states(iptables('-P FORWARD DROP'), false), []);
+  assert.equal(states(iptables('-P FORWARD DROP', '-A FORWARD -j KONTIKI-FORWARD')), []);
+  assert.equal(states({ iptables: [{ program: 'iptables-legacy' }] }), ['warning']);
+});
+
+test('the commands for ufw and firewalld list every port, until new nodes and kubectl are allowed', () => {
+  const ufw = ['-P INPUT DROP', '-N ufw-user-input', '-N KONTIKI-INPUT', '-A INPUT -j KONTIKI-INPUT'];
+  const forMembers = [6443, 7420].map((port) => `-A KONTIKI-INPUT -p tcp --dport ${port} -j KONTIKI-FROM-NODES`);
+  assert.equal(portsIn(examine(iptables(...ufw, ...forMembers))[0]?.cure), everyPort);
+  assert.equal(examine(iptables(...ufw, '-A ufw-user-input -p tcp -m multiport --dports 6443,7420 -j ACCEPT')), []);
+
+  const fromMember = [6443, 7420].map((port) => `ip saddr 10.0.0.2 tcp dport ${port} accept`);
+  assert.equal(portsIn(examine(table('inet firewalld', ...fromMember))[0]?.cure), everyPort);
+  const open = table('inet firewalld', 'tcp dport 6443 accept', 'tcp dport 7420 accept');
+  assert.equal(examine(open), []);
+  assert.equal(states({ ...open, hasFirewallCmd: false }), ['problem']);
+});
+
+test("an nftables chain of the administrator's that drops is named until its table knows the pods", () => {
+  const hook = 'type filter hook forward priority filter; policy drop;';
+  assert.match(
+    examine(table('inet filter', hook))[0]?.cure ?? '',
+    "nft 'insert rule inet filter main ip saddr 10.42.0.0/16 accept'",
+  );
+  assert.equal(examine(table('inet filter', hook, 'ip saddr 10.42.0.0/16 accept')), []);
+  assert.equal(examine(table('ip6 filter', hook)), []);
+});
+
+test.run();

@@ -1,0 +1,29 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { examinePodNetwork } from '../../../src/doctor/pod-network.ts';
+
+test('a network that plugins shall make: no configuration, a broken one, a missing plugin', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-cni-'));
+  const [confDir, bin] = [join(folder, 'net.d'), join(folder, 'bin')];
+  const examine = async (network: 'cni' | 'builtin' = 'cni') => {
+    const found = await examinePodNetwork({ network, cni: { confDir, binDirs: [bin], networkPolicies: true } });
+    return found.map(({ state, message }) => `${state}: ${message.replaceAll(folder, '')}`);
+  };
+  assert.equal(await examine('builtin'), []);
+  assert.equal(await examine(), ['problem: no CNI configuration in /net.d, so pods cannot start']);
+  for (const path of [confDir, bin]) mkdirSync(path);
+  const write = (text: string) => writeFileSync(join(confDir, '10-flannel.conflist'), text);
+  write('{"name": "cbr0",');
+  assert.match((await examine())[0]!, /^problem: \/net\.d\/10-flannel\.conflist: invalid JSON: /);
+  write('{"cniVersion": "0.3.1", "name": "cbr0", "plugins": [{"type": "flannel"}, {"type": "portmap"}]}');
+  writeFileSync(join(bin, 'portmap'), '', { mode: 0o755 });
+  assert.match((await examine())[0]!, /^problem: CNI plugin flannel not found in \/bin on this node; /);
+  writeFileSync(join(bin, 'flannel'), '', { mode: 0o755 });
+  assert.equal(await examine(), ['good: CNI network cbr0, with plugins flannel, portmap']);
+  rmSync(folder, { recursive: true });
+});
+
+test.run();

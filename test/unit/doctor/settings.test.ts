@@ -1,0 +1,31 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { examineNamedFiles } from '../../../src/doctor/settings.ts';
+
+test('files that the settings name are missing on this machine, or everybody can read them', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
+  const [good, open, missing] = ['good', 'open', 'missing'].map((name) => join(folder, name)) as [string, string, string];
+  try {
+    writeFileSync(good, 'https://hooks.example/secret\n', { mode: 0o600 });
+    writeFileSync(open, 'https://hooks.example/secret\n', { mode: 0o644 });
+    const receivers = [good, open, missing].map((urlFile) => ({ type: 'webhook', urlFile }));
+    const openId = { issuerUrl: 'https://login.example', clientId: 'a', caFile: missing };
+    const found = await examineNamedFiles({ alerts: { receivers }, openId } as never);
+    assert.equal(
+      found.map(({ about, message }) => [about, [open, missing].find((file) => message.includes(file))]),
+      [
+        ['alerts', open],
+        ['alerts', missing],
+        ['sign-in', missing],
+      ],
+    );
+    assert.equal(await examineNamedFiles({}), []);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test.run();

@@ -1,0 +1,39 @@
+/** A process whose main thread hangs, and whose other thread watches it as the peer thread does, on a clock that it moves itself. */
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { createLogger } from '../../../src/lib/logger.ts';
+import { ThreadRpc } from '../../../src/lib/thread-rpc.ts';
+import { mainThreadStack } from '../../../src/lib/thread-stack.ts';
+import { silenceMsMax } from '../../../src/lib/watchdog.ts';
+import { watchMainThread } from '../../../src/peer/main-watch.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+if (isMainThread) {
+  const hangs = new Int32Array(new SharedArrayBuffer(4));
+  const worker = new Worker(new URL(import.meta.url), { workerData: hangs });
+  new ThreadRpc(worker, { alive: async () => undefined, hang: () => spinForEver(hangs) });
+} else {
+  const clock = new ManualClock();
+  const rpc = new ThreadRpc(parentPort!, {});
+  const logger = createLogger('peer', 'info');
+  watchMainThread({
+    ask: () => rpc.call('alive', null),
+    look: () => mainThreadStack(clock),
+    state: () => 'never asked for',
+    handOver: async () => logger.info({ code: 'LeadershipTransferred' }, 'transferred leadership'),
+    endProcess: () => process.kill(process.pid, 'SIGKILL'),
+    clock,
+    logger,
+  });
+  // The watch has its first answer, too.
+  await rpc.call('alive', null);
+  rpc.notify('hang', null);
+  const hangs = workerData as Int32Array;
+  await Atomics.waitAsync(hangs, 0, 0).value;
+  await clock.advance(silenceMsMax + 2_000);
+}
+
+function spinForEver(hangs: Int32Array): never {
+  Atomics.store(hangs, 0, 1);
+  Atomics.notify(hangs, 0);
+  for (;;) Math.random();
+}

@@ -1,0 +1,88 @@
+/** Streams through the peer thread end on every side when one side has gone. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { duplexPair } from 'node:stream';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { join } from '../../../src/peer/joined.ts';
+
+/** A client and this thread's end of its connection. */
+async function connected(run: (client: Socket, socket: Socket) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(`${tmpdir()}/kontiki-joined-`);
+  const server = createServer({ allowHalfOpen: true });
+  try {
+    server.listen(`${folder}/streams`);
+    const accepted = once(server, 'connection') as Promise<[Socket]>;
+    const client = connect(`${folder}/streams`);
+    await run(client, (await accepted)[0]);
+  } finally {
+    server.close();
+    rmSync(folder, { recursive: true });
+  }
+}
+
+test('a stream to another machine is closed when the client has gone, also with bytes on their way', async () => {
+  for (const late of ['', 'more of the log']) {
+    await connected(async (client, socket) => {
+      const [here, there] = duplexPair();
+      join(socket, here, () => {});
+      there.write('a log');
+      await once(client, 'data');
+      there.resume();
+      client.destroy();
+      await once(there, 'end');
+      // Also with an error, as of a write that nobody takes any more.
+      const closed = Promise.all([here, socket].map((stream) => new Promise((resolve) => stream.once('close', resolve))));
+      there.end(late);
+      await closed;
+    });
+  }
+});
+
+test('a stream that was opened for a client that had gone meanwhile is closed', async () => {
+  await connected(async (client, socket) => {
+    client.destroy();
+    socket.resume().end();
+    await once(socket, 'close');
+    const [here] = duplexPair();
+    join(socket, here, () => {});
+    assert.ok(here.destroyed);
+  });
+});
+
+test('an answer arrives whole although its sender has closed', async () => {
+  await connected(async (client, socket) => {
+    const [here, there] = duplexPair();
+    join(socket, here, () => {});
+    const answer = Buffer.alloc(1 << 20, 'x');
+    there.end(answer);
+    let bytes = 0;
+    for await (const chunk of client) bytes += (chunk as Buffer).length;
+    assert.is(bytes, answer.length);
+  });
+});
+
+test('an asker that has finished still gets its answer', async () => {
+  await connected(async (client, socket) => {
+    const [here, there] = duplexPair();
+    join(socket, here, () => {});
+    client.end('question');
+    there.on('end', () => there.end('answer')).resume();
+    const [answer] = await once(client, 'data');
+    assert.is(String(answer), 'answer');
+  });
+});
+
+test('what breaks at one side breaks the other, and is told', async () => {
+  await connected(async (client, socket) => {
+    const [here] = duplexPair();
+    const broken = new Promise<Error>((resolve) => join(socket, here, resolve));
+    here.destroy(new Error('the machine is lost'));
+    assert.is((await broken).message, 'the machine is lost');
+    await once(client.resume(), 'close');
+  });
+});
+
+test.run();

@@ -1,0 +1,118 @@
+/** The watch of the peer thread over the main thread, and the other way round. */
+import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { Session } from 'node:inspector';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { deferred } from '../../../src/lib/deferred.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import type { ThreadStack } from '../../../src/lib/thread-stack.ts';
+import { silenceMsMax } from '../../../src/lib/watchdog.ts';
+import { watchMainThread } from '../../../src/peer/main-watch.ts';
+import { PeerThread, type PeerThreadEvents } from '../../../src/peer/peer-thread-handle.ts';
+import { Store } from '../../../src/store/index.ts';
+import { generateIdentity } from '../../../src/transport/index.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+test('a main thread that hangs is told of with its stack, the office is handed over, and the process ends', async () => {
+  const program = fileURLToPath(new URL('./hanging-main.ts', import.meta.url));
+  const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', program], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  let text = '';
+  child.stderr.on('data', (chunk) => {
+    text += chunk;
+  });
+  const signal = await new Promise((resolve) => child.once('close', (_, by) => resolve(by)));
+  assert.is(signal, 'SIGKILL');
+  const lines = text.trim().split('\n');
+  const [told, after] = lines.map((line) => JSON.parse(line) as { level: string; code?: string; stack?: string[] });
+  assert.is(told?.level, 'error', text);
+  assert.is(told?.code, 'MainThreadUnresponsive');
+  assert.match(told?.stack?.[0] ?? '', /^spinForEver .*hanging-main\.ts:\d+$/);
+  assert.is(after?.code, 'LeadershipTransferred');
+});
+
+/** What follows when the main thread does not answer and is seen so. */
+async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false): Promise<string[]> {
+  const clock = new ManualClock();
+  const steps: string[] = [];
+  let answer = () => {};
+  const watch = watchMainThread({
+    ask: () => new Promise<void>((resolve) => (answer = resolve)),
+    look: async () => {
+      if (answersMeanwhile) answer();
+      await Promise.resolve();
+      return seen;
+    },
+    state: () => 'waits for a device',
+    handOver: async () => void steps.push('handed over'),
+    endProcess: () => steps.push('ended'),
+    clock,
+    logger: silentLogger,
+  });
+  answer();
+  await clock.advance(silenceMsMax + 2_000);
+  watch.stop();
+  return steps;
+}
+
+test('one that waits in the kernel is ended, too; one that somebody debugs, or that answers after all, is not', async () => {
+  const seen = { stack: [], note: undefined };
+  assert.equal(await outcome(undefined), ['handed over', 'ended']);
+  assert.equal(await outcome({ ...seen, debugged: false }), ['handed over', 'ended']);
+  assert.equal(await outcome({ ...seen, debugged: true }), []);
+  assert.equal(await outcome({ ...seen, debugged: false }, true), []);
+});
+
+test('a peer thread that hangs is ended, which ends the daemon', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-peer-'));
+  const clock = new ManualClock();
+  const ended = deferred<string>();
+  const { id, privateKey } = await generateIdentity();
+  const store = await Store.open();
+  const options = {
+    ...{ id, privateKey: Buffer.from(privateKey).toString('base64'), incarnation: 1, nodeName: 'a' },
+    ...{ nodeIp: '127.0.0.1', peerPort: 0, raftDir: join(folder, 'raft'), durable: store.durable() },
+    ...{
+      agentSocket: join(folder, 'agent'),
+      streamsSocket: join(folder, 'streams'),
+      leaseSocket: join(folder, 'lease'),
+      imagesSocket: join(folder, 'images'),
+      aloneFile: join(folder, 'alone'),
+    },
+    doorSocket: join(folder, 'door'),
+    logLevel: 'error' as const,
+  };
+  const events = { onChanged: () => {}, onHealth: () => {}, onFatal: ended.resolve } as unknown as PeerThreadEvents;
+  const peer = new PeerThread(options, store, events, clock);
+  try {
+    await peer.call('addresses', null);
+    await hang();
+    await clock.advance(silenceMsMax + 2_000);
+    assert.is(await ended.promise, 'the peer thread exited with code 1');
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+/** Lets the only other thread of this process run for ever, before it answers anybody again. */
+async function hang(): Promise<void> {
+  const session = new Session();
+  session.connect();
+  const runs = deferred<void>();
+  session.on('NodeWorker.attachedToWorker', ({ params: { sessionId } }) => {
+    const params = { expression: 'void Promise.resolve().then(() => { for (;;) Math.random(); })' };
+    const message = JSON.stringify({ id: 1, method: 'Runtime.evaluate', params });
+    session.post('NodeWorker.sendMessageToWorker', { sessionId, message });
+  });
+  session.on('NodeWorker.receivedMessageFromWorker', () => runs.resolve());
+  session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
+  await runs.promise;
+  session.disconnect();
+}
+
+test.run();

@@ -1,0 +1,51 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Entry } from '../../../src/consensus/types.ts';
+import { deferred } from '../../../src/lib/deferred.ts';
+import { RemoteStateMachine } from '../../../src/peer/remote-state-machine.ts';
+
+const entry = (index: number): Entry => ({ index, term: 1, kind: 'normal', data: new Uint8Array(1) });
+
+function harness() {
+  const confirmations: ReturnType<typeof deferred<void>>[] = [];
+  const failures: unknown[] = [];
+  const ask = () => {
+    const confirmation = deferred<void>();
+    confirmations.push(confirmation);
+    return confirmation.promise;
+  };
+  const machine = new RemoteStateMachine(ask as never, { index: 0, term: 0 }, (error) => failures.push(error));
+  return { machine, confirmations, failures };
+}
+
+async function isSettled(promise: Promise<void>): Promise<boolean> {
+  const later = new Promise<boolean>((resolve) => setImmediate(() => resolve(false)));
+  return Promise.race([promise.then(() => true), later]);
+}
+
+test('entries follow one another without waiting for confirmation, up to a bound', async () => {
+  const { machine, confirmations } = harness();
+  let index = 0;
+  let last = machine.apply([entry(++index)]);
+  while (await isSettled(last)) last = machine.apply([entry(++index)]);
+  assert.is(index, 64);
+  confirmations[0]?.resolve();
+  await last;
+});
+
+test('entries that could not be applied are told at once, and nothing is applied after them', async () => {
+  const { machine, confirmations, failures } = harness();
+  await machine.apply([entry(1)]);
+  const broken = new Error('the disk is gone');
+  confirmations[0]?.reject(broken);
+  await isSettled(new Promise(() => undefined));
+  assert.equal(failures, [broken]);
+  const refused = await machine.apply([entry(2)]).then(
+    () => undefined,
+    (error: unknown) => error,
+  );
+  assert.is(refused, broken);
+  assert.is(confirmations.length, 1);
+});
+
+test.run();

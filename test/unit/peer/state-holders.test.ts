@@ -1,0 +1,54 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { holdsAnswer, holdsQuestion } from '../../../src/peer/holds-question.ts';
+import type { Member } from '../../../src/peer/peer-protocol.ts';
+import { StateHolders } from '../../../src/peer/state-holders.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const member = (id: string, log: Member['log']): Member => ({ id, log, addresses: [], nodeName: id });
+
+function holders(answers: Record<string, boolean | undefined>) {
+  const clock = new ManualClock();
+  const asked: string[] = [];
+  const known = new StateHolders({
+    connected: () => ['a', 'b', 'worker', 'new'],
+    ask: async (peer, about) => {
+      asked.push(`${peer} about ${about}`);
+      return answers[peer];
+    },
+    clock,
+  });
+  known.setMembers([member('a', 'held'), member('b', undefined), member('worker', 'none'), member('new', 'called')]);
+  return { known, asked, clock };
+}
+
+test('a worker is refused when those who hold the state say so, or nobody says anything', async () => {
+  for (const answers of [{ a: false, b: false }, {}]) {
+    const { known, asked } = holders(answers);
+    assert.ok(known.takesPart('a') && known.takesPart('b'), 'a record without a place is of one that holds the state');
+    assert.not(await known.confirm('worker'));
+    assert.not(known.takesPart('worker'));
+    assert.equal(asked, ['a about worker', 'b about worker'], 'never the worker itself');
+  }
+});
+
+test('a machine that holds the state since the list was made is let in, and asked about seldom', async () => {
+  const { known, asked, clock } = holders({ a: undefined, b: true });
+  assert.not(known.takesPart('new'), 'not before somebody has confirmed it');
+  assert.ok(await known.confirm('new'));
+  assert.ok(known.takesPart('new'));
+  assert.is(asked.length, 2);
+  await clock.advance(6_000);
+  assert.ok(await known.confirm('new'));
+  assert.is(asked.length, 4);
+});
+
+test('machines of the first release do not know the question, and trust every member', () => {
+  const answer = (value: object) => holdsAnswer(Buffer.from(JSON.stringify(value)));
+  assert.ok(answer({ type: 'refused', message: 'malformed request' }));
+  assert.ok(answer({ type: 'holds', holds: true }));
+  assert.not(answer({ type: 'holds', holds: false }));
+  assert.equal(JSON.parse(Buffer.from(holdsQuestion('x')).toString()), { type: 'holds', peer: 'x' });
+});
+
+test.run();

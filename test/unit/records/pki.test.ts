@@ -1,0 +1,62 @@
+/** The cluster's certificates as others read them. */
+import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { certificateLibrary } from '../../../src/machinery/access/certificate-library.ts';
+import { certificateRequest, requestedKey, subjectName } from '../../../src/records/certificate-form.ts';
+import { createAuthority, issueCertificate, newKeys, renewAuthority } from '../../../src/records/pki.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const clock = new ManualClock();
+const request = { commonName: 'n1 ä', organizations: ['a', 'b'], usage: 'server' as const, days: 365 };
+
+test('a certificate says whom it is for, at which names, and until when', async () => {
+  const authority = await createAuthority(clock, 'ca');
+  const names = ['localhost', '10.0.0.1', 'fd00::1', 'localhost', `${'long.'.repeat(40)}name`];
+  const { cert, key } = await issueCertificate(authority, { ...request, names }, clock);
+  const read = new X509Certificate(cert);
+  assert.is(read.subject, 'O=a\nO=b\nCN=n1 ä');
+  assert.is(read.subjectAltName, `DNS:localhost, IP Address:10.0.0.1, IP Address:FD00:0:0:0:0:0:0:1, DNS:${names[4]}`);
+  assert.equal([read.ca, read.keyUsage], [false, ['1.3.6.1.5.5.7.3.1']]);
+  assert.is(read.validToDate.getTime(), Math.floor(clock.wallMs() / 1000) * 1000 + 365 * 86_400_000);
+  assert.ok(read.checkPrivateKey(createPrivateKey(key)));
+});
+
+test('a time after 2049 is written with its century', async () => {
+  const authority = await createAuthority(clock, 'ca');
+  const { cert } = await issueCertificate(authority, { ...request, days: 365 * 90 }, clock);
+  assert.is(new X509Certificate(cert).validToDate.getTime(), Math.floor(clock.wallMs() / 1000) * 1000 + 365 * 90 * 86_400_000);
+});
+
+test('a renewed authority has issued what the former one has, and the other way round', async () => {
+  const former = await createAuthority(clock, 'ca');
+  const renewed = await renewAuthority(former, clock);
+  for (const [issuer, other] of [
+    [former, renewed],
+    [renewed, former],
+  ] as const) {
+    const issued = new X509Certificate((await issueCertificate(issuer, request, clock)).cert);
+    const authority = new X509Certificate(other.cert);
+    assert.ok(authority.ca && issued.checkIssued(authority) && issued.verify(authority.publicKey));
+  }
+});
+
+test('requests for certificates are those of the library with which earlier releases make and read them', async () => {
+  const { Pkcs10CertificateRequest, Pkcs10CertificateRequestGenerator } = await certificateLibrary();
+  const { publicKey, privateKey } = newKeys();
+  const ours = certificateRequest(subjectName([['CN', 'n1 ä']]), publicKey, privateKey);
+  const read = new Pkcs10CertificateRequest(ours);
+  assert.equal([read.subject, await read.verify(webcrypto as never)], ['CN=n1 ä', true]);
+  assert.ok(requestedKey(ours)?.equals(publicKey));
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const name = [{ CN: ['n2'] }];
+  const theirs = await Pkcs10CertificateRequestGenerator.create({ name, keys, signingAlgorithm: algorithm }, webcrypto as never);
+  assert.equal(requestedKey(theirs.toString('pem')), Buffer.from(theirs.publicKey.rawData));
+  // The last byte is of the signature.
+  const bytes = Buffer.from(theirs.rawData);
+  bytes[bytes.length - 1]! ^= 1;
+  assert.is(requestedKey(new Pkcs10CertificateRequest(bytes).toString('pem')), undefined);
+});
+
+test.run();
