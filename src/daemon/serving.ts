@@ -16,7 +16,7 @@ import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { secondNodeIp } from '../config/addresses.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
-import { readIfExists, writeDurably } from '../data-dir/durable-file.ts';
+import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
 import { firstOf, formatAddress, hostPort, parseAddress, plus } from '../lib/addresses.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';

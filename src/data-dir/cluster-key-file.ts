@@ -2,8 +2,9 @@
  * The cluster keys that this machine has, one a line: the key in use first, then former ones, and a next one while the cluster gets it. So
  * one copy of the file opens old backups too. Earlier releases read only the first line.
  */
+
+import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
 import { namedBySecret } from '../store/index.ts';
-import { readIfExists, writeDurably } from './durable-file.ts';
 
 const keyBytes = 32;
 /** The oldest former keys are dropped beyond it; then nothing opens the backups of their time. */

@@ -5,8 +5,8 @@
 import { mkdirSync } from 'node:fs';
 import type { NodePaths } from '../config/config.ts';
 import type { Forgotten } from '../consensus/types.ts';
+import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { readIfExists, writeDurably } from './durable-file.ts';
 
 export interface Identity {
   /** The libp2p peer id that belongs to the key. */

@@ -6,9 +6,9 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import type { NodePaths } from '../config/config.ts';
+import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
 import { errorCode } from '../lib/errors.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { readIfExists, writeDurably } from './durable-file.ts';
 
 /** Commands that take the lock, as they appear in a process's arguments. */
 const holders = ['up', 'restore', 'recover'];

@@ -8,9 +8,9 @@
  */
 import { access, link, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { readIfExists } from '../host/linux/durable-file.ts';
 import { sync } from '../lib/sync.ts';
 import type { ProgramFacts } from '../records/cluster-records.ts';
-import { readIfExists } from './durable-file.ts';
 import { ensureRootOwns, installFile, installProgram } from './installed-file.ts';
 
 /** What is left beside a program that was upgraded. */

@@ -61,3 +61,11 @@ export function delay(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
     signal?.addEventListener('abort', onAbort, { once: true });
   });
 }
+
+/** `AbortSignal.timeout` on `clock`. The result also aborts with `parent`. It keeps no process alive. */
+export function timeoutSignal(clock: Clock, timeoutMs: number, parent?: AbortSignal): AbortSignal {
+  const controller = new AbortController();
+  const expire = () => controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
+  clock.setTimer(timeoutMs, expire).unref?.();
+  return parent ? AbortSignal.any([parent, controller.signal]) : controller.signal;
+}

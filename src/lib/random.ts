@@ -58,3 +58,15 @@ export const systemRandom: Random = {
   float: () => systemUint32() / 0x1_0000_0000,
   int: (bound) => Math.floor((systemUint32() / 0x1_0000_0000) * bound),
 };
+
+export function randomBytes(random: Random, length: number): Buffer {
+  return Buffer.from(Uint8Array.from({ length }, () => random.int(256)).buffer);
+}
+
+/** A UUID of version 4. */
+export function randomUuid(random: Random): string {
+  const bytes = randomBytes(random, 16);
+  bytes.writeUInt8((bytes.readUInt8(6) & 0x0f) | 0x40, 6);
+  bytes.writeUInt8((bytes.readUInt8(8) & 0x3f) | 0x80, 8);
+  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}

@@ -19,7 +19,7 @@ import type { Setting } from '../../src/cli/lab/settings.ts';
 import { run } from '../../src/cli/lab-state/commands.ts';
 import { kubeconfigOf, type LabPeer, labId, peerApiPort, peerOf, peerPort, saveLab } from '../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../src/config/config.ts';
-import { writeDurably } from '../../src/data-dir/durable-file.ts';
+import { writeDurably } from '../../src/host/linux/durable-file.ts';
 import { Lab } from './lab.ts';
 
 export interface SiteNode {

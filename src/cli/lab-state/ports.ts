@@ -1,6 +1,6 @@
 /** Which ports of the local cluster's machines are open on 127.0.0.1, and where. The process of forwarder.ts keeps the list in ports.json. */
 
-import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { servedPortsAnnotation } from '../../machinery/network/machine-ports.ts';
 import type { Node, Service } from '../../machinery/types.ts';
 import type { LabState } from './state.ts';

@@ -1,6 +1,6 @@
 /** The description of a local cluster. It is stored in the cluster's folder, so that every command finds it. */
 import { resolve } from 'node:path';
-import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface LabPeer {

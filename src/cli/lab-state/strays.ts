@@ -6,7 +6,7 @@
  */
 
 import { BlockList, isIPv4 } from 'node:net';
-import { readIfExists } from '../../data-dir/durable-file.ts';
+import { readIfExists } from '../../host/linux/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { run } from './commands.ts';
 

@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { pathsOf } from '../../config/config.ts';
-import { writeDurably } from '../../data-dir/durable-file.ts';
+import { writeDurably } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { commandOf, kubeconfigOf, type LabState, peerApiPort, saveLab } from '../lab-state/state.ts';

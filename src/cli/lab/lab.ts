@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } f
 import { resolve } from 'node:path';
 import { resetMachine } from '../../cluster/membership/leaving/machine-reset.ts';
 import { loadConfig, pathsOf } from '../../config/config.ts';
-import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
 import { readIdentity } from '../../data-dir/identity.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger, silentLogger } from '../../lib/logger.ts';
 import { destroy, removeScratchSync } from '../../lib/removal.ts';

@@ -7,7 +7,7 @@ import { tokenVariable } from '../../cluster/membership/entering/given-token.ts'
 import { pathsOf } from '../../config/config.ts';
 import type { ConsensusStatus, PeerId } from '../../consensus/types.ts';
 import { daemonTree } from '../../daemon/agent/process-tree.ts';
-import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';

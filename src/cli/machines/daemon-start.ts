@@ -1,7 +1,7 @@
 /** How other commands learn the outcome of the daemon's start. Service managers report only that it has failed, or nothing. */
 import { rmSync, writeFileSync } from 'node:fs';
 import type { NodePaths } from '../../config/config.ts';
-import { readIfExists } from '../../data-dir/durable-file.ts';
+import { readIfExists } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { callDaemon } from '../client/control-client.ts';

@@ -4,7 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import type { NodeConfig } from '../../config/config.ts';
-import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type ClusterPart, fileDecidesBackup } from './in-force.ts';

@@ -17,10 +17,10 @@ import {
 import { AddressWatch } from '../../config/address-watch.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { ConsensusNode, FileLogStorage } from '../../consensus/index.ts';
-import { readIfExists, writeDurably } from '../../data-dir/durable-file.ts';
 import { readIdentity, removedMessage, saveIdentity } from '../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../data-dir/lock.ts';
 import { replacedCode } from '../../data-dir/own-program.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { peerAddress } from '../../lib/addresses.ts';
 import { daemonClock } from '../../lib/aligned-clock.ts';
 import { systemClock } from '../../lib/clock.ts';

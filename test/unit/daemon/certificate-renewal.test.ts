@@ -16,7 +16,7 @@ import { JoinService, joinCluster } from '../../../src/cluster/membership/enteri
 import { KubeconfigIssuer } from '../../../src/cluster/pki/users/issuer.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { certificateRenewal, frontProxyOf, keepKubeconfig, servingCertificate } from '../../../src/daemon/serving.ts';
-import { readIfExists } from '../../../src/data-dir/durable-file.ts';
+import { readIfExists } from '../../../src/host/linux/durable-file.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import {

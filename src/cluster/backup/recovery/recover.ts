@@ -2,9 +2,9 @@
 
 import { join, resolve } from 'node:path';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
-import { readIfExists } from '../../../data-dir/durable-file.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/lock.ts';
+import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';

@@ -6,7 +6,7 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeDurably } from '../../../data-dir/durable-file.ts';
+import { writeDurably } from '../../../host/linux/durable-file.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
 import { syncNow } from '../../../lib/sync.ts';
 import { RecoveryError } from './errors.ts';

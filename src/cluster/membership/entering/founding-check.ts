@@ -2,8 +2,8 @@
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { familyProblem } from '../../../config/ranges.ts';
 import { realFolder } from '../../../config/real-folder.ts';
-import { readIfExists } from '../../../data-dir/durable-file.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
+import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { isBelow, type MembershipNote, mountPoints, mountTable } from '../membership-note.ts';
 import { answering } from '../reachable.ts';

@@ -5,9 +5,9 @@
 
 import { ownNetworks } from '../../../config/addresses.ts';
 import { readClusterKeys } from '../../../data-dir/cluster-key-file.ts';
-import { readIfExists, writeDurably } from '../../../data-dir/durable-file.ts';
 import { saveIdentity } from '../../../data-dir/identity.ts';
 import { OwnProgram } from '../../../data-dir/own-program.ts';
+import { readIfExists, writeDurably } from '../../../host/linux/durable-file.ts';
 import { daemonClock } from '../../../lib/aligned-clock.ts';
 import { delay } from '../../../lib/clock.ts';
 import { deferred } from '../../../lib/deferred.ts';

@@ -8,8 +8,8 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodePaths } from '../../../config/config.ts';
-import { writeDurably } from '../../../data-dir/durable-file.ts';
 import { type Identity, removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
+import { writeDurably } from '../../../host/linux/durable-file.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { isCorruption } from '../../../lib/corruption.ts';
 import { errorMessage } from '../../../lib/errors.ts';

@@ -1,6 +1,6 @@
 /** The members that a worker knows, now and at its next start. */
 
-import { readIfExists, writeDurably } from '../../../data-dir/durable-file.ts';
+import { readIfExists, writeDurably } from '../../../host/linux/durable-file.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 
 export class KnownMembers {

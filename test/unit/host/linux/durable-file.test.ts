@@ -4,15 +4,15 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { beginStaging, commitStaging, finishStaging } from '../../../src/cluster/backup/recovery/staging.ts';
-import { finishReplacement } from '../../../src/cluster/membership/entering/replacement.ts';
-import { pathsOf } from '../../../src/config/config.ts';
-import { readClusterKeys, writeClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
-import { writeDurably } from '../../../src/data-dir/durable-file.ts';
-import { type Identity, readIdentity, saveIdentity } from '../../../src/data-dir/identity.ts';
-import { silentLogger } from '../../../src/lib/logger.ts';
-import { killedAnywhere, notDurable } from '../../support/disk.ts';
-import { withFolder } from '../cluster/backup/recovery/cluster-files.ts';
+import { beginStaging, commitStaging, finishStaging } from '../../../../src/cluster/backup/recovery/staging.ts';
+import { finishReplacement } from '../../../../src/cluster/membership/entering/replacement.ts';
+import { pathsOf } from '../../../../src/config/config.ts';
+import { readClusterKeys, writeClusterKeys } from '../../../../src/data-dir/cluster-key-file.ts';
+import { type Identity, readIdentity, saveIdentity } from '../../../../src/data-dir/identity.ts';
+import { writeDurably } from '../../../../src/host/linux/durable-file.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { killedAnywhere, notDurable } from '../../../support/disk.ts';
+import { withFolder } from '../../cluster/backup/recovery/cluster-files.ts';
 
 const identity: Identity = { id: 'old', privateKey: 'key', incarnation: 3, nodeName: 'one', member: true, founder: false };
 

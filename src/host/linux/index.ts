@@ -1,0 +1,18 @@
+/** The real Host. */
+import { existsSync, rmSync } from 'node:fs';
+import { daemonClock } from '../../lib/aligned-clock.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { systemRandom } from '../../lib/random.ts';
+import type { Files, Host } from '../host.ts';
+import { readIfExists, writeDurably } from './durable-file.ts';
+
+export const linuxFiles: Files = {
+  read: readIfExists,
+  write: writeDurably,
+  exists: existsSync,
+  remove: (path) => rmSync(path, { force: true }),
+};
+
+export function linuxHost(): Host {
+  return { clock: systemClock, alignedClock: daemonClock(process.pid), random: systemRandom, files: linuxFiles };
+}
