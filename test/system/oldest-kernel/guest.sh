@@ -29,7 +29,7 @@ failed=0
 # check NAME COMMAND: repeats the command until it succeeds. After a failure the other checks are skipped.
 check() {
   [ $failed = 0 ] || return 0
-  for _ in $(seq 240); do
+  for _ in $(seq 12); do
     if output=$(sh -c "$2" 2>&1); then echo "ok   $1 (at $(cut -d. -f1 /proc/uptime) s)" && return; fi
     sleep 5
   done
@@ -43,7 +43,9 @@ kontiki up >/tmp/daemon.log 2>&1 &
 export KUBECONFIG=/var/lib/kontiki/admin.kubeconfig
 check 'the node is Ready' "[ -e $KUBECONFIG ] && kubectl wait --for=condition=Ready node/oldest --timeout=60s"
 check 'an image is imported' 'kontiki image import /image.tar'
+# kubectl reads a file that starts with a brace as JSON.
 cat >/tmp/web.yaml <<END
+---
 {apiVersion: v1, kind: Pod, metadata: {name: web, labels: {app: web}},
   spec: {containers: [{name: web, image: "test:1", command: [/bin/busybox, httpd, -f, -p, "80", -h, /etc]}]}}
 ---

@@ -39,11 +39,15 @@ function makeInitramfs(directory: string): string {
 
 await countChecks(45, async (directory, signal, onLine) => {
   const [kernel = ''] = globSync(join(kernelRoot, 'boot/vmlinuz-*'));
-  const hardware =
-    '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 2560 -display none -serial stdio -no-reboot -nic none'.split(' ');
+  const hardware = '-M pc -accel tcg -cpu Nehalem -m 2560 -display none -serial stdio -no-reboot -nic none'.split(' ');
+  // The guest's clock counts one nanosecond for each instruction. In real time the emulation is so slow that the daemon's watchdog fires.
+  const clock = ['-icount', 'shift=0,sleep=off', '-rtc', 'clock=vm'];
   const boot = ['-kernel', kernel, '-initrd', makeInitramfs(directory)];
   const append = ['-append', 'console=ttyS0 loglevel=3 panic=-1 mitigations=off no_timer_check'];
-  const qemu = spawn('qemu-system-x86_64', [...hardware, ...boot, ...append], { stdio: ['ignore', 'pipe', 'inherit'], signal });
+  const qemu = spawn('qemu-system-x86_64', [...hardware, ...clock, ...boot, ...append], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    signal,
+  });
   createInterface({ input: qemu.stdout }).on('line', onLine);
   await once(qemu, 'close');
 });
