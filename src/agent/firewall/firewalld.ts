@@ -37,9 +37,10 @@ export function zoneEntries(openings: Openings, nodeZones: readonly string[]): Z
   const { podCidrs, nodeIps, podPorts, nodePorts, wireguardPorts } = openings;
   const allow = (protocol: string) => (port: number) => `port port="${port}" protocol="${protocol}" accept`;
   const ports = [...nodePorts.udp.map(allow('udp')), ...[...podPorts, ...nodePorts.tcp].map(allow('tcp'))];
+  // firewalld takes about 25 ms for each entry. The tunnels come first: TCP connections between nodes survive a reload.
   const rules = [
-    ...nodeIps.flatMap((ip) => ports.map((port) => `rule family="${familyOf(ip).toLowerCase()}" source address="${ip}" ${port}`)),
     ...wireguardPorts.map((port) => `rule ${allow('udp')(port)}`),
+    ...ports.flatMap((port) => nodeIps.map((ip) => `rule family="${familyOf(ip).toLowerCase()}" source address="${ip}" ${port}`)),
   ];
   return [
     // Only this zone forwards without a policy, and a policy needs a change of the permanent configuration and a reload.
