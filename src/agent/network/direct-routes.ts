@@ -77,11 +77,12 @@ export class DirectRoutes {
     return this.#applied.get(podCidr) === (device ?? nodeIp);
   }
 
-  /** The peers that answer without the tunnel. Takes up to a second. */
-  async find(peers: readonly Peer[], own: Peer): Promise<Peer[]> {
+  /** The peers that answer without the tunnel; undefined while the interface is down. Takes up to a second. */
+  async find(peers: readonly Peer[], own: Peer): Promise<Peer[] | undefined> {
     const device = uplinkOf(await this.#ip.links(), own.nodeIp);
-    const near = device?.hasNeighbours ? peers.filter(({ nodeIp }) => device.hasInSubnet(nodeIp)) : [];
-    if (!device || near.length === 0) return [];
+    if (!device?.hasCarrier) return undefined;
+    const near = device.hasNeighbours ? peers.filter(({ nodeIp }) => device.hasInSubnet(nodeIp)) : [];
+    if (near.length === 0) return [];
     const from = tunnelAddress(own);
     const routes = near.map(
       (peer) => `route replace ${tunnelAddress(peer)} via ${peer.nodeIp} dev ${device.name} src ${from} table ${number}`,

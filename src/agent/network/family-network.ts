@@ -28,6 +28,7 @@ import { NftTable } from './table.ts';
 import { type Peer, Tunnel } from './tunnel.ts';
 import { tunnelGuardRules } from './tunnel-guard.ts';
 import type { DnsPlace, HostPortForward, PodIsolation, ServiceFrontend } from './types.ts';
+import { uplinkOf } from './uplink.ts';
 
 export interface FamilyNetworkOptions {
   family: Family;
@@ -66,6 +67,8 @@ export class FamilyNetwork {
   /** The other machines with a pod range of this family. */
   #peers: readonly Peer[] = [];
   #knowsPeers = false;
+  /** The node IP of each pod CIDR that answered the last check of direct routes. */
+  #answering: ReadonlyMap<string, string> = new Map();
   #otherMachines: readonly string[] = [];
   /** The destinations of UDP traffic when flows were last checked. */
   #udpLeads: string | undefined;
@@ -134,8 +137,8 @@ export class FamilyNetwork {
     if (!this.#pluginRanges) await this.#routeAsBefore();
   }
 
-  /** The peers whose pods can be reached without the tunnel. Takes up to a second, and changes nothing. */
-  async findDirect(): Promise<readonly Peer[]> {
+  /** The peers whose pods can be reached without the tunnel. Takes up to a second, and changes nothing. Undefined: unknown. */
+  async findDirect(): Promise<readonly Peer[] | undefined> {
     if (!this.#findsDirect) return [];
     // A plain route leads through the address by which machines know each other, so only its family has them.
     const near = this.#peers.filter(({ nodeIp }) => familyOf(nodeIp) === this.family);
@@ -143,8 +146,8 @@ export class FamilyNetwork {
   }
 
   async useDirect(found: readonly Peer[]): Promise<void> {
-    const answering = new Map(found.map(({ podCidr, nodeIp }) => [podCidr, nodeIp]));
-    const isPlain = ({ podCidr, nodeIp }: Peer) => answering.get(podCidr) === nodeIp;
+    this.#answering = new Map(found.map(({ podCidr, nodeIp }) => [podCidr, nodeIp]));
+    const isPlain = (peer: Peer) => this.#hasAnswered(peer);
     if (this.#peers.some((peer) => isPlain(peer) !== this.hasPlainRoute(peer))) await this.#route(isPlain);
   }
 
@@ -197,7 +200,11 @@ export class FamilyNetwork {
     await this.#tunnel.start(range, this.#nodeIp, { ...this.#tunnelSettings, links });
     await this.#directRoutes.start({ podCidr: range.cidr });
     // Until the peers are known, the routes of the previous agent must stay.
-    if (this.#knowsPeers) await this.#routeAsBefore();
+    if (!this.#knowsPeers) return;
+    // Direct routes come back without a new check. The peers still use theirs, and a strict rp_filter drops traffic on asymmetric routes.
+    const uplink = uplinkOf(links, this.#nodeIp);
+    const isNear = ({ nodeIp }: Peer) => uplink?.hasNeighbours === true && uplink.hasInSubnet(nodeIp);
+    await this.#route((peer) => this.hasPlainRoute(peer) || (this.#hasAnswered(peer) && isNear(peer)));
   }
 
   async restoreSettings(): Promise<void> {
@@ -281,6 +288,10 @@ export class FamilyNetwork {
     const own = this.#pluginRanges ? undefined : cidr;
     // Ranges of an earlier agent may contain others.
     return masqueradePart(own, outermost([...ranges, ...(this.#pluginRanges ?? [])]));
+  }
+
+  #hasAnswered({ podCidr, nodeIp }: Peer): boolean {
+    return this.#answering.get(podCidr) === nodeIp;
   }
 
   #self(): Peer {

@@ -382,7 +382,7 @@ class NodePodNetwork implements PodNetwork {
         const found = await family.findDirect();
         await this.#turns.run('node', async () => {
           if (!this.#families.includes(family)) return;
-          await family.useDirect(found);
+          if (found) await family.useDirect(found);
           await this.#pathsChanged();
         });
       }

@@ -7,6 +7,8 @@ export interface Uplink {
   mtu: number | undefined;
   /** It is up and has neighbours, to which plain routes can lead. */
   hasNeighbours: boolean;
+  /** It is up, and so is its link. */
+  hasCarrier: boolean;
   /** A VPN such as Tailscale: it encrypts, and connects its nodes through NAT, by itself. */
   isVpn: boolean;
   /** Whether another node's address is in its subnet. Two sites may use the same subnet, so only a probe shows that they are neighbours. */
@@ -27,6 +29,7 @@ export function uplinkOf(links: readonly Link[], nodeIp: string): Uplink | undef
     name,
     mtu,
     hasNeighbours: isUp(link) && !flags.includes('POINTOPOINT'),
+    hasCarrier: isUp(link) && !flags.includes('NO-CARRIER'),
     isVpn: ['wireguard', 'tun'].includes(linkinfo?.info_kind ?? '') || /^(tailscale|wg)\d+$/.test(name),
     hasInSubnet(address) {
       const other = parseAddress(address);

@@ -55,6 +55,17 @@ test('neighbours that answer are reached by plain routes, others through the tun
   await one!.network.setPeers(peers);
   await hasPlainRoute();
 
+  // The periodic check runs while the link is down, and the neighbour answers no check after that.
+  one!.run('ip', 'link', 'set', 'eth0', 'down');
+  await one!.network.restore!(new Set(['routes']));
+  await one!.network.repair();
+  one!.run('sh', '-c', 'ip link set eth0 up; ip route add 10.97.0.0/24 dev eth0');
+  two!.run('nft', 'add table ip mute; add chain ip mute in { type filter hook input priority 0; policy drop; }');
+  await one!.network.restore!(new Set(['routes']));
+  assert.match(wayTo(two!.podCidr), `via ${two!.nodeIp} dev eth0`, 'after a link flap the route is back before any answer');
+  two!.run('nft', 'delete', 'table', 'ip', 'mute');
+  await hasPlainRoute();
+
   // As clouds do that know only the addresses of machines.
   two!.run('nft', 'add table ip cloud; add chain ip cloud in { type filter hook prerouting priority -450; }');
   two!.run('nft', 'add rule ip cloud in iifname eth0 ip daddr 10.98.0.0/16 drop');
