@@ -39,8 +39,11 @@ export async function examinePodNetwork({ network, cni }: Settings): Promise<Fin
 
 /** `test` has the agent send its probes now. */
 export async function examinePodTraffic({ network }: Settings, test: () => Promise<ConnectionResult>): Promise<Finding[]> {
-  if (network === 'cni') return [];
   const about = 'pod traffic';
+  if (network === 'cni') {
+    const text = 'not tested: nodes with CNI plugins run no probe, so this node stays Ready if its pods are cut off';
+    return [warning(about, text, "use the plugin's own health checks, or test two pods with kontiki why connection")];
+  }
   let result: ConnectionResult;
   try {
     result = await test();

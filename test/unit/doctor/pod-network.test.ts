@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { examinePodNetwork } from '../../../src/doctor/pod-network.ts';
+import { examinePodNetwork, examinePodTraffic } from '../../../src/doctor/pod-network.ts';
 
 test('a network that plugins shall make: no configuration, a broken one, a missing plugin', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ktk-cni-'));
@@ -24,6 +24,13 @@ test('a network that plugins shall make: no configuration, a broken one, a missi
   writeFileSync(join(bin, 'flannel'), '', { mode: 0o755 });
   assert.equal(await examine(), ['good: CNI network cbr0, with plugins flannel, portmap']);
   rmSync(folder, { recursive: true });
+});
+
+test('with CNI plugins, the pod traffic is reported as not tested', async () => {
+  const cni = { confDir: '', binDirs: [], networkPolicies: true };
+  const found = await examinePodTraffic({ network: 'cni', cni }, () => Promise.reject(new Error('no probe runs')));
+  assert.is(found.length, 1);
+  assert.match(JSON.stringify(found), /not tested: nodes with CNI plugins run no probe/);
 });
 
 test.run();
