@@ -48,6 +48,7 @@ export const longTests: Record<string, LongTest> = {
     directory: 'test/system/service-faults',
   },
   'network-faults': { setup: [install('iptables', 'curl'), build], command: nodeScript('test/system/network-probe/main.ts') },
+  'network-managers': { command: shell('network-managers'), directory: 'test/system/network-managers' },
   'random-objects': { setup: [build], command: nodeScript(randomMain) },
   'random-workloads': { setup: [build], command: nodeScript(randomMain, 'workloads') },
   'api-compare': { setup: [build], command: nodeScript('scripts/api-compare.ts') },
