@@ -29,12 +29,13 @@ failed=0
 # check NAME COMMAND: repeats the command until it succeeds. After a failure the other checks are skipped.
 check() {
   [ $failed = 0 ] || return 0
-  for _ in $(seq 12); do
+  for _ in $(seq 4); do
     if output=$(sh -c "$2" 2>&1); then echo "ok   $1 (at $(cut -d. -f1 /proc/uptime) s)" && return; fi
     sleep 5
   done
   failed=1
   printf 'FAIL %s\n%s\n' "$1" "$output"
+  kubectl describe pods
   tail -n 30 /tmp/daemon.log
 }
 
