@@ -53,7 +53,9 @@ function usageOf(pid: number): Usage {
 /** Some processes of a node are not children of its daemon, and some of these children have another network namespace. */
 async function usages(lab: Lab): Promise<Usage[]> {
   const network = new LabNetwork(lab.state.id);
-  const listed = lab.state.peers.map(({ number }) => execute('ip', ['netns', 'pids', network.peer(number).netnsFile.split('/').at(-1)!]));
+  const listed = lab.state.peers.map(({ number }) =>
+    execute('ip', ['netns', 'pids', network.peer(number).netnsFile.split('/').at(-1)!]),
+  );
   const pids = (await Promise.all(listed)).flatMap(({ stdout }) => stdout.match(/\d+/g) ?? []);
   const all = new Set(pids.flatMap((pid) => unlessGone(() => treeOf(Number(pid)))));
   return [...all].flatMap((pid) => unlessGone(() => [usageOf(pid)]));
