@@ -1,6 +1,7 @@
 /** Checks what the linter cannot: dependencies between rooms and files, file sizes, names, and unfinished work. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
+import { isAboveHost, systemUses } from './host-rule.ts';
 import { destroysData, linesRemovingTrees, removalModule, removalPage } from './removals.ts';
 import { edges, linesReadingSentences } from './sentences.ts';
 
@@ -24,7 +25,7 @@ const rooms: Record<string, string[]> = {
   api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store'],
   scheduler: ['lib', 'machinery', 'cel'],
   controllers: ['lib', 'machinery', 'protocols', 'routing'],
-  agent: ['lib', 'machinery', 'protocols', 'routing'],
+  agent: ['lib', 'host', 'machinery', 'protocols', 'routing'],
   compose: ['lib', 'machinery'],
   why: ['lib', 'machinery', 'routing', 'scheduler', 'controllers', 'agent'],
   config: ['lib', 'machinery', 'api', 'scheduler', 'agent'],
@@ -144,6 +145,8 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   if (text.includes('...{'))
     problems.push(`${file}: spreading an object literal hides misspelled keys from the type checker; inline its fields`);
   checkImports(file, text);
+  for (const use of isAboveHost(file) ? systemUses(file, text, (path) => readFileSync(path, 'utf8')) : [])
+    problems.push(`${file}: uses ${use}; take it from the Host, or move the code to a directory named linux`);
   const reads = linesReadingSentences(text);
   if (reads.length === 0 && edges[file])
     problems.push(`${file} no longer parses message text; remove it from the list in scripts/sentences.ts`);

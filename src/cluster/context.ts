@@ -1,13 +1,16 @@
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../data-dir/identity.ts';
+import type { Host } from '../host/host.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 
-/** What every part of this machine's daemon may know. */
+/** What every part of a node's daemon is given. */
 export interface DaemonContext {
   config: NodeConfig;
   paths: NodePaths;
   identity: Identity;
+  host: Host;
+  /** `host.clock`. */
   clock: Clock;
   logger: Logger;
 }

@@ -44,6 +44,7 @@ import { openAudit } from '../config/audit.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { openIdentity } from '../data-dir/identity.ts';
+import { linuxHost } from '../host/linux/index.ts';
 import { daemonClock } from '../lib/aligned-clock.ts';
 import { systemClock } from '../lib/clock.ts';
 import { knock } from '../lib/knock.ts';
@@ -122,7 +123,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<D
   let departure: Promise<void> | undefined;
   try {
     const identity = await openIdentity(config.dataDir, paths, config.nodeName);
-    const context: DaemonContext = { config, paths, identity, clock, logger };
+    const context: DaemonContext = { config, paths, identity, host: linuxHost(), clock, logger };
     // It loads while this thread reads the state.
     const thread = peerThread();
     started.defer(async () => void (await thread.worker.terminate()));

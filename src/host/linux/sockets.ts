@@ -1,0 +1,26 @@
+import { once } from 'node:events';
+import { chmodSync, rmSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import type { Sockets } from '../host.ts';
+
+export const linuxSockets: Sockets = {
+  async listen(path, onConnection) {
+    rmSync(path, { force: true });
+    const server = createServer({ allowHalfOpen: true }, onConnection).listen(path);
+    await once(server, 'listening');
+    chmodSync(path, 0o600);
+    return { close: () => void server.close() };
+  },
+
+  async dial(path, signal) {
+    signal?.throwIfAborted();
+    const socket = connect({ path, allowHalfOpen: true });
+    try {
+      await once(socket, 'connect', { signal });
+      return socket;
+    } catch (error) {
+      socket.destroy();
+      throw signal?.aborted ? signal.reason : error;
+    }
+  },
+};
