@@ -1,0 +1,70 @@
+/** The shape that all cluster features share: a feature exports parts, and a part runs reconcilers. */
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import { followRecords } from '../records/followed-records.ts';
+import type { StoreReader } from '../store/types.ts';
+import type { DaemonContext } from './context.ts';
+
+export interface Task {
+  start(): void;
+  stop(): Promise<void>;
+}
+
+export interface PartContext extends DaemonContext {
+  /** Aborts when the daemon begins to stop. */
+  signal: AbortSignal;
+  /** Registers a cleanup. Cleanups run in reverse order, when the daemon stops or a later part fails to start. */
+  defer(cleanup: () => unknown): void;
+  /** Starts the task, and defers its stop. */
+  run<T extends Task>(task: T): T;
+  /** `create` is called at the start of each term in which this node leads. Its tasks stop when that term ends. */
+  whileLeading(create: () => readonly Task[]): void;
+}
+
+/**
+ * One line of src/daemon/roles.ts. It gets what earlier parts have provided, and returns what it provides to later ones.
+ * The `handlers` that parts provide are merged: they serve the node's RPCs.
+ */
+export type Part<Needs = unknown, Provides = void> = (node: PartContext & Needs) => Provides | Promise<Provides>;
+
+/** Registers a listener, and returns the function that removes it. */
+export type Source = (listener: () => void) => () => void;
+
+/** Fires when a record under one of these key prefixes changes, and when the whole store is restored from a snapshot. */
+export function records(store: StoreReader, ...prefixes: string[]): Source {
+  return (listener) => followRecords(store, prefixes, listener);
+}
+
+export interface ReconcilerOptions {
+  clock: Clock;
+  logger: Logger;
+  /** The resync period, which is also the delay before a retry. */
+  intervalMs: number | (() => number);
+  watch?: readonly Source[];
+  reconcile: (signal: AbortSignal) => Promise<void> | void;
+  /** Logged as a warning when `reconcile` throws. */
+  failure: string;
+}
+
+/** A level-triggered controller with a single key. It runs at start, when a source fires, and periodically. Runs never overlap. */
+export class Reconciler extends RepeatingTask {
+  readonly #sources: readonly Source[];
+  #unwatch: (() => void)[] | undefined;
+
+  constructor({ clock, logger, intervalMs, watch = [], reconcile, failure }: ReconcilerOptions) {
+    super({ clock, intervalMs, run: reconcile, onError: (error) => logger.warn({ error }, failure) });
+    this.#sources = watch;
+  }
+
+  override start(): void {
+    this.#unwatch ??= this.#sources.map((source) => source(() => this.now()));
+    super.start();
+  }
+
+  override stop(): Promise<void> {
+    for (const unwatch of this.#unwatch ?? []) unwatch();
+    this.#unwatch = undefined;
+    return super.stop();
+  }
+}
