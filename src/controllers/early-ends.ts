@@ -2,6 +2,7 @@
  * Delays replacements for pods that end immediately, because their machine refuses them or a taint evicts them. Otherwise a controller
  * would create new ones without end. The delay grows each time.
  */
+import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Pod } from '../machinery/types.ts';
 import { podCondition, timeMs } from './pod-state.ts';
@@ -42,7 +43,7 @@ export class EarlyEnds {
     const last = this.#pauses.get(owner);
     if (last && nowMs < last.untilMs) return;
     const calm = !last || nowMs - last.untilMs > 2 * waitMsMax;
-    const waitMs = calm ? waitMsMin : Math.min(waitMsMax, last.waitMs * 2);
+    const waitMs = calm ? waitMsMin : backoffMs(1, last.waitMs, waitMsMax);
     this.#pauses.set(owner, { waitMs, untilMs: nowMs + waitMs });
   }
 

@@ -3,6 +3,7 @@
  * doubled up to 10 s, and anew once it has rested for 10 s), or parked until a change may help it. Parked pods are tried again after 5 minutes
  * in any case. The idea is kube-scheduler's queue.
  */
+import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Pod } from '../machinery/types.ts';
 import { filters } from './filters/index.ts';
@@ -82,7 +83,7 @@ export class PendingPods {
   /** No node can run the pod: it waits for a change that affects these filters. */
   park(pending: PendingPod, failedBy: ReadonlySet<string>, isPassing = false): void {
     const nowMs = this.#clock.monotonicMs();
-    const retryAtMs = nowMs + (isPassing ? passingMs : backoffMs(pending.attempts));
+    const retryAtMs = nowMs + (isPassing ? passingMs : retryDelayMs(pending.attempts));
     this.#noteParked({ ...pending, failedBy });
     this.#entries.set(pending.key, {
       pending: { ...pending, failedBy },
@@ -93,7 +94,7 @@ export class PendingPods {
 
   /** Something other than the nodes failed: the pod is tried again after its back-off. */
   retry(pending: PendingPod): void {
-    const untilMs = this.#clock.monotonicMs() + backoffMs(pending.attempts);
+    const untilMs = this.#clock.monotonicMs() + retryDelayMs(pending.attempts);
     this.#entries.set(pending.key, { pending, place: { in: 'backoff', untilMs } });
     this.#ripeAtMs = Math.min(this.#ripeAtMs, untilMs);
   }
@@ -208,6 +209,6 @@ function before(a: PendingPod, b: PendingPod): boolean {
   return priorityA === priorityB ? a.order < b.order : priorityA > priorityB;
 }
 
-function backoffMs(attempts: number): number {
-  return Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(20, Math.max(0, attempts - 1)));
+function retryDelayMs(attempts: number): number {
+  return backoffMs(Math.max(0, attempts - 1), backoffMsMin, backoffMsMax);
 }

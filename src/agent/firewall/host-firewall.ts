@@ -1,7 +1,9 @@
 /** Lets the cluster's traffic through the firewalls of this host, and does so again after they were reloaded. */
+
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { families } from '../../lib/addresses.ts';
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -81,7 +83,7 @@ export class HostFirewall {
     ];
     this.#task = new RepeatingTask({
       clock,
-      intervalMs: () => (this.#failures === 0 ? intervalMs : Math.min(retryMsMin * 2 ** (this.#failures - 1), intervalMs)),
+      intervalMs: () => (this.#failures === 0 ? intervalMs : backoffMs(this.#failures - 1, retryMsMin, intervalMs)),
       run: () => this.#run(),
       onError: (error) => {
         if (++this.#failures > 1) return;

@@ -1,4 +1,5 @@
 /** Runs the pod network probe of a node: keeps its process attached like two pods, and gives it its targets. */
+import { Backoff } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -97,7 +98,7 @@ export class NetworkProbe {
   async #keepRunning(): Promise<void> {
     const { clock, logger, warn } = this.#options;
     const { signal } = this.#stop;
-    let waitMs = retryMs.min;
+    const backoff = new Backoff(retryMs.min, retryMs.max);
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs();
       try {
@@ -107,12 +108,11 @@ export class NetworkProbe {
         this.failure = errorMessage(error);
         this.#monitor = this.#newMonitor();
         this.#publish();
-        if (clock.monotonicMs() - startedMs > retryMs.max) waitMs = retryMs.min;
+        if (clock.monotonicMs() - startedMs > retryMs.max) backoff.reset();
         logger.warn({ error, code: 'NetworkProbeFailed' }, 'the pod network probe failed; restarting it');
-        if (waitMs > retryMs.min) warn('NetworkProbeFailed', `the pod network is not monitored: ${this.failure}`);
+        if (backoff.retries > 0) warn('NetworkProbeFailed', `the pod network is not monitored: ${this.failure}`);
         // Rejects only when the agent stops, which ends the loop.
-        await delay(clock, waitMs, signal).catch(() => undefined);
-        waitMs = Math.min(waitMs * 2, retryMs.max);
+        await delay(clock, backoff.nextMs(), signal).catch(() => undefined);
       }
     }
   }

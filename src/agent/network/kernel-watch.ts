@@ -2,6 +2,7 @@
  * Tells those who keep state in the kernel when another program has changed it: a link flap, a network manager, a firewall reload. The
  * executor listens to netlink and polls the sysctls (src/agent/host/network-changes.pl), so nothing runs here while nothing changes.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Executor } from '../host/types.ts';
@@ -51,7 +52,7 @@ export class KernelWatch {
   async run(signal: AbortSignal): Promise<void> {
     let failures = 0;
     while (!signal.aborted) {
-      const waitMs = failures === 0 ? waitMsMax : Math.min(pauseMs * 2 ** (failures - 1), retryMsMax);
+      const waitMs = failures === 0 ? waitMsMax : backoffMs(failures - 1, pauseMs, retryMsMax);
       try {
         await this.#collect(waitMs, signal);
         if (this.#pending.values().every(({ size }) => size === 0)) continue;

@@ -4,6 +4,7 @@
  * the latest state is written when it is back.
  */
 
+import { Backoff } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -196,18 +197,17 @@ export class NodeKeeper {
 
   async #loop(what: string, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#options;
-    let retryMs = retryMsMin;
+    const backoff = new Backoff(retryMsMin, retryMsMax);
     while (!signal.aborted) {
       const seen = this.#waker.count;
       try {
         await run();
-        retryMs = retryMsMin;
+        backoff.reset();
         await this.#waker.sleep(seen, clock.wallMs() + lookIntervalMs, signal);
       } catch (error) {
         if (signal.aborted) return;
         logger.warn({ error }, `failed to ${what}; retrying`);
-        await this.#waker.sleep(this.#waker.count, clock.wallMs() + retryMs, signal);
-        retryMs = Math.min(retryMs * 2, retryMsMax);
+        await this.#waker.sleep(this.#waker.count, clock.wallMs() + backoff.nextMs(), signal);
       }
     }
   }

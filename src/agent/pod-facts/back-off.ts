@@ -1,4 +1,5 @@
 /** Kubernetes' back-off for restarts and pulls: 10 s, doubled each time up to 5 min, reset after 10 min without a failure. Pure. */
+import { backoffMs } from '../../lib/backoff.ts';
 import { periodLeftMs } from '../../lib/stored-time.ts';
 
 export const backOffFirstMs = 10_000;
@@ -24,7 +25,7 @@ export function raiseBackOff(state: BackOff, failedAtMs: number, nowMs: number):
   const { backOffMs, backOffRaisedAtMs } = state;
   const fresh = backOffMs === undefined || backOffRaisedAtMs === undefined || failedAtMs - backOffRaisedAtMs > forgetAfterMs;
   return {
-    backOffMs: fresh ? backOffFirstMs : Math.min(backOffMs * 2, backOffMaxMs),
+    backOffMs: fresh ? backOffFirstMs : backoffMs(1, backOffMs, backOffMaxMs),
     backOffRaisedAtMs: nowMs,
   };
 }

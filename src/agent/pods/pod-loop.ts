@@ -1,4 +1,5 @@
 /** Takes a pod's steps one after the other, and waits between them until something is due or has happened. */
+import { Backoff } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { took } from '../host/own-work.ts';
@@ -28,7 +29,7 @@ export async function repeatSteps({
   logger,
   signal,
 }: PodLoopOptions): Promise<void> {
-  let retryMs = errorRetryMsMin;
+  const backoff = new Backoff(errorRetryMsMin, errorRetryMsMax);
   while (!signal.aborted) {
     const seen = waker.count;
     try {
@@ -37,14 +38,13 @@ export async function repeatSteps({
       const next = await step();
       took('podWorker', { operation_type }, (performance.now() - beganMs) / 1_000);
       if (next === 'gone') return;
-      retryMs = errorRetryMsMin;
+      backoff.reset();
       await waker.sleep(seen, next, signal);
     } catch (error) {
       if (signal.aborted) return;
       if (isCancelled(error)) continue;
       logger.warn({ error }, 'failed to sync pod; retrying');
-      await waker.sleep(waker.count, clock.wallMs() + retryMs, signal);
-      retryMs = Math.min(retryMs * 2, errorRetryMsMax);
+      await waker.sleep(waker.count, clock.wallMs() + backoff.nextMs(), signal);
     }
   }
 }

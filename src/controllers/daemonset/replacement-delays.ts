@@ -2,6 +2,7 @@
  * Delays the replacement of a DaemonSet's failed pods on a node: the first is replaced at once, the next no sooner than 1 s later, then 2 s
  * and so on, at most 15 minutes.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 
 /** The delay before a failed pod is replaced on the same node. It doubles with each failure. */
@@ -32,7 +33,7 @@ export class ReplacementDelays {
     const leftMs = last ? last.atMs + last.delayMs - nowMs : 0;
     if (leftMs > 0) return leftMs;
     const isCalm = !last || nowMs - last.atMs > 2 * longestMs;
-    replacements.set(node, { atMs: nowMs, delayMs: isCalm ? firstMs : Math.min(longestMs, last.delayMs * 2) });
+    replacements.set(node, { atMs: nowMs, delayMs: isCalm ? firstMs : backoffMs(1, last.delayMs, longestMs) });
     return 0;
   }
 

@@ -3,6 +3,7 @@
  * "Jobs", and the API reference, "JobSpec v1 batch".
  */
 
+import { backoffMs } from '../../lib/backoff.ts';
 import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
 import { withCondition } from '../../machinery/conditions.ts';
 import type { Job } from '../../machinery/kind-types.ts';
@@ -238,7 +239,7 @@ function delayMs({ job, nowMs }: JobInput, pods: readonly Pod[]): number {
   const success = ends.findIndex(({ failed }) => !failed);
   const failures = success < 0 ? ends.length : success;
   if (failures === 0) return 0;
-  const delay = Math.min(longestDelayMs, firstDelayMs * 2 ** Math.min(failures - 1, 10));
+  const delay = backoffMs(failures - 1, firstDelayMs, longestDelayMs);
   return periodLeftMs(ends[0]?.atMs ?? 0, delay, nowMs);
 }
 

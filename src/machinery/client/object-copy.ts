@@ -4,6 +4,7 @@
  * Several informers may read one copy, so nobody may change its objects.
  */
 
+import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
 import { LargeMap } from '../../lib/large-map.ts';
@@ -260,7 +261,7 @@ export class ObjectCopy<T extends KubeObject> {
   /** A random delay with a doubling maximum, so that many copies do not reconnect at once. */
   async #pause(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
-    const bound = Math.min(retryMsMax, retryMsMin * 2 ** this.#failures);
+    const bound = backoffMs(this.#failures, retryMsMin, retryMsMax);
     this.#failures = Math.min(this.#failures + 1, 10);
     try {
       await delay(clock, bound / 2 + (random.float() * bound) / 2, signal);

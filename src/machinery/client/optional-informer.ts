@@ -1,4 +1,5 @@
 /** A copy of a user-defined kind, which may not be defined yet, or no longer. It is then asked for again, ever less often. */
+import { Backoff } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -42,7 +43,7 @@ export class OptionalInformer<T extends KubeObject> {
   /** Resolves after the signal was aborted. */
   async start(signal: AbortSignal): Promise<void> {
     const { client, clock, logger, resource, onChange } = this.#options;
-    let pauseMs = pauseMsMin;
+    const backoff = new Backoff(pauseMsMin, pauseMsMax);
     while (!signal.aborted) {
       try {
         await client.list(resource, { resourceVersion: '0', signal });
@@ -62,8 +63,7 @@ export class OptionalInformer<T extends KubeObject> {
           this.isKnown = true;
           onChange();
         }
-        await delay(clock, pauseMs, signal).catch(() => undefined);
-        pauseMs = Math.min(pauseMsMax, pauseMs * 2);
+        await delay(clock, backoff.nextMs(), signal).catch(() => undefined);
       }
       this.#informer = undefined;
     }

@@ -4,6 +4,7 @@
  * slowed down, and the event loop runs between keys. The idea is client-go's work queue. Its size is limited by the number of distinct
  * keys, which is that of watched objects.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Pace } from '../../lib/pace.ts';
@@ -113,7 +114,7 @@ export class WorkQueue {
     const { retryMsMin = 10, retryMsMax = 30_000 } = this.#options;
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
-    this.addAfter(key, Math.min(retryMsMax, retryMsMin * 2 ** Math.min(failures, 30)));
+    this.addAfter(key, backoffMs(failures, retryMsMin, retryMsMax));
   }
 
   /** The latest run of this key has kept the thread for so long. A key with tens of thousands of pods then runs less often. */

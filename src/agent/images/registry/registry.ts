@@ -3,8 +3,10 @@
  * Everything is checked against its digest. Broken connections and responses of a busy registry are retried with growing delays. Permanent
  * errors are reported at once, and so is an unreachable registry, since the pod has its own back-off.
  */
+
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import { backoffMs } from '../../../lib/backoff.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { isLoopback } from '../../../lib/proxy.ts';
 import { AgentError } from '../../errors.ts';
@@ -129,7 +131,7 @@ export class Registry {
         if (error instanceof Unreachable && !this.#served && this.#takePlainHttp()) continue;
         // Retrying would only delay the error.
         if (error instanceof Unreachable && !this.#served) throw this.#refuse(error.message, error);
-        const pauseMs = Math.max(firstPauseMs * 2 ** (tries - 1), error.retryAfterMs);
+        const pauseMs = Math.max(backoffMs(tries - 1, firstPauseMs), error.retryAfterMs);
         if (tries === most || pauseMs > pauseMsMax) throw this.#refuse(error.message, error);
         await delay(this.#options.clock, pauseMs, signal);
       }

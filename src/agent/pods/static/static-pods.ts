@@ -3,6 +3,7 @@
  * folder, the workers and the mirrors in the API are compared again. A mirror follows its pod, never the reverse. A pod with a changed
  * manifest is a new pod, and starts when the old one has ended.
  */
+import { Backoff } from '../../../lib/backoff.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { configHashAnnotation, isMirrorPod, mirrorAnnotation } from '../../../machinery/pods/mirror-pods.ts';
@@ -44,7 +45,7 @@ export class StaticPods {
   #wanted: Map<string, Pod> | undefined;
   #working: Promise<void> | undefined;
   #again = false;
-  #retryMs = retryMsMin;
+  readonly #backoff = new Backoff(retryMsMin, retryMsMax);
   readonly #started = Promise.withResolvers<void>();
   /** Resolves when the directory was read, and its pods have workers. */
   readonly started = this.#started.promise;
@@ -111,14 +112,13 @@ export class StaticPods {
     try {
       this.#follow();
       await this.#mirror();
-      this.#retryMs = retryMsMin;
+      this.#backoff.reset();
     } catch (error) {
       if (this.#stop.signal.aborted) return;
       logger.warn({ error }, 'failed to update mirror pods; retrying');
-      clock.setTimer(this.#retryMs, () => {
+      clock.setTimer(this.#backoff.nextMs(), () => {
         if (!this.#stop.signal.aborted) this.kick();
       });
-      this.#retryMs = Math.min(this.#retryMs * 2, retryMsMax);
     }
   }
 

@@ -3,6 +3,7 @@
  * trying, and never sends outdated states. If another component changes the agent's fields, they are written again.
  */
 
+import { Backoff } from '../../../lib/backoff.ts';
 import { type Clock, delay, type Timer } from '../../../lib/clock.ts';
 import { type Deferred, deferred } from '../../../lib/deferred.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -153,7 +154,7 @@ export class StatusWriter {
   async #write(): Promise<void> {
     const { client, clock, logger, pod, signal } = this.#options;
     const { name, namespace, uid } = pod.metadata;
-    let waitMs = retryMsMin;
+    const backoff = new Backoff(retryMsMin, retryMsMax);
     // A passing status that came meanwhile waits for its timer.
     while (!signal.aborted && !this.#timer && !this.#settled()) {
       const status = this.#wanted!;
@@ -166,7 +167,7 @@ export class StatusWriter {
           // Remember what was sent: if the server normalizes values, we must not send them forever.
           this.#stored = { ...stored.status, ...status, conditions: stored.status?.conditions ?? status.conditions };
         }
-        waitMs = retryMsMin;
+        backoff.reset();
       } catch (error) {
         if (signal.aborted) return;
         // A conflict only says that others write to the pod at the same time.
@@ -176,9 +177,8 @@ export class StatusWriter {
         }
         const refused = error instanceof StatusError && error.code < 500 && error.code !== 429;
         logger[refused ? 'warn' : 'debug']({ pod: `${namespace}/${name}`, error }, 'failed to update pod status; retrying');
-        if (refused) waitMs = Math.max(waitMs, retryMsMax / 5);
+        const waitMs = Math.max(backoff.nextMs(), refused ? retryMsMax / 5 : 0);
         await delay(clock, waitMs, signal).catch(() => undefined);
-        waitMs = Math.min(waitMs * 2, retryMsMax);
       }
     }
   }

@@ -1,5 +1,6 @@
 /** What the API has for the volumes of storage drivers: the driver's own object, attachments, Secrets and tokens. */
 
+import { Backoff } from '../../../lib/backoff.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { requestAccountToken } from '../../../machinery/client/account-tokens.ts';
 import type { Client } from '../../../machinery/client/client.ts';
@@ -41,11 +42,12 @@ export class VolumeObjects {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + attachMs;
     let why = '';
-    for (let waitMs = lookMs.min; clock.monotonicMs() < endMs; waitMs = Math.min(waitMs * 2, lookMs.max)) {
+    const backoff = new Backoff(lookMs.min, lookMs.max);
+    while (clock.monotonicMs() < endMs) {
       const found = await this.#attachment(volume, signal);
       if (isUsable(found)) return found?.status?.attachmentMetadata ?? {};
       why = found?.status?.attachError?.message ? `: ${found.status.attachError.message}` : '';
-      await delay(clock, waitMs, signal);
+      await delay(clock, backoff.nextMs(), signal);
     }
     const what = `external-attacher of ${volume.driver} CSI driver to attach volume ${volume.handle}`;
     throw new AgentError('Volume', `timed out waiting for ${what}${why}`);
