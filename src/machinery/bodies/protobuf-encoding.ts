@@ -2,37 +2,17 @@
  * Encodes built-in objects as Protobuf, byte for byte as Go does: fields in the order of their numbers, map entries sorted by key, and every
  * field that is not a pointer, even when it is zero.
  */
+
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { parseGoDuration } from '../duration.ts';
 import { canonicalTime } from '../timestamps.ts';
 import { goEscaped } from './exact-json.ts';
 import { magic, messageName, messages } from './protobuf.ts';
 import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
+import { bytesField, doubleField, integerField } from './protobuf-wire.ts';
 
 const nothing = Buffer.alloc(0);
 const schemaMessage = 'apiextensions.v1.JSONSchemaProps';
-
-function varint(value: number | bigint): number[] {
-  if (value >= 0 && value < 0x80) return [Number(value)];
-  const bytes: number[] = [];
-  let rest = BigInt.asUintN(64, BigInt(value));
-  for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  return [...bytes, Number(rest)];
-}
-
-const integerField = (number: number, value: number | bigint) => Buffer.from([...varint(number << 3), ...varint(value)]);
-
-function bytesField(number: number, content: Buffer | string | readonly Buffer[]): Buffer {
-  const parts = typeof content === 'string' ? [Buffer.from(content)] : Buffer.isBuffer(content) ? [content] : content;
-  const length = parts.reduce((sum, part) => sum + part.length, 0);
-  return Buffer.concat([Buffer.from([...varint((number << 3) | 2), ...varint(length)]), ...parts]);
-}
-
-function doubleField(number: number, value: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeDoubleLE(value);
-  return Buffer.concat([Buffer.from(varint((number << 3) | 1)), bytes]);
-}
 
 function timeFields(value: unknown, micro: boolean): Buffer[] {
   const text = typeof value === 'string' ? canonicalTime(value, micro) : null;

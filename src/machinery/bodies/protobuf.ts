@@ -5,52 +5,20 @@
  *
  * As in Kubernetes' JSON, zero values are dropped unless the field is a pointer or lacks `omitempty`.
  */
+
 import type { JsonObject } from '../../lib/json.ts';
 import { goDuration } from '../duration.ts';
-import { badRequest, failure } from '../status.ts';
+import { failure } from '../status.ts';
 import { TypeFile } from '../type-file.ts';
 import type { KubeObject } from '../types.ts';
 import { jsonInteger, readJson } from './exact-json.ts';
 import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
+import { fieldsOf, malformed, type Wire } from './protobuf-wire.ts';
 
 export const messages = new TypeFile<ProtoMessage>('protobuf.json');
 export const protobufType = 'application/vnd.kubernetes.protobuf';
 export const magic = Buffer.from('k8s\0', 'latin1');
 const depthMax = 100;
-
-/** An encoded field: an integer, eight or four raw bytes, or bytes of any length. */
-export type Wire = { number: number; integer: bigint } | { number: number; bytes: Buffer; fixed: boolean };
-
-const malformed = (why: string) => badRequest(`the protobuf body cannot be decoded: ${why}`);
-
-export function* fieldsOf(bytes: Buffer): Generator<Wire> {
-  let at = 0;
-  const varint = (): bigint => {
-    let value = 0n;
-    for (let shift = 0n; shift < 70n; shift += 7n) {
-      if (at >= bytes.length) throw malformed('truncated varint');
-      const byte = bytes[at++]!;
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return BigInt.asUintN(64, value);
-    }
-    throw malformed('varint overflow');
-  };
-  while (at < bytes.length) {
-    const tag = Number(varint() & 0xffffffffn);
-    const number = tag >>> 3;
-    const kind = tag & 7;
-    if (number === 0) throw malformed('field number 0');
-    if (kind === 0) {
-      yield { number, integer: varint() };
-      continue;
-    }
-    if (kind !== 1 && kind !== 2 && kind !== 5) throw malformed(`wire type ${kind}`);
-    const length = kind === 2 ? Number(varint()) : kind === 1 ? 8 : 4;
-    if (length > bytes.length - at) throw malformed('truncated field');
-    yield { number, bytes: bytes.subarray(at, at + length), fixed: kind !== 2 };
-    at += length;
-  }
-}
 
 function runOf(wire: Wire): Buffer {
   if (!('bytes' in wire) || wire.fixed) throw malformed(`field ${wire.number} is not length-delimited`);

@@ -2,7 +2,9 @@
  * Encodes parts of an OpenAPI v2 document in protobuf, which kubectl requests. Repeated occurrences of a message are merged, so parts can
  * be written one after another. Source: the messages of openapi.v2, as in gnostic; protobuf.dev, "Encoding". Pure.
  */
+
 import { isObject, type JsonObject } from '../../lib/json.ts';
+import { varint, wireType } from '../bodies/protobuf-wire.ts';
 import type { OpenApiV2Part } from './v2.ts';
 
 type Write = (into: Backwards, value: unknown) => void;
@@ -35,10 +37,9 @@ class Backwards {
   }
 
   varint(value: number): void {
-    const more = value > 127;
-    if (more) this.varint(Math.floor(value / 128));
-    const start = this.#reserve(1);
-    this.#bytes[start] = (value % 128) + (more ? 128 : 0);
+    const bytes = varint(value);
+    const start = this.#reserve(bytes.length);
+    this.#bytes.set(bytes, start);
   }
 
   take(): Buffer {
@@ -66,19 +67,19 @@ const integer: Write = (into, value) => {
 };
 const truth: Write = (into, value) => into.varint(value ? 1 : 0);
 const double: Write = (into, value) => into.double(Number(value));
-/** All others are length-delimited bytes, of type 2. */
+/** All others are length-delimited. */
 const wireTypes = new Map<Write, number>([
-  [integer, 0],
-  [truth, 0],
-  [double, 1],
+  [integer, wireType.varint],
+  [truth, wireType.varint],
+  [double, wireType.fixed64],
 ]);
 
 function field(into: Backwards, number: number, write: Write, value: unknown): void {
-  const wireType = wireTypes.get(write) ?? 2;
+  const type = wireTypes.get(write) ?? wireType.bytes;
   const before = into.length;
   write(into, value);
-  if (wireType === 2) into.varint(into.length - before);
-  into.varint(number * 8 + wireType);
+  if (type === wireType.bytes) into.varint(into.length - before);
+  into.varint(number * 8 + type);
 }
 
 /** A message with a single field, for example one of several that a parameter can be. */

@@ -2,7 +2,7 @@
  * Encodes and decodes protobuf messages that are described by hand, as in gRPC calls on one machine. Fields that are left out have their
  * zero value, as in proto3.
  */
-import { fieldsOf, type Wire } from '../../machinery/bodies/protobuf.ts';
+import { bytesField, fieldsOf, integerField, type Wire } from '../../machinery/bodies/protobuf-wire.ts';
 
 type Scalar = 'string' | 'bool' | 'int';
 
@@ -35,8 +35,6 @@ export const messageMap = <S extends Shape>(number: number, type: S): Field<Reco
 export const message = <S extends Shape>(number: number, type: S): Field<MessageOf<S>> => ({ number, type });
 export const messages = <S extends Shape>(number: number, type: S): Field<MessageOf<S>[]> => ({ number, type, many: 'list' });
 
-const lengthDelimited = 2;
-
 export function encode<S extends Shape>(shape: S, value: MessageOf<S>): Buffer {
   const parts: Buffer[] = [];
   for (const [name, field] of Object.entries(shape)) {
@@ -45,7 +43,7 @@ export function encode<S extends Shape>(shape: S, value: MessageOf<S>): Buffer {
     if (field.many === 'list') for (const item of given as unknown[]) parts.push(encodeField(field, item));
     else if (field.many === 'map') {
       for (const [key, item] of Object.entries(given as object)) {
-        parts.push(delimited(field.number, encode(entryOf(field), { key, value: item })));
+        parts.push(bytesField(field.number, encode(entryOf(field), { key, value: item })));
       }
     } else if (given !== '' && given !== 0 && given !== false) parts.push(encodeField(field, given));
   }
@@ -56,20 +54,9 @@ export function encode<S extends Shape>(shape: S, value: MessageOf<S>): Buffer {
 const entryOf = ({ type }: Field<unknown>) => ({ key: string(1), value: { number: 2, type } as Field<unknown> });
 
 function encodeField({ number, type }: Field<unknown>, value: unknown): Buffer {
-  if (type === 'string') return delimited(number, Buffer.from(value as string));
-  if (typeof type === 'object') return delimited(number, encode(type, value as object));
-  return Buffer.concat([varint(BigInt(number << 3)), varint(BigInt(value as number | boolean))]);
-}
-
-function delimited(number: number, bytes: Buffer): Buffer {
-  return Buffer.concat([varint(BigInt((number << 3) | lengthDelimited)), varint(BigInt(bytes.length)), bytes]);
-}
-
-function varint(value: bigint): Buffer {
-  const bytes: number[] = [];
-  let rest = BigInt.asUintN(64, value);
-  for (; rest > 0x7fn; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  return Buffer.from([...bytes, Number(rest)]);
+  if (type === 'string') return bytesField(number, value as string);
+  if (typeof type === 'object') return bytesField(number, encode(type, value as object));
+  return integerField(number, BigInt(value as number | boolean));
 }
 
 /** Unknown fields are skipped. StatusError 400 when the bytes are no such message. */

@@ -1,13 +1,12 @@
-/**
- * A gRPC probe: calls Check of the health service (grpc.health.v1) over unencrypted HTTP/2. The two messages have one field each, so they
- * are encoded here instead of by a library.
- */
+/** A gRPC probe: calls Check of the health service (grpc.health.v1) over unencrypted HTTP/2. */
 
 import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { errorMessage } from '../../../lib/errors.ts';
 import { unescaped } from '../../../lib/escapes.ts';
 import { kubernetesMinor } from '../../../lib/version.ts';
+import { StatusError } from '../../../machinery/status.ts';
 import { http2 } from '../../../protocols/grpc/http2.ts';
+import { decode, encode, int, string } from '../../../protocols/grpc/wire.ts';
 import type { ProbeResult } from '../../pod-facts/probe-counts.ts';
 
 export interface GrpcTarget {
@@ -121,18 +120,10 @@ function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): Prob
 
 /** HealthCheckRequest { string service = 1; } after gRPC's prefix: uncompressed, and the length. */
 export function encodeRequest(service: string): Buffer {
-  const name = Buffer.from(service);
-  const message = name.length ? Buffer.concat([Buffer.from([0x0a, ...varint(name.length)]), name]) : Buffer.alloc(0);
+  const message = encode({ service: string(1) }, { service });
   const prefix = Buffer.alloc(prefixBytes);
   prefix.writeUInt32BE(message.length, 1);
   return Buffer.concat([prefix, message]);
-}
-
-function varint(value: number): number[] {
-  const bytes: number[] = [];
-  let rest = value;
-  for (; rest > 0x7f; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80);
-  return [...bytes, rest];
 }
 
 /** HealthCheckResponse { ServingStatus status = 1; }; undefined when the body is something else. Unknown fields are skipped. */
@@ -140,29 +131,10 @@ export function decodeAnswer(body: Buffer): number | undefined {
   if (body.length < prefixBytes || body[0] !== 0) return undefined;
   const message = body.subarray(prefixBytes, prefixBytes + body.readUInt32BE(1));
   if (message.length !== body.readUInt32BE(1)) return undefined;
-  let at = 0;
-  const read = (): number | undefined => {
-    let value = 0;
-    for (let shift = 0; shift < 35; shift += 7) {
-      const byte = message[at++];
-      if (byte === undefined) return undefined;
-      value += (byte & 0x7f) * 2 ** shift;
-      if (byte < 0x80) return value;
-    }
-    return undefined;
-  };
-  let status = 0;
-  while (at < message.length) {
-    const key = read();
-    if (key === undefined) return undefined;
-    const wire = key & 7;
-    if (wire === 1 || wire === 5) at += wire === 1 ? 8 : 4;
-    else if (wire === 0 || wire === 2) {
-      const value = read();
-      if (value === undefined) return undefined;
-      if (wire === 2) at += value;
-      else if (key >>> 3 === 1) status = value;
-    } else return undefined;
+  try {
+    return decode({ status: int(1) }, message).status ?? 0;
+  } catch (error) {
+    if (error instanceof StatusError) return undefined;
+    throw error;
   }
-  return at === message.length ? status : undefined;
 }

@@ -1,12 +1,14 @@
 /** What programs rely on beyond YAML: Protobuf, the keys and times that Go writes, and writes that change nothing. */
+
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { buffer } from 'node:stream/consumers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeObject } from '../../../../src/api/objects/stored-objects.ts';
-import { decodeProtobuf, fieldsOf, protobufType } from '../../../../src/machinery/bodies/protobuf.ts';
+import { decodeProtobuf, protobufType } from '../../../../src/machinery/bodies/protobuf.ts';
 import { encodeProtobuf } from '../../../../src/machinery/bodies/protobuf-encoding.ts';
+import { fieldsOf } from '../../../../src/machinery/bodies/protobuf-wire.ts';
 import { examples, podTemplate } from '../kinds/examples.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 

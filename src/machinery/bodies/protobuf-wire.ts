@@ -1,0 +1,62 @@
+/** The Protobuf wire format (protobuf.dev, "Encoding"): fields, without their meaning. The API, gRPC and OpenAPI build on it. */
+import { badRequest, type StatusError } from '../status.ts';
+
+/** An encoded field: an integer, eight or four raw bytes, or bytes of any length. */
+export type Wire = { number: number; integer: bigint } | { number: number; bytes: Buffer; fixed: boolean };
+
+export const wireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
+
+export const malformed = (why: string): StatusError => badRequest(`the protobuf body cannot be decoded: ${why}`);
+
+/** StatusError 400 when the bytes are not a message. */
+export function* fieldsOf(bytes: Buffer): Generator<Wire> {
+  let at = 0;
+  const varint = (): bigint => {
+    let value = 0n;
+    for (let shift = 0n; shift < 70n; shift += 7n) {
+      if (at >= bytes.length) throw malformed('truncated varint');
+      const byte = bytes[at++]!;
+      value |= BigInt(byte & 0x7f) << shift;
+      if (byte < 0x80) return BigInt.asUintN(64, value);
+    }
+    throw malformed('varint overflow');
+  };
+  while (at < bytes.length) {
+    const tag = Number(varint() & 0xffffffffn);
+    const number = tag >>> 3;
+    const kind = tag & 7;
+    if (number === 0) throw malformed('field number 0');
+    if (kind === wireType.varint) {
+      yield { number, integer: varint() };
+      continue;
+    }
+    if (kind !== wireType.fixed64 && kind !== wireType.bytes && kind !== wireType.fixed32) throw malformed(`wire type ${kind}`);
+    const length = kind === wireType.bytes ? Number(varint()) : kind === wireType.fixed64 ? 8 : 4;
+    if (length > bytes.length - at) throw malformed('truncated field');
+    yield { number, bytes: bytes.subarray(at, at + length), fixed: kind !== wireType.bytes };
+    at += length;
+  }
+}
+
+export function varint(value: number | bigint): number[] {
+  if (value >= 0 && value < 0x80) return [Number(value)];
+  const bytes: number[] = [];
+  let rest = BigInt.asUintN(64, BigInt(value));
+  for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
+  return [...bytes, Number(rest)];
+}
+
+export const integerField = (number: number, value: number | bigint): Buffer =>
+  Buffer.from([...varint(number << 3), ...varint(value)]);
+
+export function bytesField(number: number, content: Buffer | string | readonly Buffer[]): Buffer {
+  const parts = typeof content === 'string' ? [Buffer.from(content)] : Buffer.isBuffer(content) ? [content] : content;
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  return Buffer.concat([Buffer.from([...varint((number << 3) | wireType.bytes), ...varint(length)]), ...parts]);
+}
+
+export function doubleField(number: number, value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeDoubleLE(value);
+  return Buffer.concat([Buffer.from(varint((number << 3) | wireType.fixed64)), bytes]);
+}
