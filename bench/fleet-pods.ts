@@ -1,12 +1,12 @@
 /** The pods of a simulated machine. They have no processes, but each makes the requests that an agent makes for it. */
 
 import { Objects, type ObjectsOptions, type PodObjects } from '../src/agent/pod-facts/objects.ts';
-import { podCondition } from '../src/controllers/pod-state.ts';
 import { Slots } from '../src/lib/slots.ts';
 import { requestAccountToken } from '../src/machinery/client/account-tokens.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { EventRecorder } from '../src/machinery/client/events.ts';
 import { Informer } from '../src/machinery/client/informer.ts';
+import { conditionOf } from '../src/machinery/conditions.ts';
 import { ingresses, networkPolicies, pods, secrets } from '../src/machinery/resources.ts';
 import { unless } from '../src/machinery/status.ts';
 import { timestamp } from '../src/machinery/timestamps.ts';
@@ -57,7 +57,7 @@ export class FleetPods {
         if (!previous?.metadata.deletionTimestamp) inTurn(() => this.#stop(pod));
       } else if (type === 'added') whileWanted(() => this.#run(pod));
       // The cluster says so of the pods of a machine that it has called dead.
-      else if (podCondition(pod, 'Ready')?.status === 'False') whileWanted(() => this.#report(pod, true, {}));
+      else if (conditionOf(pod, 'Ready')?.status === 'False') whileWanted(() => this.#report(pod, true, {}));
     });
     // Every machine serves every Ingress, and needs its certificate.
     const served = new Informer({ ...this.#options, resource: ingresses, networkOnly: true });

@@ -1,6 +1,7 @@
 /** Which changes of machines matter to those who keep the machines' addresses. Pure. */
 
 import type { Change } from '../machinery/client/informer.ts';
+import { conditionOf } from '../machinery/conditions.ts';
 import { servedPortsAnnotation, takenPortsAnnotation } from '../machinery/network/machine-ports.ts';
 import { sameJson } from '../machinery/same-json.ts';
 import type { Node } from '../machinery/types.ts';
@@ -19,5 +20,5 @@ const relevant = ({ metadata, spec, status }: Node) => [
   metadata.annotations?.[takenPortsAnnotation],
   spec?.podCIDR,
   status?.addresses,
-  status?.conditions?.find(({ type }) => type === 'Ready')?.status,
+  conditionOf({ status }, 'Ready')?.status,
 ];

@@ -2,10 +2,12 @@
  * Delays replacements for pods that end immediately, because their machine refuses them or a taint evicts them. Otherwise a controller
  * would create new ones without end. The delay grows each time.
  */
+
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
+import { conditionOf } from '../machinery/conditions.ts';
 import type { Pod } from '../machinery/types.ts';
-import { podCondition, timeMs } from './pod-state.ts';
+import { timeMs } from './pod-state.ts';
 
 /**
  * Pods of one owner that end within this time of their creation, are rejected by their machine or evicted by a taint delay the next ones.
@@ -59,5 +61,5 @@ export class EarlyEnds {
 
 /** Excludes pods that a user deleted. */
 function hasFailed(pod: Pod): boolean {
-  return pod.status?.phase === 'Failed' || podCondition(pod, 'DisruptionTarget')?.reason === 'DeletionByTaintManager';
+  return pod.status?.phase === 'Failed' || conditionOf(pod, 'DisruptionTarget')?.reason === 'DeletionByTaintManager';
 }

@@ -1,10 +1,8 @@
 /** Functions about pods that several controllers use. Pure. */
-import { periodLeftMs } from '../lib/stored-time.ts';
-import type { Pod, PodCondition } from '../machinery/types.ts';
 
-export function podCondition(pod: Pod, type: string): PodCondition | undefined {
-  return pod.status?.conditions?.find((condition) => condition.type === type);
-}
+import { periodLeftMs } from '../lib/stored-time.ts';
+import { conditionOf } from '../machinery/conditions.ts';
+import type { Pod } from '../machinery/types.ts';
 
 /** True for a pod that is neither finished nor being deleted: it counts towards the number of replicas. */
 export function isActive(pod: Pod): boolean {
@@ -20,13 +18,9 @@ export function isTerminating(pod: Pod): boolean {
   return !isFinished(pod) && pod.metadata.deletionTimestamp !== undefined;
 }
 
-export function isReady(pod: Pod): boolean {
-  return podCondition(pod, 'Ready')?.status === 'True';
-}
-
 /** When the pod became ready (wall time in milliseconds); undefined when it is not. */
 export function readySinceMs(pod: Pod): number | undefined {
-  const condition = podCondition(pod, 'Ready');
+  const condition = conditionOf(pod, 'Ready');
   if (condition?.status !== 'True') return undefined;
   return timeMs(condition.lastTransitionTime) ?? 0;
 }

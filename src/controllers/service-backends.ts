@@ -6,11 +6,12 @@ import { isIPv6 } from 'node:net';
 import { selectorsIn } from '../machinery/client/by-labels.ts';
 import { keyOf } from '../machinery/client/informer.ts';
 import type { WorkQueue } from '../machinery/client/work-queue.ts';
+import { isReady } from '../machinery/conditions.ts';
 import { namedPort } from '../machinery/pods/named-port.ts';
 import { sameJson } from '../machinery/same-json.ts';
 import type { Pod, Service } from '../machinery/types.ts';
 import type { ControllerContext } from './context.ts';
-import { isFinished, isReady } from './pod-state.ts';
+import { isFinished } from './pod-state.ts';
 
 export interface Backend {
   pod: Pod;

@@ -34,3 +34,20 @@ export function withCondition<C extends Condition>(
 export function withoutCondition<C extends Condition>(conditions: readonly C[] | undefined, type: string): C[] {
   return (conditions ?? []).filter((condition) => condition.type !== type);
 }
+
+interface WithConditions<C> {
+  status?: { conditions?: readonly C[] };
+}
+
+export function conditionOf<C extends { type: string }>({ status }: WithConditions<C>, type: string): C | undefined {
+  return status?.conditions?.find((condition) => condition.type === type);
+}
+
+export function isConditionTrue(object: WithConditions<Pick<Condition, 'type' | 'status'>>, type: string): boolean {
+  return conditionOf(object, type)?.status === 'True';
+}
+
+/** Of a Node or a Pod. */
+export function isReady(object: WithConditions<Pick<Condition, 'type' | 'status'>>): boolean {
+  return isConditionTrue(object, 'Ready');
+}

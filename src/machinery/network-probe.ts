@@ -1,6 +1,8 @@
 /** What the pod network probe of a node publishes on its Node, for the other nodes, alerts and `kontiki why`. Pure. */
+
 import { parseAddress } from '../lib/addresses.ts';
 import { jsonIn } from './annotation-json.ts';
+import { conditionOf } from './conditions.ts';
 import type { Node, NodeCondition } from './types.ts';
 
 /** Its value is a ProbeReport in JSON. */
@@ -44,8 +46,6 @@ export function networkFix(reason: string | undefined): string {
 }
 
 type WithStatus = { status?: Node['status'] | undefined };
-
-const conditionOf = ({ status }: WithStatus, type: string) => status?.conditions?.find((each) => each.type === type);
 
 /** The condition, if the probe wrote it. CNI plugins and cloud controllers write one of the same type. */
 export function probeCondition(node: WithStatus): NodeCondition | undefined {

@@ -2,6 +2,7 @@
  * Which pod goes next to a machine that has joined or come back: one whose replacement the scheduler would put there, and that gains clearly,
  * in spread or in load. Pure: what it takes off nodes for a trial is back when it returns.
  */
+import { isReady } from '../machinery/conditions.ts';
 import type { Pod } from '../machinery/types.ts';
 import type { NodeState } from './node-state.ts';
 import { type PodNeeds, priorityOf } from './pod-needs.ts';
@@ -79,8 +80,7 @@ function unsettledOwners({ nodes }: Snapshot): ReadonlySet<string> {
   const owners = new Set<string>();
   for (const node of nodes) {
     for (const { owner, pod } of node.pods()) {
-      const isReady = pod.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
-      if (owner && (!isReady || pod.metadata.deletionTimestamp)) owners.add(owner);
+      if (owner && (!isReady(pod) || pod.metadata.deletionTimestamp)) owners.add(owner);
     }
   }
   return owners;

@@ -1,5 +1,7 @@
 /** What is broken in the whole cluster, as far as the caller may see it. Each thing counts once: a workload, not each of its pods. */
-import { isFinished, podCondition, timeMs } from '../controllers/pod-state.ts';
+
+import { isFinished, timeMs } from '../controllers/pod-state.ts';
+import { conditionOf } from '../machinery/conditions.ts';
 import type { Job } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import type { KubeObject, Node, Pod } from '../machinery/types.ts';
@@ -105,7 +107,7 @@ export function sickSinceMs(pod: Pod, nowMs: number): number | undefined {
   if (isFinished(pod) || metadata.deletionTimestamp) return undefined;
   const madeMs = timeMs(metadata.creationTimestamp) ?? nowMs;
   if (!spec?.nodeName) return nowMs - madeMs > placementMs ? madeMs : undefined;
-  const ready = podCondition(pod, 'Ready');
+  const ready = conditionOf(pod, 'Ready');
   if (ready?.status === 'True') return undefined;
   const sinceMs = timeMs(ready?.lastTransitionTime) ?? madeMs;
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];

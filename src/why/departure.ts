@@ -1,5 +1,6 @@
 /** Why a namespace or a definition is still there after its deletion, and the commands that end it. */
-import { type CustomResourceDefinition, cleanupFinalizer, conditionOf, isEstablished } from '../machinery/custom/definition.ts';
+import { conditionOf } from '../machinery/conditions.ts';
+import { type CustomResourceDefinition, cleanupFinalizer, isEstablished } from '../machinery/custom/definition.ts';
 import type { ApiService } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import { isReason, StatusError } from '../machinery/status.ts';

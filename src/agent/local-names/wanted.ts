@@ -1,5 +1,7 @@
 /** Which names this machine announces in its networks. Pure: all machines come to the same answer from the same objects. */
+
 import { canonical } from '../../lib/addresses.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Node, Service } from '../../machinery/types.ts';
 import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
@@ -54,9 +56,7 @@ export function serviceNames(services: readonly Service[]): LocalName[] {
  * it.
  */
 export function namesOf(nodeName: string, names: readonly LocalName[], nodes: readonly Node[]): LocalName[] {
-  const ready = nodes.filter(({ status }) =>
-    status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True'),
-  );
+  const ready = nodes.filter(isReady);
   const ownerOf = new Map(
     ready.flatMap(({ metadata, status }) =>
       (status?.addresses ?? []).map(({ address }) => [canonical(address), metadata.name] as const),

@@ -1,7 +1,9 @@
 /** The agent's access to the records of replicated volumes, and to the disks of the other nodes that they name. */
+
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
@@ -71,7 +73,7 @@ export class VolumeRecords {
   /** The status of the node's Ready condition; undefined when the node is not in the cluster. */
   async readiness(name: string): Promise<string | undefined> {
     const node = await ifFound(this.#options.client.get(nodes, name, { signal: this.#options.signal }));
-    return node && (node.status?.conditions?.find(({ type }) => type === 'Ready')?.status ?? 'Unknown');
+    return node && (conditionOf(node, 'Ready')?.status ?? 'Unknown');
   }
 
   /** What these nodes have of the volume. Nodes that are down or do not answer are left out. */

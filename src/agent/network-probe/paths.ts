@@ -1,5 +1,7 @@
 /** Which paths a node probes, and how long each has been broken. Pure. */
+
 import { familyOf } from '../../lib/addresses.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { type ProbeReport, probeAnnotation, probeReportOf } from '../../machinery/network-probe.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { Round } from './probe-process.ts';
@@ -38,9 +40,7 @@ export function peerOf(node: Node): Peer | undefined {
   return report && { ...report, name: node.metadata.name, nodeIps: addresses.map(({ address }) => address) };
 }
 
-const answers = ({ metadata, status }: Node) =>
-  metadata.annotations?.[probeAnnotation] !== undefined &&
-  status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
+const answers = ({ metadata, status }: Node) => metadata.annotations?.[probeAnnotation] !== undefined && isReady({ status });
 
 /**
  * Chooses at most four peers: on a ring of all names, the neighbours and the nodes a third of the ring away. The choice is mutual, so each path is

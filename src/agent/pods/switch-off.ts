@@ -3,9 +3,11 @@
  * within a bound. Pods that others can run move there at once, without an eviction that a PodDisruptionBudget could refuse, since the machine
  * goes in any case. The others start again with the machine; Kubernetes would leave them as failed.
  */
+
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { pods } from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
@@ -147,6 +149,4 @@ export function fateOf(
 const canTakePods =
   (exceptFor: string) =>
   ({ metadata, spec, status }: Node): boolean =>
-    metadata.name !== exceptFor &&
-    !spec?.unschedulable &&
-    status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') === true;
+    metadata.name !== exceptFor && !spec?.unschedulable && isReady({ status });

@@ -4,8 +4,10 @@
  *
  * Query: `of` (nodes, pods or volumes), `namespace`, `name`, `sinceSeconds` and `points`, the most for each object.
  */
+
 import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import { nodes as nodeResource } from '../../machinery/resources.ts';
 import { badRequest } from '../../machinery/status.ts';
 import { type UsageAnswer, type UsageColumns, type UsageKind, usageKinds } from '../../machinery/usage.ts';
@@ -65,7 +67,7 @@ export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSour
     };
     await Promise.all(
       machines.map(async ({ metadata, status }) => {
-        const silent = status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'Unknown');
+        const silent = conditionOf({ status }, 'Ready')?.status === 'Unknown';
         if (silent) answer.missing.push(metadata.name);
         else await ask(metadata.name);
       }),

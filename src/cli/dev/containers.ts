@@ -5,6 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { readIfExists } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { withApi } from '../client/api-access.ts';
 import { refuseExisting } from '../lab-state/ownership.ts';
@@ -153,9 +154,7 @@ async function untilReady(kubeconfig: string, count: number): Promise<void> {
   await withApi({ kubeconfig }, async ({ client }) => {
     for (;;) {
       const { items } = await client.list(r.nodes);
-      const ready = items.filter(({ status }) =>
-        status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'),
-      );
+      const ready = items.filter(isReady);
       if (ready.length >= count) return;
       if (patience.aborted) throw new CliError('NotReady', `only ${ready.length} of ${count} nodes are ready`);
       await delay(systemClock, pollMs);

@@ -7,6 +7,7 @@ import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { nodes } from '../../machinery/resources.ts';
 import type { Node } from '../../machinery/types.ts';
 import { labClient } from '../lab/api.ts';
@@ -130,8 +131,7 @@ async function waitForNodes(state: LabState, all: readonly LabPeer[], report: (l
 async function* readyNodes(client: Client, signal: AbortSignal): AsyncGenerator<number> {
   const ready = new Set<string>();
   const take = ({ metadata, status }: Node) => {
-    const isReady = status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True');
-    if (isReady) ready.add(metadata.name);
+    if (isReady({ status })) ready.add(metadata.name);
     else ready.delete(metadata.name);
   };
   const { items, resourceVersion } = await client.list(nodes, { signal });

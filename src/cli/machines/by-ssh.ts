@@ -3,6 +3,7 @@
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { Slots } from '../../lib/slots.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -78,7 +79,7 @@ async function untilReady(name: string, access: AccessOptions): Promise<void> {
   await withApi(access, async ({ client }) => {
     for (;;) {
       const node = await client.get(r.nodes, name).catch(() => undefined);
-      if (node?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True')) return;
+      if (node && isReady(node)) return;
       if (timeout.aborted)
         throw new CliError('NotReady', `${name} joined, but is not Ready after ${readyMs / 1_000} s: kontiki why node/${name}`);
       await delay(systemClock, pollMs);

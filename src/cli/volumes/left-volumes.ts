@@ -1,8 +1,10 @@
 /** Asks the machines for volumes that only their disks know, for `kontiki volume list`. */
+
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -30,9 +32,7 @@ const answerMs = 5_000;
 /** Volumes on the machines' disks that the cluster does not know. Machines that cannot be asked are named on standard error. */
 export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume[]> {
   const { items } = await client.list(nodes);
-  const ready = items.filter(({ status }) =>
-    status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True'),
-  );
+  const ready = items.filter(isReady);
   const ask = async (machine: string) => {
     // Otherwise the command would not end before the machine answers.
     const stop = new AbortController();

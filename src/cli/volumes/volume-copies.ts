@@ -1,6 +1,7 @@
 /** `kontiki volume mirror` and `accept-loss`: on how many machines a volume is, and which of them may go on when some are lost. */
 
 import { stdin, stdout } from 'node:process';
+import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { evictPod } from '../../machinery/pods/evictions.ts';
 import { nodes, persistentVolumes, pods } from '../../machinery/resources.ts';
@@ -115,10 +116,7 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
   });
 }
 
-export const readyNodes = (all: readonly Node[]): string[] =>
-  all
-    .filter(({ status }) => status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'))
-    .map(({ metadata }) => metadata.name);
+export const readyNodes = (all: readonly Node[]): string[] => all.filter(isReady).map(({ metadata }) => metadata.name);
 
 /** Writes a person's decision about the record `seen`. Another record needs another decision: CliError. */
 export async function writeConfirmed(api: Api, claim: string, seen: Copies, next: Copies | undefined): Promise<void> {

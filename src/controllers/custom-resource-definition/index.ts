@@ -2,12 +2,8 @@
 
 import { errorMessage } from '../../lib/errors.ts';
 import { destroy } from '../../lib/removal.ts';
-import {
-  type CustomResourceDefinition,
-  cleanupFinalizer,
-  conditionOf,
-  isEstablished,
-} from '../../machinery/custom/definition.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
+import { type CustomResourceDefinition, cleanupFinalizer, isEstablished } from '../../machinery/custom/definition.ts';
 import {
   type DefinitionStatus,
   planStatus,

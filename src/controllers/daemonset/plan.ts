@@ -1,8 +1,9 @@
 /** Plans the next step for a DaemonSet: nodes that need a pod, pods to delete, and the status's counts. Pure. */
+import { isReady } from '../../machinery/conditions.ts';
 import type { DaemonSet } from '../../machinery/kind-types.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { amountOf } from '../amounts.ts';
-import { isAvailable, isFinished, isReady, nextAvailabilityMs, timeMs } from '../pod-state.ts';
+import { isAvailable, isFinished, nextAvailabilityMs, timeMs } from '../pod-state.ts';
 import { revisionLabel } from '../revisions.ts';
 import { nodeOf, type Verdict, verdictOn } from './nodes.ts';
 

@@ -2,11 +2,12 @@
 
 import { ownOf } from '../../lib/own.ts';
 import type { Change } from '../../machinery/client/informer.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { Decision, Evicted } from '../../machinery/decisions.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { ContainerStatus, Node, Pod } from '../../machinery/types.ts';
-import { podCondition, timeMs } from '../pod-state.ts';
+import { timeMs } from '../pod-state.ts';
 
 export interface Surroundings {
   node(name: string): Node | undefined;
@@ -60,7 +61,7 @@ function restarts({ status }: Pod, { status: before }: Pod): Decision[] {
 
 function evictionOf(pod: Pod, { node: nodeOf }: Surroundings): Evicted | undefined {
   const { spec, status } = pod;
-  const condition = podCondition(pod, 'DisruptionTarget');
+  const condition = conditionOf(pod, 'DisruptionTarget');
   const how = condition?.status === 'True' ? ownOf(causes, condition.reason ?? '') : undefined;
   const node = spec?.nodeName;
   const where = node === undefined ? {} : { node };

@@ -1,12 +1,13 @@
 /** What the status of a PodDisruptionBudget says. Pure. Source: Kubernetes documentation, "Specifying a Disruption Budget". */
 
 import { periodLeftMs } from '../../lib/stored-time.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import { disruptionConditions } from '../../machinery/pods/disruption-budget.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { amountOf } from '../amounts.ts';
-import { isReady, timeMs } from '../pod-state.ts';
+import { timeMs } from '../pod-state.ts';
 
 type Status = NonNullable<PodDisruptionBudget['status']>;
 

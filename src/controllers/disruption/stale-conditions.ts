@@ -5,12 +5,13 @@
 
 import { periodLeftMs } from '../../lib/stored-time.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { isFinished, podCondition, timeMs } from '../pod-state.ts';
+import { isFinished, timeMs } from '../pod-state.ts';
 import { queueController } from '../queue-controller.ts';
 import { evictionMs } from './plan.ts';
 
@@ -50,7 +51,7 @@ export function staleDisruptionController(context: ControllerContext): Controlle
 
 /** The time since which it is to be disrupted (wall time in milliseconds); undefined for pods without such a condition, and for those that go. */
 function targetSinceMs(pod: Pod): number | undefined {
-  const condition = podCondition(pod, 'DisruptionTarget');
+  const condition = conditionOf(pod, 'DisruptionTarget');
   if (condition?.status !== 'True' || condition.reason === byMachine) return undefined;
   if (pod.metadata.deletionTimestamp || isFinished(pod)) return undefined;
   return timeMs(condition.lastTransitionTime) ?? 0;

@@ -3,6 +3,7 @@
  * endpoints in proportion to its processors, its own ones first. There are no hints at all where an endpoint would get far more than its share.
  * Pure. Source: Kubernetes documentation, "Topology Aware Routing".
  */
+import { isReady } from '../../machinery/conditions.ts';
 import { quantityMilli } from '../../machinery/quantity.ts';
 import type { Node, Service } from '../../machinery/types.ts';
 
@@ -24,8 +25,7 @@ export function asksForZones({ metadata: { annotations = {} } }: Service): boole
 
 /** What a machine counts for; undefined: nothing. */
 export function weightOf({ metadata: { labels = {} }, status }: Node): { zone: string; cpuMilli: number } | undefined {
-  const isReady = status?.conditions?.some(({ type, status: is }) => type === 'Ready' && is === 'True');
-  if (!isReady || excludingLabels.some((label) => label in labels)) return undefined;
+  if (!isReady({ status }) || excludingLabels.some((label) => label in labels)) return undefined;
   return { zone: labels[zoneLabel] ?? '', cpuMilli: quantityMilli(status?.allocatable?.cpu ?? 0) };
 }
 

@@ -1,9 +1,9 @@
 /** When a workload's tags are looked at, by which pod, and what happens when they have moved. Pure. */
+import { isReady } from '../../machinery/conditions.ts';
 import { durationMs } from '../../machinery/duration.ts';
 import { followedDigests, followedImagesAnnotation, type MovedTag } from '../../machinery/pods/followed-images.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { LabelSelector, Pod, PodTemplateSpec } from '../../machinery/types.ts';
-import { podCondition } from '../pod-state.ts';
 import { canonical } from '../same.ts';
 import type { Workload } from '../workload.ts';
 
@@ -29,7 +29,6 @@ const askedPodsMax = 10;
 export function askedPods({ spec }: Workload, pods: readonly Pod[]): Pod[] {
   const selector = spec?.selector as LabelSelector | undefined;
   const statusesOf = ({ status }: Pod) => [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
-  const isReady = (pod: Pod) => podCondition(pod, 'Ready')?.status === 'True';
   const hasPulled = (pod: Pod) => isReady(pod) || statusesOf(pod).some(({ imageID }) => imageID);
   const rank = (pod: Pod) => `${Number(isReady(pod))} ${pod.metadata.creationTimestamp}`;
   const candidates = pods

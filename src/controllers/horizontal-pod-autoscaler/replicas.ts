@@ -2,9 +2,11 @@
  * Computes the number of replicas for a measured load. Pure. Source: Kubernetes documentation, "Horizontal Pod Autoscaling", "Algorithm
  * details". All amounts are thousandths.
  */
+
 import { periodLeftMs } from '../../lib/stored-time.ts';
+import { conditionOf, isReady } from '../../machinery/conditions.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { isReady, podCondition, timeMs } from '../pod-state.ts';
+import { timeMs } from '../pod-state.ts';
 
 /** The usage of a pod, measured over the `windowMs` that ended at `atMs` (wall time). */
 export interface Sample {
@@ -103,7 +105,7 @@ function isTolerated(ratio: number, { up, down }: Tolerance): boolean {
 
 /** True also for a pod with a container that was just restarted. */
 function isStarting(pod: Pod, { atMs, windowMs }: Sample, nowMs: number): boolean {
-  const ready = podCondition(pod, 'Ready');
+  const ready = conditionOf(pod, 'Ready');
   const starts = [pod.status?.startTime, ...(pod.status?.containerStatuses ?? []).map(({ state }) => state?.running?.startedAt)];
   const startedMs = Math.max(...starts.map((time) => timeMs(time as string | undefined) ?? 0));
   if (!ready || startedMs === 0) return true;

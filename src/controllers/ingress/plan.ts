@@ -1,4 +1,5 @@
 /** Computes the status and the problems of an Ingress. Pure. */
+import { isReady } from '../../machinery/conditions.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import { leadsTo, otherName } from '../../machinery/network/endpoint-ports.ts';
 import { isServed, type Port, takenAt } from '../../machinery/network/machine-ports.ts';
@@ -13,7 +14,7 @@ import type { Cause, RoutingProblem } from '../../routing/problems.ts';
 
 /** The addresses of ready machines: of each the external ones, otherwise the internal ones. */
 export function publicAddresses(nodes: readonly Node[]): string[] {
-  const ready = nodes.filter(({ status }) => status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'));
+  const ready = nodes.filter(isReady);
   const found = ready.flatMap(({ status }) => {
     const of = (wanted: string) => (status?.addresses ?? []).flatMap(({ type, address }) => (type === wanted ? address : []));
     const external = of('ExternalIP');

@@ -5,11 +5,11 @@
 
 import { backoffMs } from '../../lib/backoff.ts';
 import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
-import { withCondition } from '../../machinery/conditions.ts';
+import { isReady, withCondition } from '../../machinery/conditions.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { isActive, isFinished, isReady, timeMs } from '../pod-state.ts';
+import { isActive, isFinished, timeMs } from '../pod-state.ts';
 import { endedMs, hasFailed, indexOf, isIndexed, isTracked, type NextPod } from './pods.ts';
 import { earlySuccess } from './policies.ts';
 import { hasCondition, type Tally, tally } from './tracking.ts';

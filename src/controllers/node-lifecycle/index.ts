@@ -3,12 +3,13 @@
  * which removes them from their services. Verdicts take effect at once. Agents write their own conditions; this controller only writes
  * Unknown, and removes a stale network condition. If an agent contradicts a verdict, it is overruled at most every few seconds.
  */
+
 import { splitKey } from '../../machinery/client/informer.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node, NodeCondition, Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { addPodCondition } from '../pod-condition.ts';
-import { isReady } from '../pod-state.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { hear, type KubeletSigns, patienceLeftMs, silentConditions } from './kubelet-signs.ts';
 import {

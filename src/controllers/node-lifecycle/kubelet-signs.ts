@@ -3,6 +3,7 @@
  * renew their leases or Ready conditions. Clocks may differ, because only the time when a change was seen counts. Pure. The periods are
  * Kubernetes'.
  */
+import { conditionOf } from '../../machinery/conditions.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Lease, Node, NodeCondition } from '../../machinery/types.ts';
 
@@ -19,8 +20,6 @@ export interface KubeletSigns {
   /** When one of the two last changed, or the node was first seen (monotonic time). */
   heardMs: number;
 }
-
-const conditionOf = ({ status }: Node, type: string) => status?.conditions?.find((condition) => condition.type === type);
 
 export function hear(before: KubeletSigns | undefined, node: Node, lease: Lease | undefined, nowMs: number): KubeletSigns {
   const heartbeat = conditionOf(node, 'Ready')?.lastHeartbeatTime;

@@ -4,6 +4,7 @@
  */
 
 import { isInFuture } from '../../lib/stored-time.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import { staleProbeCondition } from '../../machinery/network-probe.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { sameJson } from '../../machinery/same-json.ts';
@@ -92,10 +93,6 @@ export function unreadyMs(node: Node, nowMs: number): number | undefined {
   const { status, lastTransitionTime } = conditionOf(node, 'Ready') ?? {};
   const sinceMs = Date.parse(lastTransitionTime ?? '1970-01-01');
   return status === 'True' ? undefined : isInFuture(sinceMs, nowMs) ? nowMs : nowMs - sinceMs;
-}
-
-function conditionOf(node: Node, type: string): NodeCondition | undefined {
-  return node.status?.conditions?.find((condition) => condition.type === type);
 }
 
 /** The conditions of a lost node: everything that its agent reported becomes Unknown. Undefined when it already has them. */

@@ -2,11 +2,13 @@
  * Plans the next step for a StatefulSet: pods to create and delete, and the status's counts. Pure. The rules are those of the Kubernetes
  * documentation, "StatefulSets": in order and one at a time, unless podManagementPolicy is Parallel.
  */
+
 import { periodLeftMs } from '../../lib/stored-time.ts';
+import { conditionOf, isReady } from '../../machinery/conditions.ts';
 import type { StatefulSet } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { amountOf } from '../amounts.ts';
-import { isAvailable, isFinished, isReady, nextAvailabilityMs, podCondition, timeMs } from '../pod-state.ts';
+import { isAvailable, isFinished, nextAvailabilityMs, timeMs } from '../pod-state.ts';
 import { revisionLabel } from '../revisions.ts';
 import { ordinalOf } from './identity.ts';
 
@@ -165,7 +167,7 @@ function recoveryMs(input: StatefulSetInput, ordinal: number, pod: Pod): number 
     return undefined;
   // Only what runs, and comes from a template that has proved itself, may get well again.
   if (set.spec?.podManagementPolicy === 'Parallel' || revision !== currentRevision || pod.status?.phase !== 'Running') return 0;
-  const sinceMs = timeMs(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0;
+  const sinceMs = timeMs(conditionOf(pod, 'Ready')?.lastTransitionTime) ?? 0;
   return periodLeftMs(sinceMs, recoveryMsMax, nowMs);
 }
 

@@ -1,9 +1,11 @@
 /** Computes when a pod must leave its node because of NoExecute taints. Pure. */
+
 import { isInFuture } from '../../lib/stored-time.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { toleratedSeconds } from '../../machinery/pods/tolerations.ts';
 import type { Pod, Taint } from '../../machinery/types.ts';
-import { podCondition, timeMs } from '../pod-state.ts';
+import { timeMs } from '../pod-state.ts';
 
 /**
  * When the pod must be evicted (wall time in milliseconds); undefined when it can stay. That is at once if a taint is not tolerated,
@@ -67,7 +69,7 @@ const isWithinSecond = (atMs: number, secondMs: number) => atMs >= secondMs && a
 
 /** When the pod was assigned to its node (wall time in milliseconds); it may have been created with one. */
 function assignedMs(pod: Pod): number {
-  const scheduled = podCondition(pod, 'PodScheduled');
+  const scheduled = conditionOf(pod, 'PodScheduled');
   const since = scheduled?.status === 'True' ? scheduled.lastTransitionTime : pod.metadata.creationTimestamp;
   return timeMs(since) ?? 0;
 }

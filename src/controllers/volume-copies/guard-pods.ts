@@ -2,6 +2,7 @@
  * `kubectl drain` only waits for pods. So a node with the last in-sync replica of a volume that no pod writes to gets a placeholder pod, whose
  * eviction the API refuses (src/api/subresources/replica-guard.ts). The pod has completed before it is bound, so nothing runs.
  */
+import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
@@ -12,7 +13,6 @@ import {
   drainBlockers,
   guardPodOf,
   isGuardPod,
-  isNodeReady,
   latestNodesOf,
   writesTo,
 } from '../../machinery/volumes/last-replica.ts';
@@ -59,7 +59,7 @@ export function guardPodsController(context: ControllerContext): Controller {
   function needsGuard(node: string): boolean {
     const found = nodes.get(undefined, node);
     const inSync = volumes.byIndex(inSyncIndex, node);
-    if (!found || !isNodeReady(found) || inSync.length === 0) return false;
+    if (!found || !isReady(found) || inSync.length === 0) return false;
     const isHeld = (volume: PersistentVolume) =>
       podsNaming(pods, claimKeyOf(volume)).some((pod) => writesTo(pod, volume) && isDrained(pod));
     return !drainBlockers(node, inSync, nodes.list()).every(isHeld);
@@ -81,7 +81,7 @@ export function guardPodsController(context: ControllerContext): Controller {
   return controller;
 }
 
-const stateOf = (node: Node): string => `${isNodeReady(node)}/${node.spec?.unschedulable === true}`;
+const stateOf = (node: Node): string => `${isReady(node)}/${node.spec?.unschedulable === true}`;
 
 /** Whether a drain would try to evict the pod. */
 const isDrained = (pod: Pod): boolean =>

@@ -1,4 +1,5 @@
 /** The stored form of CustomResourceDefinition (apiextensions.k8s.io/v1). */
+import { conditionOf } from '../conditions.ts';
 import type { KubeObject } from '../types.ts';
 import type { JsonSchema } from './json-schema.ts';
 
@@ -75,10 +76,6 @@ export interface CustomResourceDefinition extends KubeObject {
     storedVersions?: string[];
     observedGeneration?: number;
   };
-}
-
-export function conditionOf({ status }: CustomResourceDefinition, type: string): DefinitionCondition | undefined {
-  return status?.conditions?.find((condition) => condition.type === type);
 }
 
 export function isEstablished(definition: CustomResourceDefinition): boolean {

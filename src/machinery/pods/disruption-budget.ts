@@ -1,4 +1,5 @@
 /** What several parts must know alike of PodDisruptionBudgets: the conditions in their status, and which pods count. Pure. */
+import { isReady } from '../conditions.ts';
 import type { PodDisruptionBudget } from '../kind-types.ts';
 import type { Pod } from '../types.ts';
 
@@ -34,7 +35,7 @@ export function disruptionConditions(
 
 /** Whether the pod may be evicted without counting: it is not ready, and the budget spares such pods. */
 export function isSpared({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
-  if (pod.status?.conditions?.some(({ type, status: is }) => type === 'Ready' && is === 'True')) return false;
+  if (isReady(pod)) return false;
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true;
   const { currentHealthy = 0, desiredHealthy = 0 } = status ?? {};
   return desiredHealthy > 0 && currentHealthy >= desiredHealthy;

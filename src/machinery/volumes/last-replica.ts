@@ -1,4 +1,5 @@
 /** Which replicated volumes depend on one node alone. Draining, removing and resetting a node all ask here. Pure. */
+import { isReady } from '../conditions.ts';
 import type { PersistentVolume } from '../kind-types.ts';
 import type { Node, Pod } from '../types.ts';
 import { listed } from '../words.ts';
@@ -8,14 +9,11 @@ import { claimKeysOf } from './pod-claims.ts';
 
 const namedMax = 4;
 
-export const isNodeReady = ({ status }: Node): boolean =>
-  status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false;
-
 const isSchedulable = ({ spec }: Node): boolean => spec?.unschedulable !== true;
 
 /** Whether one of these nodes is Ready and has every acknowledged write. */
 export const isInSyncOn = (copies: Copies, nodes: readonly Node[]): boolean =>
-  !isOnHold(copies) && nodes.some((node) => copies.current.includes(node.metadata.name) && isNodeReady(node));
+  !isOnHold(copies) && nodes.some((node) => copies.current.includes(node.metadata.name) && isReady(node));
 
 /** The nodes that have the latest writes, or may have them while the record is unverified or in conflict. */
 export function latestNodesOf(volume: PersistentVolume): string[] {

@@ -1,5 +1,7 @@
 /** Moves the volume of a claim to another machine, if it is on the disk of one. */
+
 import { useState } from 'preact/hooks';
+import { isReady } from '../../machinery/conditions.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { moveOf, nodeOfVolume } from '../client/local-volumes.ts';
 import { useRights } from '../client/rights.ts';
@@ -54,9 +56,4 @@ export function VolumeMove({ claim }: { claim: KubeObject }) {
       />
     </>
   );
-}
-
-function isReady({ status }: KubeObject): boolean {
-  const conditions = (status?.conditions ?? []) as { type: string; status: string }[];
-  return conditions.some(({ type, status: is }) => type === 'Ready' && is === 'True');
 }

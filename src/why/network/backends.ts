@@ -1,5 +1,6 @@
 /** Whether a ready pod stands behind a Service, or behind one of its ports, and why none does. */
 
+import { isReady } from '../../machinery/conditions.ts';
 import { leadsTo, otherName, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
 import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import { namedPort } from '../../machinery/pods/named-port.ts';
@@ -83,8 +84,6 @@ function unknownTarget({ port, targetPort }: ServicePort, pods: readonly Pod[]):
 }
 
 const containerPorts = (pod: Pod | undefined) => (pod?.spec?.containers ?? []).flatMap(({ ports = [] }) => ports);
-
-const isReady = ({ status }: Pod) => status?.conditions?.some((each) => each.type === 'Ready' && each.status === 'True') ?? false;
 
 /** What a ready pod does with connections to a port. `closed`: no program gets them. */
 export async function programAt(

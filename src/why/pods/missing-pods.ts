@@ -1,5 +1,7 @@
 /** Why workloads lack pods: those that cannot be created, and those that are not ready. */
+
 import { isFinished } from '../../controllers/pod-state.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { findingOn } from '../../machinery/findings.ts';
 import * as r from '../../machinery/resources.ts';
 import { formatLabelSelector } from '../../machinery/selectors.ts';
@@ -49,7 +51,7 @@ export async function unreadyPods(
 ): Promise<{ why: string[]; cures: string[] }> {
   const unready = (pods ?? []).filter(({ status, metadata }) => {
     if (metadata.deletionTimestamp) return areAwaited;
-    const ready = status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
+    const ready = isReady({ status });
     return !ready && status?.phase !== 'Succeeded';
   });
   const looked = await Promise.all(

@@ -1,4 +1,5 @@
 /** Why a pod is as it is: where it goes, what its containers wait for, why they ended, why it gets no connections. */
+import { conditionOf } from '../../machinery/conditions.ts';
 import { findingOn } from '../../machinery/findings.ts';
 import { afterExit } from '../../machinery/pods/after-exit.ts';
 import * as r from '../../machinery/resources.ts';
@@ -25,7 +26,7 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   const { spec, status, metadata } = pod;
   const phase = status?.phase ?? 'Pending';
   const node = spec?.nodeName ? await sources.find(r.nodes, undefined, spec.nodeName) : undefined;
-  const ready = node?.status?.conditions?.find(({ type }) => type === 'Ready');
+  const ready = node && conditionOf(node, 'Ready');
   const lost = ready?.status === 'Unknown';
   if (metadata.deletionTimestamp) return leaving(pod, lost, sources.nowMs);
   if (!spec?.nodeName) return phase === 'Failed' ? ended(pod) : await waiting(pod, sources);

@@ -1,8 +1,10 @@
 /** What would happen if one of the machines failed now, in words. It is tried with the scheduler's own decisions. */
+
 import type { Clock } from '../../lib/clock.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { listed } from '../../machinery/words.ts';
 import type { MachineFailure } from '../explanation.ts';
-import { type Effects, effectsOf, lives, lookAround, type MachinesOptions } from './machine-effects.ts';
+import { type Effects, effectsOf, lookAround, type MachinesOptions } from './machine-effects.ts';
 
 /** An answer is good for so long, and for longer where it took long: looking takes at most a fiftieth of the time. */
 const freshMs = 5_000;
@@ -42,7 +44,7 @@ export class MachineFailures {
   async #look(signal: AbortSignal): Promise<MachineFailure[]> {
     const known = await lookAround(this.#options, signal);
     const found: Effects[] = [];
-    for (const machine of known.rehearsal.nodes.filter(lives)) {
+    for (const machine of known.rehearsal.nodes.filter(isReady)) {
       signal.throwIfAborted();
       found.push(effectsOf(machine, await known.rehearsal.failing(machine), known));
     }

@@ -1,8 +1,9 @@
 /** What the loss or the emptying of a machine does, in words: the outcome of a rehearsal, and what the scheduler does not know. */
-import { isReady } from '../../controllers/pod-state.ts';
+
 import type { Clock } from '../../lib/clock.ts';
 import { Turns } from '../../lib/turns.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
@@ -77,9 +78,6 @@ function onlyPlaceOf(volume: PersistentVolume, nodes: readonly Node[]): string |
   return places.length === 1 ? places[0]?.metadata.name : undefined;
 }
 
-export const lives = ({ status }: Node) =>
-  status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false;
-
 export interface Effects extends MachineFailure {
   /** The worst machine has the most. */
   weight: number;
@@ -100,7 +98,7 @@ export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly
   const { homeless, gone, kept, delayed, staying } = outcome;
   const { name } = machine.metadata;
   const isAway = staying !== undefined;
-  if (isAway && !rehearsal.nodes.some((node) => node !== machine && lives(node))) {
+  if (isAway && !rehearsal.nodes.some((node) => node !== machine && isReady(node))) {
     const effects = ['all workloads would stop: no other node is ready'];
     return { machine: name, effects, harm: 'all', weight: Number.POSITIVE_INFINITY, forDisk: [] };
   }

@@ -1,5 +1,7 @@
 /** Node: one machine. Its agent writes the status; people write taints, labels and whether it accepts pods. */
+
 import { familyOf } from '../../../lib/addresses.ts';
+import { conditionOf } from '../../../machinery/conditions.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -96,7 +98,7 @@ export const nodeKind: KindDefinition<Node> = {
 };
 
 function statusCell({ spec, status }: Node): string {
-  const ready = status?.conditions?.find(({ type }) => type === 'Ready');
+  const ready = conditionOf({ status }, 'Ready');
   const words = [ready ? (ready.status === 'True' ? 'Ready' : 'NotReady') : 'Unknown'];
   if (spec?.unschedulable) words.push('SchedulingDisabled');
   return words.join(',');

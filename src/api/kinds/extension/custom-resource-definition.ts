@@ -1,9 +1,9 @@
 /** CustomResourceDefinition: a user-defined kind. src/api/custom-resources serves its objects. */
 
+import { conditionOf } from '../../../machinery/conditions.ts';
 import {
   type CustomResourceDefinition,
   cleanupFinalizer,
-  conditionOf,
   definitionGroup,
   isEstablished,
   storageVersionOf,

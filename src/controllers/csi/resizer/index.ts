@@ -2,6 +2,7 @@
 
 import { errorMessage } from '../../../lib/errors.ts';
 import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
+import { isConditionTrue } from '../../../machinery/conditions.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { compareQuantities, formatBytes, quantityValue } from '../../../machinery/quantity.ts';
 import * as r from '../../../machinery/resources.ts';
@@ -49,7 +50,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
     const wanted = claim.spec?.resources?.requests?.storage ?? '0';
     try {
       if (compareQuantities(volume.spec?.capacity?.storage ?? '0', wanted) < 0) await growStorage(claim, volume, wanted, signal);
-      else if (conditionOf(claim, pendingOnNode)) await growOnNode(claim, volume, signal);
+      else if (isConditionTrue(claim, pendingOnNode)) await growOnNode(claim, volume, signal);
       else if (!(await services.sideCars.serves(csi.driver, 'csi-resizer'))) await finishGrown(claim, volume, signal);
     } catch (error) {
       signal.throwIfAborted();
@@ -72,7 +73,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
     const growing = service && can(service, 'expand') ? service : undefined;
     if (!growing && !(await services.growsOnNodes(driver))) return controller.queue.addAfter(keyOf(claim), lookAgainMs);
     const about = `External resizer is resizing volume ${volume.metadata.name}`;
-    if (!conditionOf(claim, resizing)) await tell(claim, { condition: { type: resizing } }, signal);
+    if (!isConditionTrue(claim, resizing)) await tell(claim, { condition: { type: resizing } }, signal);
     recorder.record(claim, 'Normal', 'Resizing', about);
     // Some storage needs no word: only the machine has something to do.
     const { capacityBytes = 0, nodeExpansionRequired } = growing
@@ -118,7 +119,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
   async function finishGrown({ metadata }: PersistentVolumeClaim, volume: PersistentVolume, signal: AbortSignal): Promise<void> {
     const { name, namespace = '' } = metadata;
     const now = await ifFound(client.get(r.persistentVolumeClaims, name, { namespace, signal }));
-    if (!now || !isGrowing(now) || conditionOf(now, pendingOnNode)) return;
+    if (!now || !isGrowing(now) || isConditionTrue(now, pendingOnNode)) return;
     await finish(now, volume.spec?.capacity?.storage ?? '0', signal);
   }
 
@@ -140,10 +141,6 @@ const waitsForNode = 'Waiting for user to (re-)start a pod to finish file system
 function hasVolumes({ status }: Pod): boolean {
   const isBegun = status?.initContainerStatuses?.some(({ state, lastState }) => state?.running ?? lastState?.terminated);
   return status?.phase === 'Running' || (status?.phase === 'Pending' && isBegun === true);
-}
-
-function conditionOf({ status }: PersistentVolumeClaim, type: string): boolean {
-  return status?.conditions?.some((each) => each.type === type && each.status === 'True') ?? false;
 }
 
 function isGrowing({ spec, status }: PersistentVolumeClaim): boolean {

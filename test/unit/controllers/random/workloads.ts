@@ -2,8 +2,10 @@
  * Workloads of each kind for random runs: how a user changes them, when they are as wanted, and what must hold at every moment until then.
  * Limits are those of all wishes since the workload was last as wanted, because a change finds what the one before has begun.
  */
+
 import { amountOf } from '../../../../src/controllers/amounts.ts';
-import { isActive, isReady } from '../../../../src/controllers/pod-state.ts';
+import { isActive } from '../../../../src/controllers/pod-state.ts';
+import { isReady } from '../../../../src/machinery/conditions.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject, Pod, PodTemplateSpec } from '../../../../src/machinery/types.ts';
 import type { Cluster } from '../cluster.ts';
