@@ -1,29 +1,28 @@
 /** Writes the files that root runs or reads at boot: the binary and its service files. */
+
 import { createReadStream } from 'node:fs';
-import { lstat, open, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { lstat, open, rm, writeFile } from 'node:fs/promises';
+import { replaceFile } from '../host/linux/durable-file.ts';
 import { ignoring } from '../lib/errors.ts';
-import { sync } from '../lib/sync.ts';
 
 const isRoot = () => process.getuid?.() === 0;
 
 /** `path` has its old or its new content after a power failure or a full disk. Under root it belongs to root:root. */
-export async function installFile(path: string, content: string | AsyncIterable<Buffer>, mode: number): Promise<void> {
-  const temporary = `${path}.new`;
-  await rm(temporary, { force: true });
-  try {
-    await using file = await open(temporary, 'wx', mode);
-    await writeFile(file, content);
-    // A setgid directory passes on its group, and the umask takes bits from the mode.
-    if (isRoot()) await file.chown(0, 0);
-    await file.chmod(mode);
-    await file.sync();
-  } catch (error) {
+export function installFile(path: string, content: string | AsyncIterable<Buffer>, mode: number): Promise<void> {
+  return replaceFile(path, async (temporary) => {
     await rm(temporary, { force: true });
-    throw error;
-  }
-  await rename(temporary, path);
-  await sync(dirname(path));
+    try {
+      await using file = await open(temporary, 'wx', mode);
+      await writeFile(file, content);
+      // A setgid directory passes on its group, and the umask takes bits from the mode.
+      if (isRoot()) await file.chown(0, 0);
+      await file.chmod(mode);
+      await file.sync();
+    } catch (error) {
+      await rm(temporary, { force: true });
+      throw error;
+    }
+  });
 }
 
 /** Unlike copyFile, which keeps the owner of `from`. */

@@ -4,11 +4,11 @@
  */
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import { mountsBelow } from '../host/mounts.ts';
 import { type Attachment, add, check, remove } from './network-calls.ts';
 import type { Plugins } from './plugins.ts';

@@ -5,13 +5,13 @@
  */
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { withMethods } from '../../lib/with-methods.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { AgentError, isAgentError, isExecutorAway } from '../errors.ts';
-import { readOptional, writeReplacing } from '../host/atomic-file.ts';
 import { mountsBelow } from '../host/mounts.ts';
 import { inNetwork } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';

@@ -5,6 +5,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -15,7 +16,6 @@ import { imageNodesReader, tagReader } from '../api-questions.ts';
 import { endpointFile, leaveRuntime } from '../cri/leave-runtime.ts';
 import { type Cri, openCri } from '../cri/open-cri.ts';
 import { isAgentError } from '../errors.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import { unmountBelow } from '../host/mounts.ts';
 import type { Executor } from '../host/types.ts';

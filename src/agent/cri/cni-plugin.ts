@@ -5,11 +5,11 @@
 import { mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { writeAtomic } from '../../host/linux/durable-file.ts';
 import { familyOf } from '../../lib/addresses.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { ownConfiguration } from '../cni/network-folder.ts';
 import { AgentError } from '../errors.ts';
-import { writeAtomic } from '../host/atomic-file.ts';
 import { perlHead } from '../host/tools.ts';
 import type { PodNetwork } from '../network/types.ts';
 import { podPaths } from '../pod-facts/record.ts';

@@ -1,9 +1,9 @@
 /** Takes back what the agent has left at a CRI runtime: when the machine gets another one, or leaves the cluster. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { type GrpcError, isGrpcError } from '../../protocols/grpc/grpc-error.ts';
-import { readOptional } from '../host/atomic-file.ts';
 import { CriClient } from './client.ts';
 import { removePlugin } from './cni-plugin.ts';
 import { CriSandboxes } from './cri-sandboxes.ts';

@@ -3,10 +3,10 @@
  * nobody may believe that the machine has no such devices.
  */
 import { join } from 'node:path';
+import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { readOptional, writeReplacing } from '../host/atomic-file.ts';
 import type { Device } from './stock.ts';
 
 type Devices = Record<string, readonly Device[]>;

@@ -2,6 +2,7 @@
 
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readUnsynced, writeAtomic } from '../../host/linux/durable-file.ts';
 import { families } from '../../lib/addresses.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -9,7 +10,6 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import { AgentError } from '../errors.ts';
-import { readUnsynced, writeAtomic } from '../host/atomic-file.ts';
 import type { Executor } from '../host/types.ts';
 import { IpTool } from '../network/ip-tool.ts';
 import { Firewalld, type ZoneEntry } from './firewalld.ts';

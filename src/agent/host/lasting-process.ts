@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { readUnsynced, writeReplacing } from '../../host/linux/durable-file.ts';
 import { AgentError } from '../errors.ts';
-import { readUnsynced, writeReplacing } from './atomic-file.ts';
 import { sparedName } from './orphans.ts';
 import { isAlive, type ProcessIdentity, processStart, signalProcess } from './process-identity.ts';
 import type { Executor } from './types.ts';

@@ -5,10 +5,10 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { letRunFirst } from '../../lib/real-time.ts';
-import { readOptional } from './atomic-file.ts';
 import { LastingProcess, versionOf } from './lasting-process.ts';
 import type { Executor } from './types.ts';
 

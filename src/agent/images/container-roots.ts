@@ -4,9 +4,9 @@
  */
 import { chown, lstat, mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readUnsynced, writeReplacing } from '../../host/linux/durable-file.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
-import { readUnsynced, writeReplacing } from '../host/atomic-file.ts';
 import { deleteAll } from '../host/deletion.ts';
 import { unmountBelow } from '../host/mounts.ts';
 import { mountFileSystem } from '../host/system-calls.ts';

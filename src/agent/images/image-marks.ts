@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import type { PullCredentials } from './types.ts';
 
 interface Marks {

@@ -6,9 +6,9 @@
  */
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import { runConfigOf } from './manifest.ts';
 import type { ImageConfig } from './types.ts';
 

@@ -2,8 +2,8 @@
 import 'reflect-metadata';
 import { webcrypto, X509Certificate } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const dayMs = 86_400_000;

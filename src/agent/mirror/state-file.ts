@@ -1,6 +1,7 @@
 /** The `.json` file beside a replica: its CopyState, and what tells that the other files still belong to it. */
+
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import { isObject, tryParse } from '../../lib/json.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import type { CopyState } from './history.ts';
 
 interface Stored extends CopyState {

@@ -2,10 +2,10 @@
 
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { formatAddress, parseAddress } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
-import { readOptional, writeReplacing } from '../host/atomic-file.ts';
 import { nextAddress, type PodRange } from './address.ts';
 
 interface State {

@@ -6,11 +6,11 @@
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import { bitsOf, formatAddress } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
-import { readOptional, writeAtomic } from '../host/atomic-file.ts';
 import { LastingProcess } from '../host/lasting-process.ts';
 import type { Executor } from '../host/types.ts';
 import type { PodRange } from './address.ts';

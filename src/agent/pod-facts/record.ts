@@ -3,10 +3,12 @@
  * file for each pod, replaced atomically after every change that a new agent must know, so that containers are adopted and never started
  * twice.
  */
+
 import { createHash } from 'node:crypto';
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
+import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import type { Container, Pod, PodStatus } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
@@ -200,20 +202,18 @@ export type PodPaths = ReturnType<typeof podPaths>;
 
 /** Replaces the record atomically. */
 export async function writeRecord(file: string, record: PodRecord): Promise<void> {
-  const temporary = `${file}.new`;
   const text = JSON.stringify(record);
-  const write = () => writeFile(temporary, text, { mode: 0o600 });
+  const write = () => writeReplacing(file, text);
   await write().catch(async (error) => {
     if (errorCode(error) !== 'ENOENT') throw error;
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     await write();
   });
-  await rename(temporary, file);
 }
 
 /** AgentError 'CorruptState' when the file is not a valid record; undefined when it does not exist. */
 export async function readRecord(file: string): Promise<PodRecord | undefined> {
-  const text = await readFile(file, 'utf8').catch(ignoring('ENOENT'));
+  const text = await readOptional(file);
   if (text === undefined) return undefined;
   try {
     const record = readJson(text) as PodRecord;

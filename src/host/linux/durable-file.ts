@@ -1,19 +1,56 @@
-/** Files that have either the old or the new content after a crash, never a mixture. */
+/** Atomic writes: a file has its old or its new content, never a mixture. A file must have one writer at a time. */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode } from '../../lib/errors.ts';
-import { syncNow } from '../../lib/sync.ts';
+import { errorCode, ignoring } from '../../lib/errors.ts';
+import { sync, syncNow } from '../../lib/sync.ts';
 
-/** Writes a temporary file, syncs it, renames it to `file`, and syncs the folder. Mode 0600. */
+const mode = 0o600;
+const temporaryOf = (file: string): string => `${file}.new`;
+
+/** Atomic across a power failure. `create` writes and syncs the temporary file. */
+export async function replaceFile(file: string, create: (temporary: string) => Promise<void>): Promise<void> {
+  await create(temporaryOf(file));
+  await rename(temporaryOf(file), file);
+  await sync(dirname(file));
+}
+
+/** Atomic across a power failure. */
+export function writeAtomic(file: string, content: string | Uint8Array): Promise<void> {
+  return replaceFile(file, (temporary) => writeFile(temporary, content, { mode, flush: true }));
+}
+
+/** `writeAtomic`, blocking. */
 export function writeDurably(file: string, content: string | Uint8Array): void {
-  const temporary = `${file}.new`;
-  writeFileSync(temporary, content, { mode: 0o600 });
-  syncNow(temporary);
-  renameSync(temporary, file);
+  writeFileSync(temporaryOf(file), content, { mode });
+  syncNow(temporaryOf(file));
+  renameSync(temporaryOf(file), file);
   syncNow(dirname(file));
 }
 
-/** Undefined when the file does not exist. */
+/** Atomic only across a crash of this process. For files about running processes, which do not survive a power failure either. */
+export async function writeReplacing(file: string, content: string): Promise<void> {
+  await writeFile(temporaryOf(file), content, { mode });
+  await rename(temporaryOf(file), file);
+}
+
+/** Reads JSON that was written without a sync. Undefined if the file is missing, or a power failure left it empty or garbled. */
+export async function readUnsynced<T>(file: string): Promise<T | undefined> {
+  const text = await readOptional(file);
+  try {
+    return text ? (JSON.parse(text) as T) : undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+/** Undefined if the file does not exist. */
+export function readOptional(file: string): Promise<string | undefined> {
+  return readFile(file, 'utf8').catch(ignoring('ENOENT'));
+}
+
+/** `readOptional`, blocking. */
 export function readIfExists(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8');

@@ -4,6 +4,7 @@
  * allow, and forgets none.
  */
 import { join } from 'node:path';
+import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { InTurn } from '../../../lib/in-turn.ts';
@@ -15,7 +16,6 @@ import { claimOfOther, deviceClaimNamesOf, deviceClaimsOf, isReservedFor } from 
 import { resourceClaims } from '../../../machinery/resources.ts';
 import type { Container, ContainerStatus, Pod } from '../../../machinery/types.ts';
 import { AgentError } from '../../errors.ts';
-import { readOptional, writeAtomic } from '../../host/atomic-file.ts';
 import type { EditSource } from '../../runtime/container-edits.ts';
 import type { ClaimDrivers } from './claim-drivers.ts';
 import type { PreparedDevice } from './driver-calls.ts';

@@ -4,8 +4,8 @@
  */
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readUnsynced, writeReplacing } from '../../../host/linux/durable-file.ts';
 import { ignoring } from '../../../lib/errors.ts';
-import { readUnsynced, writeReplacing } from '../../host/atomic-file.ts';
 import type { KubeletFolder } from './kubelet-folder.ts';
 
 export interface VolumeRecord {

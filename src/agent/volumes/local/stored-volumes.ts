@@ -2,9 +2,10 @@
  * Which volumes this machine's disk has, and whose they are. The cluster knows that too, but `kontiki reset` cannot ask it, and it may have
  * forgotten some.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+
+import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { syncNow } from '../../../lib/sync.ts';
+import { writeDurably } from '../../../host/linux/durable-file.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
 import { ifThere, readTrash } from './trash-files.ts';
 
@@ -80,10 +81,7 @@ export class VolumeClaims {
 
   #write(): void {
     mkdirSync(this.#agentDir, { recursive: true, mode: 0o700 });
-    const file = join(this.#agentDir, volumeClaims);
-    writeFileSync(`${file}.new`, JSON.stringify(this.#claims), { mode: 0o600, flush: true });
-    renameSync(`${file}.new`, file);
-    syncNow(this.#agentDir);
+    writeDurably(join(this.#agentDir, volumeClaims), JSON.stringify(this.#claims));
   }
 }
 

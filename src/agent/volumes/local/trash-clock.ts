@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { writeAtomic } from '../../../host/linux/durable-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { removeScratch } from '../../../lib/removal.ts';
-import { writeAtomic } from '../../host/atomic-file.ts';
 import { ifThere, readTrash } from './trash-files.ts';
 
 export class TrashClock {

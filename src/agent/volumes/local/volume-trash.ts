@@ -4,6 +4,7 @@
  */
 import { mkdir, rename, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { writeAtomic } from '../../../host/linux/durable-file.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { InTurn } from '../../../lib/in-turn.ts';
@@ -11,7 +12,6 @@ import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
 import type { TrashedVolume } from '../../../machinery/history/deleted-volumes.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
-import { writeAtomic } from '../../host/atomic-file.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
 import type { RoomUser } from './room-shares.ts';
