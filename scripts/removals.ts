@@ -50,8 +50,9 @@ export function linesRemovingTrees(text: string): number[] {
   return [...new Set(lines)].sort((a, b) => a - b);
 }
 
-/** Whether a file imports a function that takes a `RemovalReason`. */
+/** Whether a file imports a function that takes a `RemovalReason`, or calls the Host's. */
 export function destroysData(text: string): boolean {
+  if (/\bfiles\.removeData\(/.test(text)) return true;
   const imports = [...text.matchAll(/^import ([^;]*?) from '[^']*\/removal\.ts'/gm)];
   return imports.some(([, names = '']) => /\*|\b(destroy|removeData|removeDataSync)\b/.test(names));
 }

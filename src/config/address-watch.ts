@@ -1,9 +1,11 @@
 /** Notices that the machine has got another address while its daemon runs, as by DHCP. */
+
+import { type Devices, deviceOf, successorOf } from '../host/interfaces.ts';
+import { defaultDevice, ownDevices } from '../host/linux/network.ts';
 import { familyOf } from '../lib/addresses.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
-import { type Devices, defaultDevice, deviceOf, ownDevices, successorOf } from './addresses.ts';
 
 /** The operating system takes a while to list hundreds of devices. */
 const calmMs = 5_000;

@@ -2,10 +2,10 @@
 import { execFile } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import { promisify } from 'node:util';
+import { defaultAddress, isOnContainerBridge, ownAddresses, stableAddress } from '../host/linux/network.ts';
 import { canonical } from '../lib/addresses.ts';
 import { type Clock, delay, systemClock } from '../lib/clock.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { defaultAddress, isOnContainerBridge, ownAddresses, stableAddress } from './addresses.ts';
 import { type NodeConfig, setNodeIp } from './config.ts';
 import { endpointOf } from './endpoint.ts';
 import { familiesOf } from './ranges.ts';

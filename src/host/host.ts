@@ -1,7 +1,12 @@
 /** What the daemon needs from the operating system. Code that gets these through a Host can run in a simulation. */
+
+import type { KeyObject } from 'node:crypto';
 import type { Duplex } from 'node:stream';
+import type { Family } from '../lib/addresses.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
+import type { Removal } from '../lib/removal.ts';
+import type { Devices, Network } from './interfaces.ts';
 
 export interface Host {
   readonly clock: Clock;
@@ -11,8 +16,32 @@ export interface Host {
   readonly bootClock: Clock;
   /** On a real host it is cryptographically secure. */
   readonly random: Random;
+  readonly keys: Keys;
   readonly files: Files;
+  readonly network: HostNetwork;
   readonly sockets: Sockets;
+  /** `setImmediate`: runs the callback after the I/O events that are ready now. */
+  readonly immediate: (callback: () => void) => void;
+}
+
+/** Keys that cannot be derived from `random`. */
+export interface Keys {
+  /** An ECDSA P-256 key pair. The public key is in SPKI DER. */
+  ecdsa(): { publicKey: Buffer; privateKey: KeyObject };
+}
+
+export interface HostNetwork {
+  devices(): Devices;
+  /** The interface of the default route. */
+  defaultDevice(family: Family): string | undefined;
+  /** The directly connected subnets. */
+  subnets(): Network[];
+  /** This host's IP address of the other family, if it has one. */
+  secondAddress(nodeIp: string): string | undefined;
+  /** The IP addresses of a DNS name. Rejects if it has none. */
+  resolve(name: string): Promise<string[]>;
+  /** Whether a TCP port accepts connections. Undefined after a timeout. */
+  probe(host: string, port: number): Promise<'open' | 'refused' | undefined>;
 }
 
 /** Small files that are read and written whole. */
@@ -24,6 +53,16 @@ export interface Files {
   exists(path: string): boolean;
   /** Removes one file, if it exists. */
   remove(path: string): void;
+  /** Removes a tree that holds user data, and logs the reason. */
+  removeData(path: string, removal: Removal): void;
+  /** Creates missing parents too. Mode 0700. */
+  makeDirectory(path: string): void;
+  list(directory: string): string[];
+  /** Durable only after `sync` of both directories. */
+  rename(from: string, to: string): void;
+  sync(path: string): void;
+  /** Resolves symlinks. The directory need not exist. */
+  realPath(directory: string): string;
 }
 
 /** Unix sockets, by path. A connection may be half closed. */

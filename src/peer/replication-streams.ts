@@ -5,7 +5,8 @@
 import { BlockList, connect, isIPv6 } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { replicationService } from '../agent/mirror/peer-link.ts';
-import { type Network, ownNetworks } from '../config/addresses.ts';
+import type { Network } from '../host/interfaces.ts';
+import { ownNetworks } from '../host/linux/network.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Member } from './peer-protocol.ts';
 

@@ -1,4 +1,7 @@
 /** The cluster's records about itself in the replicated store, next to the Kubernetes objects. */
+import { decodeJson } from '../lib/bytes.ts';
+import type { StoreRecord } from '../store/types.ts';
+import { json, RecordSet, TypedRecord } from './record.ts';
 
 /** What an administrator wants a machine to be: a voter, a worker ('client'), or gone. With 'auto' the leader chooses. */
 export type Wanted = 'auto' | 'voter' | 'client' | 'gone';
@@ -109,14 +112,33 @@ export const isWitness = ({ log }: Pick<MemberRecord, 'log'>): boolean => log ==
 
 export const memberPrefix = '/kontiki/members/';
 export const memberKey = (id: string) => `${memberPrefix}${id}`;
-/** This record holds the id of the only member with this name. */
-export const nodeNameKey = (nodeName: string) => `/kontiki/node-names/${nodeName}`;
+export const nodeNameKey = (nodeName: string) => nodeNameRecords.at(nodeName).key;
 export const authorityKey = '/kontiki/authority';
 export const tokenPrefix = '/kontiki/tokens/';
 export const tokenKey = (id: string) => `${tokenPrefix}${id}`;
 export const settingsKey = '/kontiki/settings';
 /** What src/cluster/gitops has: files, which may have Secrets, and what was applied from them. */
 export const manifestsPrefix = '/kontiki/manifests/';
+
+/** The records of a thousand nodes are read many times a second, so each is decoded only once. */
+const decodedMembers = new WeakMap<StoreRecord, MemberRecord>();
+
+/** All callers share the result, so it is frozen. */
+export function memberIn(record: StoreRecord): MemberRecord {
+  let member = decodedMembers.get(record);
+  if (!member) {
+    member = Object.freeze(decodeJson<MemberRecord>(record.value));
+    decodedMembers.set(record, member);
+  }
+  return member;
+}
+
+export const memberRecords = new RecordSet<MemberRecord>(memberPrefix, { ...json(), decode: memberIn });
+/** By node name: the ID of the only member with that name. */
+export const nodeNameRecords = new RecordSet<string>('/kontiki/node-names/');
+export const tokenRecords = new RecordSet<TokenRecord>(tokenPrefix);
+export const authorityRecord = new TypedRecord<AuthorityRecord>(authorityKey);
+export const settingsRecord = new TypedRecord<SettingsRecord>(settingsKey);
 
 export function encodeRecord(record: MemberRecord | AuthorityRecord | TokenRecord | SettingsRecord): Uint8Array {
   return Buffer.from(JSON.stringify(record));

@@ -2,13 +2,13 @@
 
 import { checkFamilies } from '../../cluster/membership/entering/founding-check.ts';
 import { checkStart } from '../../cluster/membership/start-checks.ts';
-import { ownAddresses } from '../../config/addresses.ts';
 import { loadDaemonConfig, type NodeConfig, type NodeKeys, pathsOf } from '../../config/config.ts';
 import { endpointOf } from '../../config/endpoint.ts';
 import { addressesOf, chooseNodeIp } from '../../config/node-ip.ts';
 import { type Remembered, remembered } from '../../config/remembered.ts';
 import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
 import { runningDaemon } from '../../data-dir/lock.ts';
+import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/addresses.ts';
 import { parseToken } from '../../records/join-token.ts';
 import { answerOf } from '../machines/reachability.ts';

@@ -4,9 +4,9 @@
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
-import { realFolder } from '../../config/real-folder.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
+import { realFolder } from '../../host/linux/real-folder.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Member } from '../../peer/peer-protocol.ts';

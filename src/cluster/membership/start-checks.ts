@@ -4,10 +4,11 @@
  */
 import { BlockList, createServer, isIPv6 } from 'node:net';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
-import { type Network, ownAddresses, ownNetworks } from '../../config/addresses.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { type Identity, removedMessage } from '../../data-dir/identity.ts';
+import type { Network } from '../../host/interfaces.ts';
 import { readIfExists } from '../../host/linux/durable-file.ts';
+import { ownAddresses, ownNetworks } from '../../host/linux/network.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';

@@ -10,8 +10,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
-import { memberKey } from '../../records/cluster-records.ts';
-import { memberIn } from '../../records/recorded-members.ts';
+import { memberIn, memberKey } from '../../records/cluster-records.ts';
 import type { Store } from '../../store/index.ts';
 import { showDisk } from './metrics.ts';
 

@@ -1,6 +1,6 @@
 /** Whether the machines can share an address: asked before anything follows it, so a wrong one changes nothing. */
 
-import { ownAddresses, ownNetworks } from '../../config/addresses.ts';
+import { ownAddresses, ownNetworks } from '../../host/linux/network.ts';
 import { canonical, familyOf } from '../../lib/addresses.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';

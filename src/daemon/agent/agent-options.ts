@@ -2,11 +2,11 @@
 
 import type { AgentOptions } from '../../agent/agent-options.ts';
 import type { CniSettings } from '../../agent/cni/machine-network.ts';
-import { secondNodeIp } from '../../config/addresses.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { evictionSettings } from '../../config/eviction-settings.ts';
 import { mirrorSettings } from '../../config/mirror-settings.ts';
-import { realFolder } from '../../config/real-folder.ts';
+import { secondNodeIp } from '../../host/linux/network.ts';
+import { realFolder } from '../../host/linux/real-folder.ts';
 import { quantityMilli, quantityValue } from '../../machinery/quantity.ts';
 
 /** The machine's own configuration has the range of all pods: whoever uses another network configures all machines equally. */

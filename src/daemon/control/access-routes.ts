@@ -2,8 +2,8 @@
 
 import type { AccessRequest, People } from '../../cluster/pki/users/people.ts';
 import { refusal } from '../../cluster/pki/users/roles.ts';
-import { isInOwnNetwork } from '../../config/addresses.ts';
 import type { NodeConfig } from '../../config/config.ts';
+import { isInOwnNetwork } from '../../host/linux/network.ts';
 import { hostPort } from '../../lib/addresses.ts';
 
 type AccessRoutes = Record<string, (body: unknown, signal: AbortSignal) => Promise<object>>;

@@ -5,10 +5,10 @@ import type { Joining } from '../../cluster/membership/entering/own-membership.t
 import { askForReplacement, finishReplacement } from '../../cluster/membership/entering/replacement.ts';
 import { Joiner } from '../../cluster/membership/entering/reverse-join.ts';
 import type { AskPeer } from '../../cluster/membership/questions.ts';
-import { ownNetworks } from '../../config/addresses.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { type Identity, saveIdentity } from '../../data-dir/identity.ts';
 import { writeDurably } from '../../host/linux/durable-file.ts';
+import { ownNetworks } from '../../host/linux/network.ts';
 import { peerAddress } from '../../lib/addresses.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';

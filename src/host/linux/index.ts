@@ -1,10 +1,17 @@
 /** The real Host. */
-import { existsSync, rmSync } from 'node:fs';
+
+import { generateKeyPairSync } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { daemonClock } from '../../lib/aligned-clock.ts';
 import { systemClock, withSleep } from '../../lib/clock.ts';
+import { knock } from '../../lib/knock.ts';
 import { systemRandom } from '../../lib/random.ts';
-import type { Files, Host } from '../host.ts';
+import { removeDataSync } from '../../lib/removal.ts';
+import { syncNow } from '../../lib/sync.ts';
+import type { Files, Host, HostNetwork, Keys } from '../host.ts';
 import { readIfExists, writeDurably } from './durable-file.ts';
+import { defaultDevice, ownDevices, ownNetworks, secondNodeIp } from './network.ts';
+import { realFolder } from './real-folder.ts';
 import { linuxSockets } from './sockets.ts';
 
 export const linuxFiles: Files = {
@@ -12,6 +19,31 @@ export const linuxFiles: Files = {
   write: writeDurably,
   exists: existsSync,
   remove: (path) => rmSync(path, { force: true }),
+  removeData: removeDataSync,
+  makeDirectory: (path) => void mkdirSync(path, { recursive: true, mode: 0o700 }),
+  list: (directory) => readdirSync(directory),
+  rename: renameSync,
+  sync: syncNow,
+  realPath: realFolder,
+};
+
+const linuxKeys: Keys = {
+  ecdsa() {
+    const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+    return { publicKey: publicKey.export({ type: 'spki', format: 'der' }), privateKey };
+  },
+};
+
+const linuxNetwork: HostNetwork = {
+  devices: ownDevices,
+  defaultDevice,
+  subnets: ownNetworks,
+  secondAddress: secondNodeIp,
+  async resolve(name) {
+    const { lookup } = await import('node:dns/promises');
+    return (await lookup(name, { all: true })).map(({ address }) => address);
+  },
+  probe: knock,
 };
 
 export function linuxHost(): Host {
@@ -20,7 +52,10 @@ export function linuxHost(): Host {
     alignedClock: daemonClock(process.pid),
     bootClock: withSleep(systemClock),
     random: systemRandom,
+    keys: linuxKeys,
     files: linuxFiles,
+    network: linuxNetwork,
     sockets: linuxSockets,
+    immediate: (callback) => void setImmediate(callback),
   };
 }

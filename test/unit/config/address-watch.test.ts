@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AddressWatch } from '../../../src/config/address-watch.ts';
-import { type Devices, defaultDeviceIn } from '../../../src/config/addresses.ts';
+import { type Devices, defaultDeviceIn } from '../../../src/host/interfaces.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 

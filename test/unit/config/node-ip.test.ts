@@ -4,12 +4,12 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { bestAddress, type Devices, defaultDeviceIn6 } from '../../../src/config/addresses.ts';
 import { loadConfig, loadDaemonConfig, parseConfig, pathsOf, setNodeIp } from '../../../src/config/config.ts';
 import { type HostNetwork, pickAddress } from '../../../src/config/node-ip.ts';
 import { familyProblem } from '../../../src/config/ranges.ts';
 import { remembered } from '../../../src/config/remembered.ts';
 import { openIdentity, saveIdentity } from '../../../src/data-dir/identity.ts';
+import { bestAddress, type Devices, defaultDeviceIn6 } from '../../../src/host/interfaces.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const hostWith = (addresses: () => string[], routes: Record<string, string> = {}): HostNetwork => ({

@@ -1,9 +1,9 @@
 /** Decides whether a machine without data may found a cluster: only when nothing speaks for an older one that it belongs to. */
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { familyProblem } from '../../../config/ranges.ts';
-import { realFolder } from '../../../config/real-folder.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
+import { realFolder } from '../../../host/linux/real-folder.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { isBelow, type MembershipNote, mountPoints, mountTable } from '../membership-note.ts';
 import { answering } from '../reachable.ts';

@@ -1,9 +1,9 @@
 /** The first writes of a cluster, and what every start must find in the store before it may serve. */
 
 import { randomUUID } from 'node:crypto';
-import { ownNetworks } from '../../../config/addresses.ts';
 import type { NodeConfig } from '../../../config/config.ts';
 import { ClusterKeyFile } from '../../../data-dir/cluster-key-file.ts';
+import { ownNetworks } from '../../../host/linux/network.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { delay } from '../../../lib/clock.ts';

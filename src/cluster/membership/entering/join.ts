@@ -5,8 +5,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
-import type { Network } from '../../../config/addresses.ts';
 import { familyProblem } from '../../../config/ranges.ts';
+import type { Network } from '../../../host/interfaces.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';

@@ -3,11 +3,11 @@
  * ask, and notices when it is removed or should no longer hold the log.
  */
 
-import { ownNetworks } from '../../../config/addresses.ts';
 import { readClusterKeys } from '../../../data-dir/cluster-key-file.ts';
 import { saveIdentity } from '../../../data-dir/identity.ts';
 import { OwnProgram } from '../../../data-dir/own-program.ts';
 import { readIfExists, writeDurably } from '../../../host/linux/durable-file.ts';
+import { ownNetworks } from '../../../host/linux/network.ts';
 import { daemonClock } from '../../../lib/aligned-clock.ts';
 import { delay } from '../../../lib/clock.ts';
 import { deferred } from '../../../lib/deferred.ts';

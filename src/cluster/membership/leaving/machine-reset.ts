@@ -12,10 +12,10 @@ import { childCgroups, processesIn, removeCgroup } from '../../../agent/host/cgr
 import { thawPausedVolumes } from '../../../agent/volumes/local/disk-guard.ts';
 import { copiesFolder, storedVolumes, volumesFolder } from '../../../agent/volumes/local/stored-volumes.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
-import { realFolder } from '../../../config/real-folder.ts';
 import { foreignAgentNames } from '../../../data-dir/agent-entries.ts';
 import { demandUnlocked } from '../../../data-dir/lock.ts';
 import { foreignNames } from '../../../data-dir/private-folder.ts';
+import { realFolder } from '../../../host/linux/real-folder.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';

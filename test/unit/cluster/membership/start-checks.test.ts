@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkStart, rangeProblems } from '../../../../src/cluster/membership/start-checks.ts';
-import { deprecatedIn, networksOfAddresses, networksOfRoutes, ownNetworks } from '../../../../src/config/addresses.ts';
 import { parseConfig } from '../../../../src/config/config.ts';
 import type { Identity } from '../../../../src/data-dir/identity.ts';
+import { deprecatedIn, networksOfAddresses, networksOfRoutes } from '../../../../src/host/interfaces.ts';
+import { ownNetworks } from '../../../../src/host/linux/network.ts';
 import { freePort } from '../../../support/free-port.ts';
 
 const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-start-'));

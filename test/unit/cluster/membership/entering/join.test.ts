@@ -8,7 +8,7 @@ import { multiaddrOf } from '../../../../../src/cluster/membership/multiaddr.ts'
 import { listTokens, revokeToken } from '../../../../../src/cluster/membership/tokens.ts';
 import { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
-import type { Network } from '../../../../../src/config/addresses.ts';
+import type { Network } from '../../../../../src/host/interfaces.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { deferred } from '../../../../../src/lib/deferred.ts';

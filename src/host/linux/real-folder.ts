@@ -1,7 +1,7 @@
-/** Finds where a folder really is: without links and needless slashes on the way. It need not exist yet. */
+/** Resolves symlinks in the path of a directory, which need not exist yet. */
 import { lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { errorCode } from '../lib/errors.ts';
+import { errorCode } from '../../lib/errors.ts';
 
 /** A Unix socket's path (sun_path) holds 108 bytes, and those below the data folder need 17 of them. */
 const bytesMax = 90;

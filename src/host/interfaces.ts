@@ -1,0 +1,101 @@
+/** Network interfaces and routes as Linux lists them. Pure. */
+import type { networkInterfaces } from 'node:os';
+import { type Family, familyOf, firstOf, formatAddress } from '../lib/addresses.ts';
+
+/** Nobody else reaches these. */
+export const isLocal = (address: string) => /^(169\.254\.|fe80:)/.test(address);
+
+/** Bridges that lead only to this host's containers and VMs. */
+export const isContainerBridge = (device = '') =>
+  /^(docker\d+|br-[0-9a-f]{12}|podman\d+|cni-podman\d+|cni\d+|virbr\d+|lx[cd]br\d+)$/.test(device);
+
+/** `addresses` has those of IPv4 first, and the first of equally good ones wins. Pure. */
+export function bestAddress(
+  addresses: readonly string[],
+  devices: Devices,
+  defaultDevices: Record<Family, string | undefined>,
+  families: readonly Family[],
+): string | undefined {
+  const rank = (address: string) => {
+    const device = deviceOf(address, devices);
+    const family = familyOf(address);
+    const place = device === defaultDevices[family] ? 0 : isContainerBridge(device) ? 2 : 1;
+    return place + (families.length === 0 || families.includes(family) ? 0 : 3);
+  };
+  return addresses.toSorted((a, b) => rank(a) - rank(b))[0];
+}
+
+export type Devices = ReturnType<typeof networkInterfaces>;
+
+export const deviceOf = (address: string, devices: Devices) =>
+  Object.keys(devices).find((device) => devices[device]?.some((each) => each.address === address));
+
+/**
+ * The address that has come in place of `former`, which was the device's: its next one, or that of the device with the default route. Undefined while
+ * there is neither, as with a pulled cable: other networks, such as Docker's, reach nobody.
+ */
+export function successorOf(
+  former: string,
+  device: string,
+  devices: Devices,
+  defaultDevice: string | undefined,
+): string | undefined {
+  for (const name of [device, defaultDevice]) {
+    const usable = (name && devices[name]) || [];
+    const next = usable.find(({ address, internal }) => !internal && !isLocal(address) && familyOf(address) === familyOf(former));
+    if (next) return next.address;
+  }
+  return undefined;
+}
+
+/** The default device in the kernel's table of IPv4 routes. */
+export const defaultDeviceIn = (table: string): string | undefined =>
+  rowsOf(table).find(([, destination, , , , , , mask]) => destination === '00000000' && mask === '00000000')?.[0];
+
+/** The same for IPv6. The kernel's own entry for "unreachable" is on lo. */
+export const defaultDeviceIn6 = (table: string): string | undefined =>
+  rowsOf(table).find(([, bits, , , , , , , , device]) => bits === '00' && device !== 'lo')?.[9];
+
+/** A network that a machine's device is in: `10.1.0.0/24`. */
+export interface Network {
+  device: string;
+  range: string;
+}
+
+/** The networks in the kernel's table of IPv4 routes. Routes through a gateway lead elsewhere. */
+export function networksOfRoutes(table: string): Network[] {
+  return rowsOf(table).flatMap(([device = '', destination = '', gateway, , , , , mask = '']) => {
+    if (gateway !== '00000000' || !/^(?!0{8})[0-9A-F]{8}$/.test(mask)) return [];
+    const [base, ones] = [destination, mask].map((word) => Buffer.from(word, 'hex').reverse());
+    const bits = ones!.readUInt32BE().toString(2).replaceAll('0', '').length;
+    return [{ device, range: `${base!.join('.')}/${bits}` }];
+  });
+}
+
+/** The networks in the kernel's table of IPv6 addresses. */
+export function networksOfAddresses(table: string): Network[] {
+  return rowsOf(table).map(([address, , bits = '', , , device = '']) => {
+    const prefixBits = Number.parseInt(bits, 16);
+    return { device, range: `${formatAddress(firstOf(BigInt(`0x${address}`), prefixBits))}/${prefixBits}` };
+  });
+}
+
+/** IFA_F_DEPRECATED. */
+const deprecatedFlag = 0x20;
+/** IFA_F_TEMPORARY. */
+const temporaryFlag = 0x01;
+
+/** Those in the kernel's table of IPv6 addresses that are not for new connections. */
+export const deprecatedIn = (table: string): Set<string> => flaggedIn(table, deprecatedFlag);
+
+/** The IPv6 privacy addresses in that table, which change daily. */
+export const temporaryIn = (table: string): Set<string> => flaggedIn(table, temporaryFlag);
+
+const flaggedIn = (table: string, flag: number): Set<string> =>
+  new Set(
+    rowsOf(table).flatMap(([address, , , , flags = '']) =>
+      Number.parseInt(flags, 16) & flag ? formatAddress(BigInt(`0x${address}`)) : [],
+    ),
+  );
+
+const rowsOf = (table: string) => table.split('\n').flatMap((line) => (line.trim() ? [line.trim().split(/\s+/)] : []));

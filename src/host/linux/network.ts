@@ -1,0 +1,87 @@
+/** This host's network interfaces and routes. */
+import { existsSync, readFileSync } from 'node:fs';
+import { BlockList } from 'node:net';
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { canonical, type Family, familyOf } from '../../lib/addresses.ts';
+import {
+  bestAddress,
+  type Devices,
+  defaultDeviceIn,
+  defaultDeviceIn6,
+  deprecatedIn,
+  deviceOf,
+  isContainerBridge,
+  isLocal,
+  type Network,
+  networksOfAddresses,
+  networksOfRoutes,
+  temporaryIn,
+} from '../interfaces.ts';
+
+/** Devices of our own pod network. */
+const isOwn = (device: string) => device.startsWith('kontiki');
+
+/**
+ * The machine's devices, without addresses of IPv6 that are not for new connections ("deprecated"). Such are former ones, and those that machines
+ * pass on to each other.
+ */
+export function ownDevices(): Devices {
+  const deprecated = deprecatedIn(contentOf('/proc/net/if_inet6'));
+  const present = ({ address, family }: NetworkInterfaceInfo) => family === 'IPv4' || !deprecated.has(canonical(address));
+  const temporary = temporaryAddresses();
+  const rank = ({ address }: NetworkInterfaceInfo) => Number(temporary.has(address));
+  const usable = (addresses: NetworkInterfaceInfo[] = []) => addresses.filter(present).sort((a, b) => rank(a) - rank(b));
+  return Object.fromEntries(Object.entries(networkInterfaces()).map(([name, addresses]) => [name, usable(addresses)]));
+}
+
+const temporaryAddresses = () => temporaryIn(contentOf('/proc/net/if_inet6'));
+
+/** The address itself or, if it is temporary, a stable one of its interface. */
+export function stableAddress(address: string): string {
+  const device = temporaryAddresses().has(address) ? deviceOf(address, ownDevices()) : undefined;
+  return (device && ownAddresses(device).find((each) => familyOf(each) === 'IPv6')) || address;
+}
+
+export const isOnContainerBridge = (address: string): boolean => isContainerBridge(deviceOf(address, ownDevices()));
+
+/** The address of the default route, else any. `only`: on this interface. `families`: those that the cluster has, if known. */
+export const defaultAddress = (only: string | undefined, families: readonly Family[]): string | undefined =>
+  bestAddress(ownAddresses(only), ownDevices(), { IPv4: defaultDevice('IPv4'), IPv6: defaultDevice('IPv6') }, families);
+
+export const defaultDevice = (family: Family): string | undefined =>
+  family === 'IPv4' ? defaultDeviceIn(contentOf('/proc/net/route')) : defaultDeviceIn6(contentOf('/proc/net/ipv6_route'));
+
+/** The addresses at which others may reach this machine, those of IPv4 first. `only`: those of this interface. */
+export function ownAddresses(only?: string): string[] {
+  const isWanted = (device: string) => (only === undefined ? !isOwn(device) : device === only);
+  const all = Object.entries(ownDevices()).flatMap(([device, addresses]) => (isWanted(device) ? (addresses ?? []) : []));
+  const reachable = all.filter(({ internal, address }) => !internal && !isLocal(address));
+  return ['IPv4', 'IPv6'].flatMap((family) => reachable.filter((each) => each.family === family).map(({ address }) => address));
+}
+
+/** The machine's address of the other family, if it has one. */
+export function secondNodeIp(nodeIp: string): string | undefined {
+  const isOther = (address: string) => familyOf(address) !== familyOf(nodeIp);
+  const beside = ownAddresses(deviceOf(nodeIp, ownDevices())).find(isOther);
+  return beside ?? ownAddresses().find(isOther);
+}
+
+/** The networks that this machine's devices are in. Node.js leaves out devices without a carrier, such as Docker's bridge before the first container. */
+export function ownNetworks(): Network[] {
+  const found = [...networksOfRoutes(contentOf('/proc/net/route')), ...networksOfAddresses(contentOf('/proc/net/if_inet6'))];
+  return found.filter(({ device, range }) => !isOwn(device) && !isLocal(range) && !/\/(32|128)$/.test(range));
+}
+
+/** Whether the address is in one of this host's subnets. */
+export function isInOwnNetwork(address: string): boolean {
+  const typeOf = (text: string) => (familyOf(text) === 'IPv4' ? 'ipv4' : 'ipv6');
+  const subnets = new BlockList();
+  for (const { range } of ownNetworks()) {
+    const [base = '', bits] = range.split('/');
+    subnets.addSubnet(base, Number(bits), typeOf(base));
+  }
+  return subnets.check(address, typeOf(address));
+}
+
+/** '' where the kernel lacks the family. */
+const contentOf = (file: string) => (existsSync(file) ? readFileSync(file, 'utf8') : '');
