@@ -31,7 +31,7 @@ export class ConsensusCluster implements Contestant {
 
   /** Must be called from the project's root. */
   static async start(): Promise<ConsensusCluster> {
-    await bundle({ 'consensus-peer': 'bench/consensus-peer.ts', 'peer-thread': 'src/peer/peer-thread.ts' }, bundles);
+    await bundle({ 'consensus-peer': 'bench/consensus-peer.ts', 'peer-thread': 'src/peer/linux/peer-thread.ts' }, bundles);
     const dir = mkdtempSync(join(tmpdir(), 'ktk-bench-'));
     const identities = await Promise.all([0, 1, 2].map(() => generateIdentity()));
     const members = identities.map(({ id }, index) => ({

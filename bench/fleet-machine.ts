@@ -9,6 +9,9 @@ import { SharedConnection } from '../src/api/relay/shared-connection.ts';
 import { joinCluster } from '../src/cluster/membership/entering/join.ts';
 import { ClusterRelay } from '../src/cluster/membership/workers/cluster-relay.ts';
 import { MemberFeed } from '../src/cluster/membership/workers/feed.ts';
+import type { Summary } from '../src/gossip/agent-summary.ts';
+import { GossipLoop } from '../src/gossip/gossip-loop.ts';
+import { FencingLease } from '../src/gossip/lease.ts';
 import { daemonClock } from '../src/lib/aligned-clock.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import { createLogger } from '../src/lib/logger.ts';
@@ -18,9 +21,6 @@ import { createHttpClient, type HttpClient } from '../src/machinery/client/http-
 import * as r from '../src/machinery/resources.ts';
 import { unless } from '../src/machinery/status.ts';
 import type { Node } from '../src/machinery/types.ts';
-import type { Summary } from '../src/peer/heartbeats/agent-summary.ts';
-import { GossipLoop } from '../src/peer/heartbeats/gossip-loop.ts';
-import { LeaseKeeper } from '../src/peer/lease/lease.ts';
 import type { Member } from '../src/peer/peer-protocol.ts';
 import { type RelayedService, VoterRelay } from '../src/peer/voter-relay.ts';
 import type { MemberRecord } from '../src/records/cluster-records.ts';
@@ -146,7 +146,7 @@ export class FleetMachine {
       onAddresses: () => undefined,
       holdsLog: (peer) => members.some((member) => member.id === peer && member.log !== 'none'),
     });
-    const lease: LeaseKeeper = new LeaseKeeper({
+    const lease: FencingLease = new FencingLease({
       id,
       consensus: {
         status: () => ({ role: 'client', ...gossip.leader() }),

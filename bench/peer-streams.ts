@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { silentLogger } from '../src/lib/logger.ts';
 import { generateIdentity } from '../src/transport/identity.ts';
-import { createTransport } from '../src/transport/transport.ts';
+import { createTransport } from '../src/transport/libp2p-transport.ts';
 import type { PeerAddress } from '../src/transport/types.ts';
 
 const chunk = Buffer.alloc(64 * 1024, 'x');

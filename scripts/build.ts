@@ -17,7 +17,7 @@ export async function buildProgram(out: string): Promise<string[]> {
   const { late, files } = await bundlePrograms(
     {
       machine: 'src/daemon/daemon.ts',
-      'peer-thread': 'src/peer/peer-thread.ts',
+      'peer-thread': 'src/peer/linux/peer-thread.ts',
       'control-loops': 'src/daemon/leader/control-loops.ts',
       agent: 'src/agent/main.ts',
       dns: 'src/agent/dns/main.ts',

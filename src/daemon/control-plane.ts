@@ -52,7 +52,7 @@ import { createLogger } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 import { heapGrowthKeeper } from '../lib/v8-options.ts';
-import { type LoadingThread, loadPeerThread } from '../peer/loading-thread.ts';
+import { type LoadingThread, loadPeerThread } from '../peer/linux/loading-thread.ts';
 import { commonPeerOptions } from '../peer/peer-options.ts';
 import { authorityMark } from '../records/pki.ts';
 import { membersIn } from '../records/recorded-members.ts';

@@ -73,7 +73,7 @@ export class FailureDetector {
   readonly #loss = new MessageLoss();
   readonly #health: LocalHealth;
   /** What others have told of peers apart from their heartbeats, and when. */
-  readonly #testimonies = new Map<string, { heardMs: Readonly<Record<string, number>>; atMs: number }>();
+  readonly #reports = new Map<string, { heardMs: Readonly<Record<string, number>>; atMs: number }>();
   #deafMs = Number.NEGATIVE_INFINITY;
   #observersOf: (peer: string) => readonly string[] = () => this.table.peers();
 
@@ -97,14 +97,14 @@ export class FailureDetector {
       if (expected.has(peer)) continue;
       this.#judgements.delete(peer);
       this.table.remove(peer);
-      this.#testimonies.delete(peer);
+      this.#reports.delete(peer);
     }
     for (const peer of expected) if (peer !== this.#self) this.#judgement(peer, nowMs);
   }
 
   /** Takes what a peer has heard of those for whom its heartbeats have no room. */
-  testify(observer: string, heardMs: Readonly<Record<string, number>>, nowMs: number): void {
-    if (this.#judgements.has(observer)) this.#testimonies.set(observer, { heardMs, atMs: nowMs });
+  receiveReport(observer: string, heardMs: Readonly<Record<string, number>>, nowMs: number): void {
+    if (this.#judgements.has(observer)) this.#reports.set(observer, { heardMs, atMs: nowMs });
   }
 
   /**
@@ -209,7 +209,7 @@ export class FailureDetector {
       const entry = this.table.get(observer);
       if (!entry || observer === peer || this.verdict(observer) === 'dead') continue;
       const told = { heardMs: entry.heartbeat.heardMs, atMs: entry.heardMs };
-      const report = peer in told.heardMs ? told : (this.#testimonies.get(observer) ?? told);
+      const report = peer in told.heardMs ? told : (this.#reports.get(observer) ?? told);
       const reportedMs = report.heardMs[peer];
       isMissed ||= reportedMs === undefined || reportedMs > this.#intervalOf(peer) * 1.5;
       // A silent peer cannot testify now, but what it had heard before still counts.

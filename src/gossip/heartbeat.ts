@@ -63,12 +63,12 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat {
 }
 
 /** What a peer has heard of those for whom its heartbeats have no room; see FailureDetector.testify. */
-export function encodeTestimony(heardMs: Readonly<Record<string, number>>): Uint8Array {
+export function encodeLivenessReport(heardMs: Readonly<Record<string, number>>): Uint8Array {
   return packer.pack(heardMs);
 }
 
 /** Throws GossipError 'InvalidHeartbeat'. */
-export function decodeTestimony(bytes: Uint8Array): Record<string, number> {
+export function decodeLivenessReport(bytes: Uint8Array): Record<string, number> {
   if (bytes.length > heartbeatBytesMax) throw invalid('too many bytes');
   return heardMs(unpacked(bytes));
 }

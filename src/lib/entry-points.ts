@@ -12,7 +12,7 @@ const endMsMax = 5_000;
 const fromSource = import.meta.url.endsWith('.ts');
 
 const sources = {
-  'peer-thread': '../peer/peer-thread.ts',
+  'peer-thread': '../peer/linux/peer-thread.ts',
   'control-loops': '../daemon/leader/control-loops.ts',
   agent: '../agent/main.ts',
   witness: '../daemon/witness/start.ts',

@@ -5,6 +5,7 @@
 
 import type { Worker } from 'node:worker_threads';
 import type { ConsensusStatus, Entry, MembershipChange } from '../consensus/types.ts';
+import type { StateJudgement } from '../gossip/state-hashes.ts';
 import { daemonClock } from '../lib/aligned-clock.ts';
 import { assert } from '../lib/assert.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -17,13 +18,12 @@ import { workerStack } from '../lib/thread-stack.ts';
 import { silenceMsMax, Watchdog } from '../lib/watchdog.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
 import type { StateHash, Store } from '../store/index.ts';
-import { SolePeriod } from './lease/sole-leader.ts';
-import { loadPeerThread } from './loading-thread.ts';
+import { loadPeerThread } from './linux/loading-thread.ts';
 import { unpackEntries } from './log/entry-batch.ts';
 import { LogBorrower } from './log/log-loan.ts';
-import type { StateJudgement } from './log/state-exchange.ts';
 import { StateStreams } from './log/thread-snapshots.ts';
 import type { MainCalls, MainNotices, Member, PeerCalls, PeerThreadOptions } from './peer-protocol.ts';
+import { SolePeriod } from './sole-leader.ts';
 
 export interface PeerThreadEvents {
   /** Applies entries to the store. Resolves when more may come. */

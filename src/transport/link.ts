@@ -41,7 +41,7 @@ export interface LinkOptions {
   logger: Logger;
   /** How many members have no link. */
   lost: () => number;
-  /** Whether this member may be silent for longer: see `setPatience` in transport.ts. */
+  /** Whether this member may be silent for longer: see `allowLongSilence` in transport.ts. */
   isPatient: () => boolean;
   /** An open connection to this member. */
   existing: () => Connection | undefined;

@@ -11,7 +11,7 @@ import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
 import { replacedCode } from '../../data-dir/own-program.ts';
 import { formatVariable } from '../../lib/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { loadAhead } from '../../peer/loading-thread.ts';
+import { loadAhead } from '../../peer/linux/loading-thread.ts';
 import type { FailuresAnswer } from '../../why/index.ts';
 import { sourceHere, sourceOfPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';

@@ -1,6 +1,6 @@
 /** Says which machine, or which connection, makes the network bad, and whose disk is slow. Pure. */
 import type { NodeHealthView } from '../../machinery/node-health.ts';
-import { slowMs } from '../../peer/hand-over/slow-disk.ts';
+import { slowMs } from '../../peer/leader-transfer/slow-disk.ts';
 import type { MachineTrouble } from '../../why/explanation.ts';
 import type { AlertBook, Trouble } from './alert.ts';
 

@@ -12,7 +12,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { endpointSlices } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
-import { askAgent } from '../../peer/clients-led.ts';
+import { askAgent } from '../../peer/endpoint-sync-barrier.ts';
 import { leaveOpenly } from './away.ts';
 
 /** A machine that does not answer in time has trouble of its own. */

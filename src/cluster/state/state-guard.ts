@@ -4,12 +4,12 @@
  */
 
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
+import type { StateJudgement } from '../../gossip/state-hashes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { fetchState } from '../../peer/log/peer-snapshot.ts';
 import type { OfferedSnapshot } from '../../peer/log/snapshot-head.ts';
-import type { StateJudgement } from '../../peer/log/state-exchange.ts';
 import type { Store } from '../../store/index.ts';
 import { StateRepair } from './state-repair.ts';
 

@@ -57,7 +57,7 @@ export function addHurtLeaderTests(test: Test, lab: Lab): void {
     });
   });
 
-  /** Twice as long as the median that makes a disk slow; src/peer/hand-over/slow-disk.ts has the thresholds. */
+  /** Twice as long as the median that makes a disk slow; src/peer/leader-transfer/slow-disk.ts has the thresholds. */
   const syncMs = 500;
   /** An election may come before, when the machine is short of time: then it is the next leader's turn. */
   const slowRoundsMax = 4;

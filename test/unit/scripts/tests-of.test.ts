@@ -8,7 +8,7 @@ const testsOf = (file: string) =>
 test('the test at the path of a file comes first, and a file without one has those that reach it', () => {
   assert.match(testsOf('src/lib/turns.ts'), /^test\/unit\/lib\/turns\.test\.ts\n/);
   // Only a thread that tests start has this file.
-  assert.match(testsOf('src/peer/peer-thread.ts'), /\.test\.ts\n/);
+  assert.match(testsOf('src/peer/linux/peer-thread.ts'), /\.test\.ts\n/);
 });
 
 test.run();

@@ -3,11 +3,11 @@ import { FormerTerms } from '../../../src/consensus/former-terms.ts';
 import { isFromLeader, type Message } from '../../../src/consensus/messages.ts';
 import type { ConsensusStatus, PeerId } from '../../../src/consensus/types.ts';
 import { FailureDetector, type Heartbeat, type VerdictChange } from '../../../src/gossip/index.ts';
+import { FencingLease, fencedAfterMs, isLeaseEnding } from '../../../src/gossip/lease.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { RepeatingTask } from '../../../src/lib/repeating-task.ts';
-import { linkHandover } from '../../../src/peer/hand-over/lost-link.ts';
-import { diskHandover } from '../../../src/peer/hand-over/slow-disk.ts';
-import { fencedAfterMs, isLeaseEnding, LeaseKeeper } from '../../../src/peer/lease/lease.ts';
+import { transferOnLostLink } from '../../../src/peer/leader-transfer/lost-link.ts';
+import { transferOnSlowDisk } from '../../../src/peer/leader-transfer/slow-disk.ts';
 import { attempt } from './attempt.ts';
 import type { Links } from './links.ts';
 import type { Image } from './machine.ts';
@@ -28,7 +28,7 @@ export interface DaemonOptions {
   syncMs: () => number;
 }
 
-/** The time is as in src/peer/heartbeats/gossip-loop.ts. */
+/** The time is as in src/gossip/gossip-loop.ts. */
 const heartbeatMs = 500;
 const tickMs = 250;
 const linkingMs = 500;
@@ -42,7 +42,7 @@ export class Daemon {
   readonly #options: DaemonOptions;
   readonly #clock = new TickClock();
   readonly #detector: FailureDetector;
-  readonly #lease: LeaseKeeper;
+  readonly #lease: FencingLease;
   readonly #tasks: RepeatingTask[];
   readonly #linked: RepeatingTask;
   readonly #heartbeats: RepeatingTask;
@@ -61,7 +61,7 @@ export class Daemon {
     const onError = (error: unknown) => {
       throw error;
     };
-    this.#lease = new LeaseKeeper({
+    this.#lease = new FencingLease({
       id: peer.id,
       consensus: { status: () => this.#status(), confirmLeadership: (signal) => this.#confirm(signal) },
       send: (to, frame) => links.send(peer.id, to, { kind: 'lease', from: peer.id, frame }, clock.monotonicMs()),
@@ -83,12 +83,12 @@ export class Daemon {
       logger: silentLogger,
     };
     const [reachesAll, endsLease] = [(other?: PeerId) => this.#reachesAll(other), () => this.#endsLease()];
-    this.#linked = linkHandover({ ...leading, reachesAll, endsLease });
+    this.#linked = transferOnLostLink({ ...leading, reachesAll, endsLease });
     this.#heartbeats = new RepeatingTask({ clock, intervalMs: heartbeatMs, run: () => this.#sendHeartbeat(), onError });
     this.#tasks = [
       this.#heartbeats,
       new RepeatingTask({ clock, intervalMs: tickMs, run: () => this.#note(this.#detector.tick(clock.monotonicMs())), onError }),
-      diskHandover({ ...leading, medianMs: syncMs }),
+      transferOnSlowDisk({ ...leading, medianMs: syncMs }),
       this.#linked,
     ];
   }

@@ -1,7 +1,7 @@
 /** Run by silent.test.ts: a member in a process of its own, which tells its id and address, and takes the other's. */
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { generateIdentity } from '../../../src/transport/identity.ts';
-import { createTransport } from '../../../src/transport/transport.ts';
+import { createTransport } from '../../../src/transport/libp2p-transport.ts';
 
 const { privateKey } = await generateIdentity();
 const peer = await createTransport({ privateKey, listen: ['/ip4/127.0.0.1/tcp/0'], logger: silentLogger });

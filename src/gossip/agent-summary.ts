@@ -1,0 +1,81 @@
+/** What heartbeats tell of a machine's agent: its resources, and whether it works. */
+
+import type { Clock } from '../lib/clock.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import type { Heartbeat, Resources } from './index.ts';
+
+const askMs = 1_000;
+/** While it answers. Nothing follows from its silence earlier than after ten seconds. */
+const calmMs = 3_000;
+
+export interface Summary {
+  capacity: Resources;
+  allocatable: Resources;
+  reserved: Resources;
+  usage: Heartbeat['usage'];
+}
+
+const nothing: Resources = { cpuMilli: 0, memoryBytes: 0, ephemeralStorageBytes: 0, pods: 0 };
+const unknown: Summary = {
+  capacity: nothing,
+  allocatable: nothing,
+  reserved: nothing,
+  usage: { cpuMilli: 0, memoryBytes: 0, load1: 0 },
+};
+
+export interface AgentSummaryOptions {
+  /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
+  ask?: (() => Promise<Summary | undefined>) | undefined;
+  /** When the agent should have started after an announced restart (wall time). */
+  expectedUntilMs?: number | undefined;
+  clock: Clock;
+  onError: (error: unknown) => void;
+}
+
+export class AgentSummary {
+  readonly #options: AgentSummaryOptions;
+  readonly #asking: RepeatingTask | undefined;
+  #last = unknown;
+  #isReady: boolean;
+
+  constructor(options: AgentSummaryOptions) {
+    const { ask, clock, onError } = options;
+    this.#options = options;
+    this.#isReady = this.#isExpected();
+    // Separate from the heartbeats, so that an agent that hangs does not delay them.
+    const intervalMs = () => (this.#isReady && this.#last !== unknown ? calmMs : askMs);
+    this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: async () => this.#look(await ask()), onError });
+  }
+
+  /** The latest that is known. */
+  get last(): Summary {
+    return this.#last;
+  }
+
+  /** The agent answers, or will within a moment. */
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  start(): void {
+    this.#asking?.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.#asking?.stop();
+  }
+
+  #look(summary: Summary | undefined): void {
+    if (summary) this.#last = summary;
+    this.#isReady = summary !== undefined || this.#isExpected();
+  }
+
+  /**
+   * The agent starts later than the heartbeats after an announced restart. A leader of release 0.1.0 would have its pods replaced after ten
+   * seconds of that; later ones know better (health-table.ts).
+   */
+  #isExpected(): boolean {
+    const { clock, expectedUntilMs = 0 } = this.#options;
+    return this.#last === unknown && clock.wallMs() < expectedUntilMs;
+  }
+}

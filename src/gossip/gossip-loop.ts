@@ -1,0 +1,471 @@
+/**
+ * Connects the pure failure detector of src/gossip to clock, network and this machine's figures: two heartbeats a second,
+ * verdicts four times a second.
+ */
+
+import type { Clock, Timer } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import type { NodeHealthView } from '../machinery/node-health.ts';
+import type { VoterHealth } from '../peer/leader-transfer/slow-disk.ts';
+import { endOf } from '../peer/linux/tcp-stats.ts';
+import type { Member, PeerThreadOptions } from '../peer/peer-protocol.ts';
+import type { HeardVoter } from '../peer/voter-relay.ts';
+import { isWitness } from '../records/cluster-records.ts';
+import { isWorker, linksAmong, meshMax } from '../records/links.ts';
+import type { StateHash } from '../store/types.ts';
+import type { Transport } from '../transport/libp2p-transport.ts';
+import { AgentSummary, type Summary } from './agent-summary.ts';
+import { healthViews } from './health-views.ts';
+import { HeartbeatRouter, heartbeatMs } from './heartbeat-router.ts';
+import {
+  type Counted,
+  decodeHeartbeat,
+  encodeHeartbeat,
+  FailureDetector,
+  type Heartbeat,
+  type QuorumReport,
+  SlowLinks,
+  usualDeadAfterMs,
+  type VerdictChange,
+} from './index.ts';
+import { IndirectLiveness, testimonyKind } from './indirect-liveness.ts';
+import { earlierWaitMs, fencedAfterMs, isLeaseEnding } from './lease.ts';
+import { LinkPaths } from './link-paths.ts';
+import { judgeState, type StateJudgement } from './state-hashes.ts';
+
+/** What a heartbeat says about this peer, besides the agent's summary. */
+export interface OwnState {
+  stateHashes: readonly StateHash[];
+  leaseMs: number;
+  syncMs: number;
+  diskLow: boolean;
+  /** Undefined on a worker. */
+  quorum: QuorumReport | undefined;
+  /** Only a witness tells it. */
+  version?: string;
+}
+
+const tickMs = 250;
+/** Both, while there is no other machine: then they only keep this one's own threads up to date. */
+const aloneMs = 1_000;
+const measureMs = 30_000;
+/** While all members live, the other threads hear of it this often. */
+const calmReportMs = 900;
+/** Changes within this time are told together in a large cluster. */
+const gatherMs = 50;
+/** Each report takes time of three threads for each member. So while one change follows another, reports are this far apart for each. */
+const reportMsEach = 0.5;
+/** The links of a machine that comes back follow each other within this time. */
+const linkingMs = 500;
+/** A connection has this long to bring heartbeats. Connections to machines that hang end by themselves before. */
+const deafMs = 5_000;
+
+export interface GossipLoopOptions {
+  options: Pick<PeerThreadOptions, 'id' | 'nodeName' | 'incarnation' | 'agentExpectedUntilMs'>;
+  transport: Transport;
+  clock: Clock;
+  logger: Logger;
+  own: () => OwnState;
+  /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
+  askAgent?: () => Promise<Summary | undefined>;
+  /** The monotonic time from which a dead machine is surely fenced; undefined when this peer does not lead. */
+  fencedAtMs: (peer: string) => number | undefined;
+  /** What the kernel counts about connections, by their other end. */
+  counts: () => Promise<ReadonlyMap<string, Counted>>;
+  /** Called with each round: what goes to other members may go with the heartbeats. */
+  onRound?: () => void;
+  /** Called with each heartbeat, for what goes to the same members; `to` is the worker that it answers. */
+  onHeartbeat?: (to?: string) => void;
+  /** See HeartbeatRouterOptions. */
+  prepareAnswers?: () => Promise<void>;
+  /** Called when the comparison of this peer's state with the others' has a new result. */
+  onStateJudged: (judgement: StateJudgement) => void;
+  /** Called with the complete table at least every second, and at once after a verdict changes. */
+  onHealth(views: NodeHealthView[]): void;
+  /** Called when a machine no longer counts as dead. */
+  onRevived(peer: string): void;
+  /** Called with every new heartbeat: where the member says it can be reached. */
+  onAddresses(peer: string, addresses: readonly string[]): void;
+  /** Whether a member may speak for others, and about leaders. */
+  holdsLog(peer: string): boolean;
+}
+
+export class GossipLoop {
+  readonly #context: GossipLoopOptions;
+  readonly #detector: FailureDetector;
+  readonly #indirect: IndirectLiveness;
+  readonly #router: HeartbeatRouter;
+  readonly #publish: RepeatingTask;
+  readonly #tick: RepeatingTask;
+  readonly #agent: AgentSummary;
+  readonly #links = new SlowLinks();
+  readonly #paths: LinkPaths;
+  readonly #measure: RepeatingTask;
+  #sequence = 0;
+  #members: Member[] = [];
+  #judged = '';
+  #reportedMs = Number.NEGATIVE_INFINITY;
+  /** When gathered changes were last reported. */
+  #changeToldMs = Number.NEGATIVE_INFINITY;
+  /** Machines that gossip calls dead although their link is alive, with the time since when, or when the link was last renewed. */
+  readonly #deafSinceMs = new Map<string, number>();
+  /** The timer for the next moment at which a dead machine is fenced. */
+  #fence: Timer | undefined;
+  /** The timer for changes that are told together in a large cluster. */
+  #gathered: Timer | undefined;
+
+  constructor(context: GossipLoopOptions) {
+    const { clock, logger, options } = context;
+    this.#context = context;
+    this.#detector = new FailureDetector({
+      self: options.id,
+      heartbeatIntervalMs: heartbeatMs,
+      intervalOf: (peer) => this.#router.intervalOf(peer),
+      tickIntervalMs: tickMs,
+    });
+    this.#indirect = new IndirectLiveness(options.id, this.#detector);
+    this.#paths = new LinkPaths(options.id, context.transport);
+    this.#router = new HeartbeatRouter({
+      self: options.id,
+      transport: context.transport,
+      clock,
+      prepareAnswers: context.prepareAnswers,
+      onAnswer: context.onHeartbeat,
+      last: (peer) => this.#detector.table.get(peer)?.heartbeat,
+      isDead: (peer) => this.isDead(peer),
+      onHeartbeat: (from, heartbeat, by) => this.#take(from, heartbeat, by),
+    });
+    const onError = (error: unknown) => logger.warn({ error }, 'gossip round failed; retrying');
+    const unlessAlone = (intervalMs: () => number) => () => (this.#isAlone && this.#agent.isReady ? aloneMs : intervalMs());
+    this.#publish = new RepeatingTask({
+      clock,
+      intervalMs: unlessAlone(() => this.everyMs()),
+      run: () => this.#sendHeartbeat(),
+      onError,
+    });
+    const { askAgent: ask } = context;
+    this.#agent = new AgentSummary({ ask, expectedUntilMs: options.agentExpectedUntilMs, clock, onError });
+    this.#tick = new RepeatingTask({ clock, intervalMs: unlessAlone(() => tickMs), run: () => this.#judge(), onError });
+    this.#measure = new RepeatingTask({ clock, intervalMs: measureMs, run: () => this.#measureLinks(), onError });
+  }
+
+  start(): void {
+    this.#router.start();
+    this.#agent.start();
+    this.#publish.start();
+    this.#tick.start();
+    this.#measure.start();
+  }
+
+  /**
+   * Must be called when the link to the leader was made: that may call this peer dead, and then gives it no lease. Gossip takes a while to find its
+   * way over a new connection, so this heartbeat goes over the link.
+   */
+  greet(leader: string): void {
+    this.#router.sendTo(leader, encodeHeartbeat(this.#heartbeat()));
+  }
+
+  receive(from: string, frame: Uint8Array): void {
+    if (frame[0] === testimonyKind) this.#hearOf(from, frame);
+    else this.#router.receive(from, frame);
+  }
+
+  #hearOf(from: string, frame: Uint8Array): void {
+    const { clock, logger } = this.#context;
+    try {
+      this.#indirect.receive(from, frame, clock.monotonicMs());
+    } catch (error) {
+      logger.warn({ error, from }, 'dropped a malformed worker liveness report');
+    }
+  }
+
+  /** These members should send heartbeats; one that never does is found dead in time. */
+  setMembers(members: Member[]): void {
+    const wasAlone = this.#isAlone;
+    this.#members = members;
+    if (wasAlone && !this.#isAlone) for (const task of [this.#publish, this.#tick]) task.now();
+    this.#indirect.setMembers(members);
+    this.#router.setMembers(members);
+    this.#paths.setMembers(members);
+    const others = members.map((member) => member.id);
+    this.#detector.expect(others, this.#context.clock.monotonicMs(), linksAmong(members));
+  }
+
+  isAnswered(peer: string): boolean {
+    return this.#router.isAnswered(peer);
+  }
+
+  /** How often this peer sends heartbeats. */
+  everyMs(): number {
+    return this.#router.everyMs();
+  }
+
+  get #isAlone(): boolean {
+    return this.#members.every(({ id }) => id === this.#context.options.id);
+  }
+
+  isDead(peer: string): boolean {
+    return this.#detector.verdict(peer) === 'dead';
+  }
+
+  /** The shortest time for which one of these voters would wait, as a new leader, for leases that its predecessor may have granted. */
+  shortestWaitMs(voters: readonly string[]): number {
+    const nowMs = this.#context.clock.monotonicMs();
+    const waits = voters.map((peer) => {
+      const heard = this.#detector.table.get(peer);
+      if (!heard?.heartbeat.fencedAfterMs) return earlierWaitMs;
+      // Since it was heard, it may have started anew with an earlier release. That one calls nobody dead at first, and then waits for `earlierWaitMs`.
+      const startedMs = usualDeadAfterMs + earlierWaitMs - (nowMs - heard.heardMs);
+      return Math.max(earlierWaitMs, Math.min(heard.heartbeat.fencedAfterMs, startedMs));
+    });
+    return Math.min(fencedAfterMs, ...waits);
+  }
+
+  /** The machines that say in their heartbeats that they vote. */
+  voters(): HeardVoter[] {
+    return this.#detector.members().flatMap(({ heartbeat, verdict }) => {
+      const { peer, quorum, leaseMs = 0 } = heartbeat;
+      return quorum?.votes ? [{ peer, verdict, leaseMs }] : [];
+    });
+  }
+
+  /** The leader of the highest term that the heartbeats name. */
+  leader(): { term: number; leader: string | undefined } {
+    const told = this.#detector.members().flatMap(({ heartbeat }) => heartbeat.quorum ?? []);
+    const { term, leader } = told.reduce((best, one) => (isNewer(one, best) ? one : best), {
+      votes: false,
+      term: 0,
+    } as QuorumReport);
+    return { term, leader };
+  }
+
+  /** Whether that member says that it votes. */
+  votes(peer: string): boolean {
+    return this.#detector.table.get(peer)?.heartbeat.quorum?.votes === true;
+  }
+
+  /** When that peer, which is in this term, last heard from the leader of an earlier one, at the latest. Undefined: it has not said so. */
+  formerLeaderAtMs(peer: string, term: number): number | undefined {
+    const { heartbeat, heardMs = 0 } = this.#detector.table.get(peer) ?? {};
+    const { term: theirs, formerLeaderMs } = heartbeat?.quorum ?? {};
+    return theirs === term && formerLeaderMs !== undefined ? heardMs - formerLeaderMs : undefined;
+  }
+
+  loggedBy(peer: string): number | undefined {
+    return this.#detector.table.get(peer)?.heartbeat.quorum?.logged;
+  }
+
+  voterHealth(peer: string): VoterHealth {
+    const heard = this.#detector.table.get(peer);
+    return { alive: heard !== undefined && this.#detector.verdict(peer) === 'alive', syncMs: heard?.heartbeat.syncMs };
+  }
+
+  /** Whether this peer, or another one as it says itself, has a link to every member that it does not call dead. A witness has no pods to lose. */
+  reachesAll(peer = this.#context.options.id): boolean {
+    if (peer !== this.#context.options.id) return this.#detector.table.get(peer)?.heartbeat.reachesAll === true;
+    const linked = new Set(this.#context.transport.connected());
+    return this.#members.every(
+      (member) => isWitness(member) || member.id === peer || linked.has(member.id) || this.isDead(member.id),
+    );
+  }
+
+  /** Whether a living machine without a link to this peer, the leader, is about to lose its lease. One that comes back gets its links first. */
+  endsLease(): boolean {
+    const { transport, options, clock } = this.#context;
+    const nowMs = clock.monotonicMs();
+    const linked = new Set(transport.connected());
+    return this.#members.some(({ id, log }) => {
+      if (isWitness({ log }) || id === options.id || linked.has(id) || this.#detector.verdict(id) !== 'alive') return false;
+      if (nowMs - this.#detector.decidedMs(id)! < linkingMs) return false;
+      return isLeaseEnding(this.#detector.table.get(id)?.heartbeat.leaseMs);
+    });
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#publish, this.#tick, this.#agent, this.#measure].map((task) => task.stop()));
+    this.#fence?.cancel();
+    this.#gathered?.cancel();
+    this.#router.stop();
+  }
+
+  #sendHeartbeat(): void {
+    const state = this.#context.own();
+    const { transport, clock } = this.#context;
+    const heartbeat = this.#heartbeat(state);
+    this.#router.send((other) => encodeHeartbeat({ ...heartbeat, ...other }));
+    this.#context.onHeartbeat?.();
+    this.#indirect.send(clock.monotonicMs(), (to, frame) => transport.send(to, 'gossip', frame));
+    const isCalm = this.#members.every(({ id }) => this.#detector.verdict(id) === 'alive');
+    if (!isCalm || clock.monotonicMs() - this.#reportedMs >= calmReportMs) this.#report(state);
+    this.#judgeState(state);
+  }
+
+  #heartbeat({ quorum, ...own } = this.#context.own()): Heartbeat {
+    const { transport, clock, options } = this.#context;
+    return {
+      peer: options.id,
+      nodeName: options.nodeName,
+      incarnation: options.incarnation,
+      sequence: ++this.#sequence,
+      addresses: transport.addresses(),
+      ...this.#agent.last,
+      agentReady: this.#agent.isReady,
+      heardMs: this.#detector.heardMs(clock.monotonicMs(), this.#indirect.told),
+      reachesAll: this.reachesAll(),
+      badLinks: this.#links.bad(),
+      paths: this.#paths.indirect(),
+      fencedAfterMs,
+      overLinks: true,
+      ...own,
+      ...(quorum ? { quorum } : {}),
+    };
+  }
+
+  /** Returns whether others need it from here, because no link brings it to them. */
+  #take(from: string, data: Uint8Array, by: string): boolean {
+    const { clock, logger, onAddresses, holdsLog } = this.#context;
+    try {
+      const heartbeat = decodeHeartbeat(data);
+      // A worker that somebody has stolen must not speak for another machine, nor name itself the leader.
+      if (heartbeat.peer !== from || (by !== from && !holdsLog(by))) return false;
+      if (!holdsLog(from)) delete heartbeat.quorum;
+      const { taken, changes } = this.#detector.receive(heartbeat, clock.monotonicMs());
+      if (taken) onAddresses(heartbeat.peer, heartbeat.addresses);
+      this.#tell(changes);
+      return this.#detector.isMissed(heartbeat.peer);
+    } catch (error) {
+      logger.warn({ error, from }, 'dropped a malformed heartbeat');
+      return false;
+    }
+  }
+
+  #judge(): void {
+    if (this.#isAlone) {
+      this.#detector.pause();
+      return;
+    }
+    this.#context.onRound?.();
+    const nowMs = this.#context.clock.monotonicMs();
+    this.#tell(this.#detector.tick(nowMs));
+    this.#reviveDeaf(nowMs);
+    this.#awaitFence(nowMs);
+  }
+
+  /** Pods start elsewhere as soon as their machine is surely fenced, so that is told at this very moment. */
+  #awaitFence(nowMs: number): void {
+    const { clock, own } = this.#context;
+    const waits = this.#members.map(({ id }) => (this.#fencedAtMs(id) ?? nowMs) - nowMs).filter((ms) => ms > 0);
+    // Hundreds that were lost together are fenced within a second, and each report has all members.
+    const leastMs = this.#members.length > meshMax ? this.#reportedMs + this.#members.length * reportMsEach - nowMs : 0;
+    const nextMs = Math.max(Math.min(...waits), leastMs);
+    // The next look comes before that.
+    if (nextMs > tickMs) return;
+    this.#fence?.cancel();
+    // A timer may be early by a part of a millisecond.
+    this.#fence = clock.setTimer(Math.ceil(nextMs) + 1, () => {
+      this.#report(own());
+      this.#awaitFence(clock.monotonicMs());
+    });
+  }
+
+  async #measureLinks(): Promise<void> {
+    const { transport, counts, logger } = this.#context;
+    // To ask the kernel takes a process, and a start has no time for it.
+    const isLinked = transport.connections().size > 0;
+    const counted = await (isLinked ? counts() : Promise.resolve(new Map<string, Counted>())).catch((error: unknown) => {
+      // Whether there is a connection is known all the same.
+      logger.debug({ error }, 'failed to read TCP statistics from the kernel');
+      return new Map<string, Counted>();
+    });
+    const connections = transport.connections();
+    const living = this.#detector.members().filter(({ verdict }) => verdict === 'alive');
+    const measured = living.map(({ heartbeat }) => {
+      const { peer } = heartbeat;
+      const id = this.#paths.hasLostDirect(heartbeat) ? undefined : connections.get(peer);
+      return [peer, id === undefined ? undefined : { id, counted: counted.get(endOf(id)) }] as const;
+    });
+    this.#links.measured(new Map(measured));
+  }
+
+  /**
+   * Renews the connection to machines that stay dead to gossip although their link is alive. Such a machine has dropped out of
+   * the gossip mesh, and the transport's own remedy (`withOpenStreams`) did not help. Young links are left alone: a restarted
+   * machine counts as dead until its first heartbeat, and would be disconnected again and again.
+   */
+  #reviveDeaf(nowMs: number): void {
+    const { transport, logger } = this.#context;
+    const deaf = new Set(transport.connected().filter((peer) => this.isDead(peer)));
+    for (const peer of this.#deafSinceMs.keys()) if (!deaf.has(peer)) this.#deafSinceMs.delete(peer);
+    for (const peer of deaf) {
+      const sinceMs = this.#deafSinceMs.get(peer);
+      if (sinceMs !== undefined && nowMs - sinceMs < deafMs) continue;
+      this.#deafSinceMs.set(peer, nowMs);
+      if (sinceMs === undefined) continue;
+      logger.warn({ peer }, 'no heartbeats from a node although its connection is up: reconnecting');
+      transport.reconnect(peer);
+    }
+  }
+
+  #judgeState({ stateHashes }: OwnState): void {
+    const { onStateJudged } = this.#context;
+    // Workers have no state to compare. A member without this field holds the log.
+    const comparing = this.#members.filter((member) => !isWorker(member));
+    const others = new Map(comparing.map(({ id }) => [id, this.#detector.table.get(id)?.heartbeat.stateHashes ?? []]));
+    const holding = comparing.filter(({ log = 'held' }) => log === 'held').length;
+    const judgement = judgeState(stateHashes, others, holding);
+    const text = JSON.stringify(judgement);
+    if (text === this.#judged) return;
+    this.#judged = text;
+    onStateJudged(judgement);
+  }
+
+  #tell(changes: VerdictChange[]): void {
+    const monotonicMs = Math.round(this.#context.clock.monotonicMs());
+    for (const change of changes) {
+      this.#context.logger.info({ code: 'LivenessChanged', ...change, monotonicMs }, 'node liveness changed');
+      if (change.from === 'dead') this.#context.onRevived(change.peer);
+    }
+    if (changes.length === 0) return;
+    const { clock, own } = this.#context;
+    // When hundreds come or go, each of them would be told with all others.
+    const waitMs = Math.max(gatherMs, this.#changeToldMs + this.#members.length * reportMsEach - monotonicMs);
+    if (this.#members.length <= meshMax) this.#report(own());
+    else this.#gathered ??= clock.setTimer(waitMs, () => this.#report(own()));
+  }
+
+  #report(own: OwnState): void {
+    const { clock, onHealth, options } = this.#context;
+    const nowMs = clock.monotonicMs();
+    this.#reportedMs = nowMs;
+    if (this.#gathered) this.#changeToldMs = nowMs;
+    this.#gathered?.cancel();
+    this.#gathered = undefined;
+    onHealth(
+      healthViews({
+        own: {
+          ...own,
+          nodeName: options.nodeName,
+          agentReady: this.#agent.isReady,
+          badLinks: this.#links.bad(),
+          paths: this.#paths.indirect(),
+        },
+        self: options.id,
+        members: this.#members,
+        detector: this.#detector,
+        fencedAtMs: (peer) => this.#fencedAtMs(peer),
+        nowMs,
+        wallMs: clock.wallMs(),
+      }),
+    );
+  }
+
+  /** Undefined for a machine that is alive, or when this peer does not lead. */
+  #fencedAtMs(peer: string): number | undefined {
+    return this.isDead(peer) ? this.#context.fencedAtMs(peer) : undefined;
+  }
+}
+
+function isNewer(one: QuorumReport, other: QuorumReport): boolean {
+  return one.term > other.term || (one.term === other.term && other.leader === undefined);
+}

@@ -1,0 +1,76 @@
+/** What the other threads are told about each machine, from its heartbeats and the verdict on it. Pure. */
+
+import type { NodeHealthView } from '../machinery/node-health.ts';
+import type { Member } from '../peer/peer-protocol.ts';
+import { isWitness } from '../records/cluster-records.ts';
+import type { FailureDetector, Heartbeat } from './index.ts';
+
+export interface HealthSources {
+  own: Required<Pick<NodeHealthView, 'nodeName' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> &
+    Pick<Heartbeat, 'badLinks' | 'paths'>;
+  self: string;
+  members: readonly Member[];
+  detector: Pick<FailureDetector, 'members' | 'verdict'>;
+  /** Undefined for a machine that is alive, or when this peer does not lead. */
+  fencedAtMs: (peer: string) => number | undefined;
+  /** Monotonic. */
+  nowMs: number;
+  wallMs: number;
+}
+
+export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, wallMs }: HealthSources): NodeHealthView[] {
+  const others = members.filter(({ id }) => id !== self);
+  const heard = new Map(detector.members().map((member) => [member.heartbeat.peer, member]));
+  const names = new Map(members.map(({ id, nodeName }) => [id, nodeName]));
+  const named = (links: Heartbeat['badLinks'] = {}) => {
+    const badLinks = Object.entries(links).flatMap(([peer, link]) => {
+      const to = names.get(peer);
+      return to === undefined ? [] : { to, ...link };
+    });
+    return badLinks.length > 0 && { badLinks };
+  };
+  const namedPaths = (paths: Heartbeat['paths']) =>
+    paths && {
+      paths: Object.entries(paths).flatMap(([peer, relays]) => {
+        const to = names.get(peer);
+        return to === undefined ? [] : { to, via: relays.map((relay) => names.get(relay) ?? relay) };
+      }),
+    };
+  const fencing = (peer: string) => {
+    const atMs = fencedAtMs(peer);
+    return atMs === undefined ? undefined : { fencedAtMs: Math.round(wallMs + atMs - nowMs), fenced: nowMs >= atMs };
+  };
+  const { nodeName, agentReady, leaseMs, diskLow, syncMs, badLinks } = own;
+  return [
+    {
+      nodeName,
+      verdict: 'alive',
+      agentReady,
+      lastHeartbeatMs: Math.round(wallMs),
+      leaseMs,
+      diskLow,
+      syncMs,
+      ...named(badLinks),
+      ...namedPaths(own.paths),
+    },
+    ...others.map(({ id, nodeName, log }): NodeHealthView => {
+      const member = heard.get(id);
+      const silenceMs = member ? nowMs - member.lastHeardMs : wallMs;
+      return {
+        nodeName,
+        ...(isWitness({ log }) && { isWitness: true }),
+        verdict: detector.verdict(id),
+        agentReady: member?.heartbeat.agentReady ?? false,
+        lastHeartbeatMs: Math.round(wallMs - silenceMs),
+        ...(member ? { incarnation: member.heartbeat.incarnation } : {}),
+        ...(member?.heartbeat.leaseMs === undefined ? {} : { leaseMs: member.heartbeat.leaseMs }),
+        ...(member?.heartbeat.diskLow === undefined ? {} : { diskLow: member.heartbeat.diskLow }),
+        ...(member?.heartbeat.syncMs === undefined ? {} : { syncMs: member.heartbeat.syncMs }),
+        ...(member?.heartbeat.version === undefined ? {} : { version: member.heartbeat.version }),
+        ...named(member?.heartbeat.badLinks),
+        ...namedPaths(member?.heartbeat.paths),
+        ...fencing(id),
+      };
+    }),
+  ];
+}

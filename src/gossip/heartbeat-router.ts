@@ -1,0 +1,169 @@
+/**
+ * How heartbeats reach the other members: straight over the link to each, which costs both sides half of what gossipsub takes. While a living member
+ * has no link to this one, or takes none from it, gossipsub brings them to all and passes them on.
+ *
+ * In a large cluster, members that hold the log answer the heartbeats of workers. What else they send to a worker then goes along in the same packet: a
+ * packet costs more than what is in it. Among hundreds of machines, workers speak half as often.
+ */
+
+import { type Clock, delay, type Timer } from '../lib/clock.ts';
+import type { Member } from '../peer/peer-protocol.ts';
+import { isWorker, linksAmong, meshMax } from '../records/links.ts';
+import type { Transport } from '../transport/libp2p-transport.ts';
+import type { Heartbeat } from './index.ts';
+
+const topic = 'kontiki/heartbeats/1';
+/** The first byte of a heartbeat that goes over a link. Other numbers than those of lease.ts, clients-led.ts and testimony.ts. */
+const heartbeatKind = 5;
+
+/**
+ * Often enough that a detector that has just started knows the network within seconds, and that three missing heartbeats prove
+ * something.
+ */
+export const heartbeatMs = 500;
+const calmMs = 2 * heartbeatMs;
+/** Workers speak every `calmMs` in a cluster with more members. */
+const calmMin = 200;
+/** Workers that speak within this time are answered together. */
+const gatherMs = 50;
+/** What else there is to send has this long to get ready. */
+const patienceMs = 200;
+
+export interface HeartbeatRouterOptions {
+  self: string;
+  transport: Pick<Transport, 'connected' | 'send' | 'sendToAll' | 'publish' | 'subscribe' | 'allowLongSilence'>;
+  clock: Clock;
+  /** The last heartbeat of a member. */
+  last: (peer: string) => Heartbeat | undefined;
+  isDead: (peer: string) => boolean;
+  /** `by`: who has brought it. Returns whether others need it from here, because no link brings it to them. */
+  onHeartbeat: (from: string, heartbeat: Uint8Array, by: string) => boolean;
+  /** Gets ready what else there is for workers that have spoken. Never rejects. */
+  prepareAnswers?: (() => Promise<void>) | undefined;
+  /** Called right before a worker is answered. */
+  onAnswer?: ((to: string) => void) | undefined;
+}
+
+export class HeartbeatRouter {
+  readonly #options: HeartbeatRouterOptions;
+  /** Who should have a link to this peer. */
+  #linked: readonly string[] = [];
+  #isWorker = false;
+  /** Workers that get heartbeats as answers, and how often. */
+  #answered: ReadonlySet<string> = new Set();
+  #answeredEveryMs = heartbeatMs;
+  #answer: Uint8Array | undefined;
+  #asking = new Set<string>();
+  #timer: Timer | undefined;
+
+  constructor(options: HeartbeatRouterOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { transport, onHeartbeat } = this.#options;
+    transport.allowLongSilence((peer) => this.#isCalmWith(peer));
+    transport.subscribe(topic, (from, heartbeat, by) => {
+      const isMissed = onHeartbeat(from, heartbeat, by);
+      // A worker takes gossipsub until it has heard that this peer takes heartbeats over links.
+      this.#answerSoon(from);
+      return isMissed;
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  setMembers(members: readonly Member[]): void {
+    const { self } = this.#options;
+    const own = members.find(({ id }) => id === self);
+    this.#linked = linksAmong(members)(self).filter((peer) => peer !== self);
+    this.#isWorker = own !== undefined && isWorker(own);
+    const isLarge = !this.#isWorker && members.length > meshMax;
+    this.#answeredEveryMs = members.length > calmMin ? calmMs : heartbeatMs;
+    this.#answered = new Set(isLarge ? members.flatMap((member) => (isWorker(member) ? member.id : [])) : []);
+  }
+
+  /** How often this peer should send heartbeats: as often as one of those that answer it expects. */
+  everyMs(): number {
+    if (!this.#isWorker) return heartbeatMs;
+    const { last, isDead } = this.#options;
+    const told = this.#linked.flatMap((peer) => (isDead(peer) ? [] : (last(peer)?.answeredEveryMs ?? heartbeatMs)));
+    return told.length > 0 ? Math.min(calmMs, ...told) : heartbeatMs;
+  }
+
+  /** Whether that peer is a worker that gets heartbeats as answers. */
+  isAnswered(peer: string): boolean {
+    return this.#answered.has(peer);
+  }
+
+  /** How often heartbeats of that peer come here. */
+  intervalOf(peer: string): number {
+    if (this.#answered.has(peer)) return this.#answeredEveryMs;
+    return this.#isWorker ? this.everyMs() : heartbeatMs;
+  }
+
+  /** `encode`: with what is different for workers that are answered. They have no state to compare, so they get no hashes. */
+  send(encode: (other: Pick<Heartbeat, 'answeredEveryMs' | 'stateHashes'>) => Uint8Array): void {
+    const { transport } = this.#options;
+    const heartbeat = encode({});
+    const ofAnswers = { answeredEveryMs: this.#answeredEveryMs, stateHashes: [] };
+    this.#answer = this.#answered.size > 0 ? framed(encode(ofAnswers)) : undefined;
+    if (!this.#reachesAll()) transport.publish(topic, heartbeat);
+    else if (!this.#answer) transport.sendToAll('gossip', framed(heartbeat));
+    else for (const peer of this.#linked) if (!this.#answered.has(peer)) this.sendTo(peer, heartbeat);
+  }
+
+  sendTo(peer: string, heartbeat: Uint8Array): void {
+    this.#options.transport.send(peer, 'gossip', framed(heartbeat));
+  }
+
+  /** Ignores frames of other kinds. */
+  receive(from: string, frame: Uint8Array): void {
+    if (frame[0] !== heartbeatKind) return;
+    this.#options.onHeartbeat(from, frame.subarray(1), from);
+    this.#answerSoon(from);
+  }
+
+  /** Whether heartbeats with this peer are calm, also while it is silent. */
+  #isCalmWith(peer: string): boolean {
+    if (!this.#isWorker) return this.#answered.has(peer) && this.#answeredEveryMs > heartbeatMs;
+    return (this.#options.last(peer)?.answeredEveryMs ?? heartbeatMs) > heartbeatMs;
+  }
+
+  #answerSoon(worker: string): void {
+    if (!this.#answered.has(worker)) return;
+    this.#asking.add(worker);
+    this.#timer ??= this.#options.clock.setTimer(gatherMs, () => void this.#answerAll());
+  }
+
+  async #answerAll(): Promise<void> {
+    const { transport, clock, prepareAnswers, onAnswer } = this.#options;
+    const asking = this.#asking;
+    this.#asking = new Set();
+    this.#timer = undefined;
+    const patience = new AbortController();
+    await Promise.race([prepareAnswers?.(), delay(clock, patienceMs, patience.signal).catch(() => undefined)]);
+    patience.abort();
+    for (const peer of asking) {
+      onAnswer?.(peer);
+      if (this.#answer) transport.send(peer, 'gossip', this.#answer);
+    }
+  }
+
+  #reachesAll(): boolean {
+    const { transport, last, isDead } = this.#options;
+    const connected = new Set(transport.connected());
+    return this.#linked.every((peer) => {
+      const heartbeat = last(peer);
+      // A worker without a link hears others that hold the log. One of an earlier release takes no answers.
+      if (this.#answered.has(peer)) return !connected.has(peer) || !heartbeat || heartbeat.overLinks;
+      return connected.has(peer) ? heartbeat?.overLinks : isDead(peer);
+    });
+  }
+}
+
+function framed(heartbeat: Uint8Array): Uint8Array {
+  return Buffer.concat([Uint8Array.of(heartbeatKind), heartbeat]);
+}

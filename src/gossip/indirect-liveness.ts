@@ -1,0 +1,47 @@
+/**
+ * What members that hold the log tell each other about workers, in clusters with too many of them for each heartbeat. Only such members judge
+ * workers there, so nobody else needs to know who hears them.
+ */
+
+import type { Member } from '../peer/peer-protocol.ts';
+import { isWitness } from '../records/cluster-records.ts';
+import { isWorker, meshMax } from '../records/links.ts';
+import { decodeLivenessReport, encodeLivenessReport, type FailureDetector } from './index.ts';
+
+/** The first byte of its frames. Other numbers than those of lease.ts, clients-led.ts and gossip-loop.ts. */
+export const testimonyKind = 6;
+
+export class IndirectLiveness {
+  readonly #self: string;
+  readonly #detector: FailureDetector;
+  #workers: string[] = [];
+  #judges: string[] = [];
+  /** The peers that heartbeats tell of. Undefined: all that this one hears. */
+  told: string[] | undefined;
+
+  constructor(self: string, detector: FailureDetector) {
+    this.#self = self;
+    this.#detector = detector;
+  }
+
+  setMembers(members: readonly Member[]): void {
+    const holders = members.filter((member) => !isWorker(member));
+    const isNeeded = members.length > meshMax && holders.some(({ id }) => id === this.#self);
+    this.told = isNeeded ? holders.map(({ id }) => id) : undefined;
+    this.#workers = isNeeded ? members.filter(isWorker).map(({ id }) => id) : [];
+    this.#judges = isNeeded ? holders.flatMap((member) => (isWitness(member) || member.id === this.#self ? [] : member.id)) : [];
+  }
+
+  /** Must be called with each heartbeat. */
+  send(nowMs: number, send: (to: string, frame: Uint8Array) => void): void {
+    if (this.#judges.length === 0) return;
+    const testimony = encodeLivenessReport(this.#detector.heardMs(nowMs, this.#workers));
+    const frame = Buffer.concat([Uint8Array.of(testimonyKind), testimony]);
+    for (const peer of this.#judges) send(peer, frame);
+  }
+
+  /** Throws GossipError 'InvalidHeartbeat'. */
+  receive(from: string, frame: Uint8Array, nowMs: number): void {
+    if (this.#judges.includes(from)) this.#detector.receiveReport(from, decodeLivenessReport(frame.subarray(1)), nowMs);
+  }
+}

@@ -1,0 +1,375 @@
+/**
+ * The time until which this peer may assume that it is in contact with the quorum. It asks the leader for a grant with each heartbeat. A grant
+ * extends the lease to a fixed time after the *request*, on this peer's own monotonic clock.
+ *
+ * The leader never grants to a machine that it calls dead. Before each grant it confirms with the quorum that it still leads, in
+ * a round that starts after the request has come. So the lease of a dead machine ends within `leaseMs` after its last request came that was
+ * granted. `fencedAfterMs` adds a margin, in which that machine kills its pods.
+ *
+ * A new leader does not know what its predecessors have granted. It counts from its election at the latest, because none of them could confirm a
+ * round after that. A majority of its voters tells in heartbeats when each last heard from one of them. None began a round after that which was
+ * confirmed: one of these voters would have answered.
+ *
+ * On a busy computer such a round takes a while, and the lease of a machine that was away may end meanwhile. So that gets another grant first, on
+ * the strength of the last round. It lasts as much shorter as that round is old, and thus ends within `leaseMs` of its start, too.
+ *
+ * Leaders of 0.1.0 wait for `earlierWaitMs` only, from the verdict or their election. So each voter says how long it would wait, and
+ * a grant lasts no longer than the least of that.
+ */
+import { type Membership, quorumValue } from '../consensus/index.ts';
+import type { Clock } from '../lib/clock.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+
+/**
+ * Clocks may differ by 0.1 %, which is 6 ms, and timers may be late. Then the agent and lease-guard.pl, each by itself, send SIGKILL to all that must
+ * not run twice. That takes 50 to 140 ms; the rest is for computers that are overloaded.
+ */
+const marginMs = 500;
+/**
+ * This long after its last request that was granted, or after the election of a new leader, a machine that is cut off has surely stopped its pods.
+ * They start elsewhere then.
+ */
+export const fencedAfterMs = 6_000;
+/** A cable that fails for three seconds costs no pod: the machine has two more for its next grant, and needs them if it is busy. */
+export const leaseMs = fencedAfterMs - marginMs;
+export const earlierWaitMs = 4_000;
+const earlierLeaseMs = earlierWaitMs - 200;
+/**
+ * Heartbeats take requests along (`withHeartbeat`). One that is later than this goes alone. The clock of a daemon rounds: less would end at
+ * the same moment as the wait for the heartbeat, and there would be two requests.
+ */
+const lateMs = 300;
+/** Nothing can come between without another voter. */
+const aloneIntervalMs = 1_000;
+/** Leases are renewed long before they have so little left. */
+const endingMs = 2_500;
+/** A machine whose last grant is older was away, or the leader is busy. */
+const overdueMs = 1_500;
+/**
+ * The same for workers that are answered, which may ask only once a second. An overdue grant costs a round and two packets of its own: if a leader
+ * that is late for a moment gave them to hundreds, it would stay late.
+ */
+const answeredOverdueMs = 2_500;
+const confirmTimeoutMs = 1_000;
+/** Requests that may still be answered. */
+const asksMax = 16;
+
+/** A grant that tells how long it lasts is longer. Earlier releases ignore that one, and take the other. */
+const frameKind = { request: 1, grant: 2 } as const;
+const frameBytes = 5;
+const timedGrantBytes = 9;
+/** More than there can be members. */
+const grantsMax = 2_048;
+
+/** Whether a lease is about to end, by what its machine tells of it. One that has just ended had more, and one that has just started has none. */
+export const isLeaseEnding = (leftMs = 0): boolean => leftMs > 0 && leftMs < endingMs;
+
+/** The part of consensus that leases need. */
+export interface LeaseConsensus {
+  status(): { role: string; term: number; leader: string | undefined; membership?: Membership };
+  /** Resolves when a quorum has confirmed after this call that this peer leads. */
+  confirmLeadership(signal?: AbortSignal): Promise<void>;
+}
+
+export interface FencingLeaseOptions {
+  id: string;
+  consensus: LeaseConsensus;
+  /** Returns false when nothing was sent; the next request follows soon. */
+  send: (to: string, frame: Uint8Array) => boolean;
+  /** Whether this peer's failure detector calls that peer dead. */
+  isDead: (peer: string) => boolean;
+  /** The shortest time for which another peer would wait as the next leader: its `fencedAfterMs`. */
+  othersWaitMs: () => number;
+  /** When this voter, which is in `term`, last heard from a leader of an earlier term. Undefined, or left out: nobody knows. */
+  formerLeaderAtMs?: (peer: string, term: number) => number | undefined;
+  /** Whether no other peer votes. Left out: others do. */
+  isAlone?: () => boolean;
+  /** How often `withHeartbeat` is called. */
+  heartbeatMs: () => number;
+  /** Whether that peer gets its grants with answers to its heartbeats: by `grantGathered`, and then `withHeartbeat`. Left out: nobody does. */
+  isAnswered?: (peer: string) => boolean;
+  clock: Clock;
+  /** Measures the lease; left out: `clock`. */
+  leaseClock?: Clock;
+  onError: (error: unknown) => void;
+}
+
+export class FencingLease {
+  readonly #options: FencingLeaseOptions;
+  readonly #task: RepeatingTask;
+  /** When each request was sent, by its number. */
+  readonly #asked = new Map<number, { leader: string; atMs: number }>();
+  /** The last request of each peer that was dead at that time, or could not be answered. */
+  readonly #refused = new Map<string, number>();
+  /**
+   * The requests of peers that are answered: those that wait for a round, with the time when they came, and granted ones that wait for the
+   * answer.
+   */
+  #gathered = new Map<string, { number: number; cameMs: number }>();
+  readonly #granted = new Map<string, number>();
+  /** When the last request of each peer came that was granted in the present term. */
+  readonly #grantedMs = new Map<string, number>();
+  /** The last round in which the quorum confirmed that this peer leads, and when it began on the clock of leases. */
+  #confirmed = { term: -1, atMs: Number.NEGATIVE_INFINITY };
+  #lastNumber = 0;
+  #untilMs = Number.NEGATIVE_INFINITY;
+  #leader: string | undefined;
+  #lastAsked: string | undefined;
+  #ledTerm = -1;
+  #ledSinceMs = 0;
+  /** Those who have elected this peer, and from when on no earlier leader has granted anything. */
+  #electorate: Membership | undefined;
+  #formerEndMs = 0;
+
+  constructor(options: FencingLeaseOptions) {
+    this.#options = options;
+    const { clock, heartbeatMs, onError } = options;
+    const intervalMs = () => (options.isAlone?.() ? aloneIntervalMs : heartbeatMs()) + lateMs;
+    this.#task = new RepeatingTask({ clock, intervalMs, run: () => this.#ask(), onError });
+  }
+
+  get #leaseClock(): Clock {
+    return this.#options.leaseClock ?? this.#options.clock;
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#task.stop();
+  }
+
+  /** Must be called with each heartbeat; `to` is the peer that it answers. What goes to the same machine then travels in the same packet. */
+  withHeartbeat(to?: string): void {
+    if (to === undefined) {
+      this.#task.now();
+      return;
+    }
+    const number = this.#granted.get(to);
+    this.#granted.delete(to);
+    if (number !== undefined) this.#sendGrant(to, number);
+  }
+
+  /** Grants what peers that are answered have asked for, in one round of the quorum. */
+  async grantGathered(): Promise<void> {
+    const gathered = this.#gathered;
+    if (gathered.size === 0) return;
+    this.#gathered = new Map();
+    if (!(await this.#confirm())) return;
+    for (const [peer, { number, cameMs }] of gathered) {
+      if (this.#options.isDead(peer)) continue;
+      this.#noteGrant(peer, cameMs);
+      this.#granted.set(peer, number);
+    }
+  }
+
+  /** How long the lease still lasts; 0 when it has expired. */
+  remainingMs(): number {
+    return Math.max(0, this.#untilMs - this.#leaseClock.monotonicMs());
+  }
+
+  /** Must be called after each change of leadership. */
+  leaderChanged(): void {
+    this.ledSinceMs();
+    const { leader } = this.#options.consensus.status();
+    if (leader === this.#leader) return;
+    this.#leader = leader;
+    if (leader !== undefined) this.#task.now();
+  }
+
+  /**
+   * Whether that peer should be asked at once when a link to it is made. While little is left of the lease, another one than before may lead.
+   * `votes`: only those can.
+   */
+  mayNeed(peer: string, votes: boolean): boolean {
+    return peer === this.#lastAsked || (votes && this.remainingMs() < endingMs);
+  }
+
+  askNow(peer: string): void {
+    if (peer === this.#lastAsked) this.#task.now();
+    else this.#request(peer);
+  }
+
+  /** The time since which this peer has led in its present term; undefined when it does not lead. */
+  ledSinceMs(): number | undefined {
+    const { role, term, membership } = this.#options.consensus.status();
+    if (role !== 'leader') return undefined;
+    if (this.#ledTerm !== term) {
+      this.#ledTerm = term;
+      this.#ledSinceMs = this.#options.clock.monotonicMs();
+      this.#electorate = membership;
+      this.#formerEndMs = this.#ledSinceMs;
+      this.#grantedMs.clear();
+    }
+    return this.#ledSinceMs;
+  }
+
+  /** The time from which a machine that is dead has surely lost its lease and stopped its pods; undefined when this peer does not lead. */
+  fencedAtMs(peer: string): number | undefined {
+    if (this.ledSinceMs() === undefined) return undefined;
+    return (this.#grantedMs.get(peer) ?? this.#formerEnd()) + fencedAfterMs;
+  }
+
+  #formerEnd(): number {
+    const { formerLeaderAtMs } = this.#options;
+    if (formerLeaderAtMs && this.#electorate) {
+      const atMs = (peer: string) => formerLeaderAtMs(peer, this.#ledTerm) ?? Number.POSITIVE_INFINITY;
+      this.#formerEndMs = Math.min(this.#formerEndMs, -quorumValue(this.#electorate, (peer) => -atMs(peer)));
+    }
+    return this.#formerEndMs;
+  }
+
+  /** Takes a request for a grant, or a grant, from another peer. */
+  receive(from: string, frame: Uint8Array): void {
+    const kind = frame[0];
+    const isTimed = kind === frameKind.grant && frame.byteLength === timedGrantBytes;
+    if (frame.byteLength !== frameBytes && !isTimed) return;
+    const bytes = Buffer.from(frame);
+    const number = bytes.readUInt32BE(1);
+    if (kind === frameKind.request) this.#take(from, number);
+    else if (kind === frameKind.grant) this.#extendBy(from, number, isTimed ? bytes.readUInt32BE(frameBytes) : earlierLeaseMs);
+  }
+
+  /** Must be called when a peer no longer counts as dead, or can be answered again. Its lease may end before it asks again. */
+  revived(peer: string): void {
+    const number = this.#refused.get(peer);
+    this.#refused.delete(peer);
+    if (number !== undefined) this.#answer(peer, number);
+  }
+
+  #take(from: string, number: number): void {
+    const { isAnswered, isDead, clock } = this.#options;
+    if (!isAnswered?.(from) || isDead(from) || this.#isOverdue(from)) this.#answer(from, number);
+    else this.#gathered.set(from, { number, cameMs: clock.monotonicMs() });
+  }
+
+  #answer(to: string, number: number): void {
+    void this.#grant(to, number).catch(this.#options.onError);
+  }
+
+  async #ask(): Promise<void> {
+    const { id, consensus } = this.#options;
+    // After an absence this peer may hear from the leader only after that has heard from it. Nobody else grants anything.
+    const leader = consensus.status().leader ?? this.#lastAsked;
+    if (leader === undefined) return;
+    this.#lastAsked = leader;
+    if (leader !== id) return this.#request(leader);
+    const atMs = this.#leaseClock.monotonicMs();
+    if (await this.#confirm()) this.#extend(atMs, this.#grantMs());
+  }
+
+  #request(leader: string): void {
+    const number = this.#nextNumber();
+    this.#asked.set(number, { leader, atMs: this.#leaseClock.monotonicMs() });
+    for (const oldest of this.#asked.keys()) {
+      if (this.#asked.size <= asksMax) break;
+      this.#asked.delete(oldest);
+    }
+    this.#options.send(leader, encode(frameKind.request, number));
+  }
+
+  async #grant(to: string, number: number): Promise<void> {
+    const { isDead, send, clock } = this.#options;
+    const cameMs = clock.monotonicMs();
+    if (isDead(to)) {
+      this.#refused.set(to, number);
+      return;
+    }
+    const earlyMs = this.#earlyMs(to);
+    if (earlyMs > 0) {
+      // The link may stand before the next round has ended.
+      if (!send(to, encode(frameKind.grant, number, earlyMs))) return void this.#refused.set(to, number);
+      this.#noteGrant(to, cameMs);
+    }
+    if (!(await this.#confirm())) return;
+    // The peer may have been called dead meanwhile, and what is told about its fencing must stay true.
+    if (isDead(to)) return;
+    this.#noteGrant(to, cameMs);
+    this.#sendGrant(to, number);
+  }
+
+  #sendGrant(to: string, number: number): void {
+    const { send } = this.#options;
+    const forMs = this.#grantMs();
+    if (forMs > earlierLeaseMs) send(to, encode(frameKind.grant, number, forMs));
+    if (!send(to, encode(frameKind.grant, number))) this.#refused.set(to, number);
+  }
+
+  #isOverdue(peer: string): boolean {
+    const { clock, isAnswered } = this.#options;
+    const sinceMs = clock.monotonicMs() - (this.#grantedMs.get(peer) ?? Number.NEGATIVE_INFINITY);
+    return sinceMs > (isAnswered?.(peer) ? answeredOverdueMs : overdueMs);
+  }
+
+  /** How long an overdue grant may last before the next round has ended: as if it had been asked for when the last one began. */
+  #earlyMs(to: string): number {
+    const { role, term } = this.#options.consensus.status();
+    if (role !== 'leader' || term !== this.#confirmed.term || !this.#isOverdue(to)) return 0;
+    return Math.floor(this.#grantMs() - (this.#leaseClock.monotonicMs() - this.#confirmed.atMs));
+  }
+
+  /** Whoever leads next waits for longer than this. */
+  #grantMs(): number {
+    return Math.max(earlierLeaseMs, Math.min(fencedAfterMs, this.#options.othersWaitMs()) - marginMs);
+  }
+
+  #noteGrant(to: string, cameMs: number): void {
+    this.ledSinceMs();
+    // An earlier request may be answered later.
+    const latestMs = Math.max(cameMs, this.#grantedMs.get(to) ?? cameMs);
+    this.#grantedMs.delete(to);
+    this.#grantedMs.set(to, latestMs);
+    for (const oldest of this.#grantedMs.keys()) {
+      if (this.#grantedMs.size <= grantsMax) break;
+      this.#grantedMs.delete(oldest);
+    }
+  }
+
+  #extendBy(from: string, number: number, forMs: number): void {
+    // A longer one may follow.
+    const asked = this.#asked.get(number);
+    if (asked?.leader === from) this.#extend(asked.atMs, forMs);
+  }
+
+  #extend(fromMs: number, forMs: number): void {
+    this.#untilMs = Math.max(this.#untilMs, fromMs + Math.min(forMs, leaseMs));
+  }
+
+  /** Whether a quorum confirms, after this call, that this peer leads. */
+  async #confirm(): Promise<boolean> {
+    const { consensus, clock } = this.#options;
+    const before = consensus.status();
+    if (before.role !== 'leader') return false;
+    const atMs = this.#leaseClock.monotonicMs();
+    // Cancelled when it is answered: each timeout of AbortSignal would wake this thread once more, a second later.
+    const patience = new AbortController();
+    const timer = clock.setTimer(confirmTimeoutMs, () => patience.abort());
+    try {
+      await consensus.confirmLeadership(patience.signal);
+    } catch {
+      // Without a quorum or leadership there is simply no grant.
+      return false;
+    } finally {
+      timer.cancel();
+    }
+    // A leader that steps down never leads again in the same term, so it has led the whole time.
+    const after = consensus.status();
+    if (after.role !== 'leader' || after.term !== before.term) return false;
+    if (after.term !== this.#confirmed.term || atMs > this.#confirmed.atMs) this.#confirmed = { term: after.term, atMs };
+    return true;
+  }
+
+  #nextNumber(): number {
+    this.#lastNumber = (this.#lastNumber + 1) >>> 0;
+    return this.#lastNumber;
+  }
+}
+
+function encode(kind: number, number: number, forMs?: number): Uint8Array {
+  const frame = Buffer.alloc(forMs === undefined ? frameBytes : timedGrantBytes);
+  frame[0] = kind;
+  frame.writeUInt32BE(number, 1);
+  if (forMs !== undefined) frame.writeUInt32BE(forMs, frameBytes);
+  return frame;
+}

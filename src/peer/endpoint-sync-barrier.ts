@@ -1,0 +1,155 @@
+/**
+ * Finds out when all living machines lead clients of services by what the cluster's state says at a revision. A pod that is deleted goes on
+ * until then. Each machine is asked by a frame, and answers when its agent has done it. Machines of earlier releases do not answer.
+ */
+import { request } from 'node:http';
+import type { Clock, Timer } from '../lib/clock.ts';
+import { abortable } from '../lib/deferred.ts';
+
+/** A question or answer that got lost is repeated. */
+const againMs = 250;
+const lookMs = 10;
+/** Nobody asks longer. */
+const agentPatienceMs = 5_000;
+/** Questions of others that wait for this machine's agent. Further ones are asked again. */
+const answeringMax = 2_000;
+
+/** Other numbers than those of lease.ts, with which they share a stream. */
+const frameKind = { question: 3, answer: 4 } as const;
+const questionBytes = 13;
+const answerBytes = 5;
+
+export interface EndpointSyncBarrierOptions {
+  /** The other machines that are not dead, and that this one hears. */
+  living: () => readonly string[];
+  /** Workers of a large cluster do not hear each other. This machine answers for these, too. */
+  answersFor: () => readonly string[];
+  send: (to: string, frame: Uint8Array) => boolean;
+  /** Resolves when this machine leads clients by what the state says at the revision; rejects when it cannot say. */
+  ownAgent: (revision: number) => Promise<void>;
+  clock: Clock;
+}
+
+interface Wait {
+  revision: number;
+  peers: () => readonly string[];
+  done: PromiseWithResolvers<void>;
+}
+
+/** What is known of one machine: by which revision it surely leads, and what it was asked last. */
+interface Told {
+  revision: number;
+  asked: { number: number; revision: number; atMs: number };
+}
+
+export class EndpointSyncBarrier {
+  readonly #options: EndpointSyncBarrierOptions;
+  readonly #waits = new Set<Wait>();
+  readonly #told = new Map<string, Told>();
+  /** Questions of others. */
+  readonly #answering = new Set<string>();
+  #lastNumber = 0;
+  #timer: Timer | undefined;
+
+  constructor(options: EndpointSyncBarrierOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when each living machine has answered. Rejects with the signal's reason. */
+  everywhere(revision: number, signal: AbortSignal): Promise<void> {
+    return this.#led(revision, this.#options.living, signal);
+  }
+
+  receive(from: string, bytes: Uint8Array): void {
+    const frame = Buffer.from(bytes);
+    if (frame[0] === frameKind.question && frame.length === questionBytes) {
+      void this.#answer(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
+    } else if (frame[0] === frameKind.answer && frame.length === answerBytes) {
+      const told = this.#told.get(from);
+      if (told?.asked.number === frame.readUInt32BE(1)) told.revision = Math.max(told.revision, told.asked.revision);
+    }
+  }
+
+  async #led(revision: number, peers: () => readonly string[], signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const wait: Wait = { revision, peers, done: Promise.withResolvers() };
+    this.#waits.add(wait);
+    try {
+      if (!this.#timer) this.#look();
+      await abortable(wait.done.promise, signal);
+    } finally {
+      this.#waits.delete(wait);
+    }
+  }
+
+  /** Asks whoever is behind. However many wait, each machine is asked one question at a time, for the latest revision. */
+  #look(): void {
+    this.#timer = undefined;
+    const latest = Math.max(...[...this.#waits].map(({ revision }) => revision));
+    for (const [peers, waits] of Map.groupBy(this.#waits, (wait) => wait.peers)) {
+      let reached = Number.POSITIVE_INFINITY;
+      for (const peer of peers()) reached = Math.min(reached, this.#reached(peer, latest));
+      for (const { revision, done } of waits) if (revision <= reached) done.resolve();
+    }
+    if (this.#waits.size > 0) this.#timer = this.#options.clock.setTimer(lookMs, () => this.#look());
+    else this.#told.clear();
+  }
+
+  #reached(peer: string, revision: number): number {
+    const { clock, send } = this.#options;
+    const told = this.#told.get(peer);
+    if (told && told.revision >= revision) return told.revision;
+    const nowMs = clock.monotonicMs();
+    const isAnswered = told !== undefined && told.revision >= told.asked.revision;
+    if (told && !isAnswered && nowMs - told.asked.atMs < againMs) return told.revision;
+    const number = told?.asked.revision === revision ? told.asked.number : this.#nextNumber();
+    this.#told.set(peer, { revision: told?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
+    send(peer, question(number, revision));
+    return told?.revision ?? -1;
+  }
+
+  #nextNumber(): number {
+    this.#lastNumber = (this.#lastNumber + 1) >>> 0;
+    return this.#lastNumber;
+  }
+
+  async #answer(to: string, number: number, revision: number): Promise<void> {
+    const key = `${to} ${number}`;
+    if (this.#answering.has(key) || this.#answering.size >= answeringMax) return;
+    this.#answering.add(key);
+    try {
+      const { ownAgent, answersFor } = this.#options;
+      const others = answersFor().length > 0 && this.#led(revision, answersFor, AbortSignal.timeout(agentPatienceMs));
+      await Promise.all([ownAgent(revision), others]);
+      const frame = Buffer.alloc(answerBytes);
+      frame[0] = frameKind.answer;
+      frame.writeUInt32BE(number, 1);
+      this.#options.send(to, frame);
+    } catch {
+      // It is asked again, for as long as somebody waits.
+    } finally {
+      this.#answering.delete(key);
+    }
+  }
+}
+
+function question(number: number, revision: number): Uint8Array {
+  const frame = Buffer.alloc(questionBytes);
+  frame[0] = frameKind.question;
+  frame.writeUInt32BE(number, 1);
+  frame.writeDoubleBE(revision, 5);
+  return frame;
+}
+
+export function askAgent(socketPath: string, revision: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const call = request({ socketPath, path: `/led/${revision}`, timeout: agentPatienceMs, signal }, (response) => {
+      response.resume();
+      if (response.statusCode === 200) resolve();
+      else reject(new Error(`the agent returned status ${response.statusCode}`));
+    });
+    call.on('timeout', () => call.destroy(new Error('the agent is not responding')));
+    call.on('error', reject);
+    call.end();
+  });
+}

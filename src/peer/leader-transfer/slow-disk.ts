@@ -1,0 +1,101 @@
+/**
+ * Hands leadership to a voter with a better disk when the leader's disk is slow. A slow leader holds up the whole cluster: every
+ * write waits for its fsync, or for a place in its pipeline. The median of the log's write times decides.
+ */
+import type { LogBatch, LogStorage, StoredLog } from '../../consensus/index.ts';
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { RepeatingTask } from '../../lib/repeating-task.ts';
+import { type TransferOptions, transferWhenDegraded } from './when-degraded.ts';
+
+/** A leader hands over when the median write of its log takes longer than this for some seconds (handover.ts). */
+export const slowMs = 250;
+/** The median covers the writes of the last `windowMs`, at most this many. */
+const samplesMax = 31;
+const windowMs = 10_000;
+/** A voter further behind would have to catch up first. */
+const closeEntries = 1_000;
+
+/** A log storage that measures its writes. A write under way counts with the time it has taken so far. */
+export class MeasuredLogStorage implements LogStorage {
+  readonly #storage: LogStorage;
+  readonly #clock: Clock;
+  #samples: { endedMs: number; tookMs: number }[] = [];
+  #beganMs: number | undefined;
+
+  constructor(storage: LogStorage, clock: Clock) {
+    this.#storage = storage;
+    this.#clock = clock;
+  }
+
+  load(): Promise<StoredLog | undefined> {
+    return this.#storage.load();
+  }
+
+  async write(batch: LogBatch): Promise<void> {
+    const beganMs = this.#clock.monotonicMs();
+    this.#beganMs = beganMs;
+    try {
+      await this.#storage.write(batch);
+    } finally {
+      const endedMs = this.#clock.monotonicMs();
+      this.#beganMs = undefined;
+      this.#samples.push({ endedMs, tookMs: endedMs - beganMs });
+      if (this.#samples.length > samplesMax) this.#samples.shift();
+    }
+  }
+
+  /** Whether the median is below `ms`, found without sorting: each write asks. */
+  isFaster(ms: number): boolean {
+    const sinceMs = this.#clock.monotonicMs() - windowMs;
+    let lead = 0;
+    for (const { endedMs, tookMs } of this.#samples) if (endedMs >= sinceMs) lead += tookMs < ms ? 1 : -1;
+    return lead >= 0;
+  }
+
+  /** The median time of the latest writes; 0 when there were none. */
+  medianMs(): number {
+    const nowMs = this.#clock.monotonicMs();
+    this.#samples = this.#samples.filter(({ endedMs }) => nowMs - endedMs <= windowMs);
+    const took = this.#samples.map(({ tookMs }) => tookMs);
+    if (this.#beganMs !== undefined) took.push(nowMs - this.#beganMs);
+    took.sort((a, b) => a - b);
+    return took[took.length >> 1] ?? 0;
+  }
+}
+
+/** The other voters' health, from their heartbeats. */
+export interface VoterHealth {
+  alive: boolean;
+  /** The median time of its log's writes; undefined when it has not said. */
+  syncMs: number | undefined;
+}
+
+/** The most advanced healthy voter with a fast disk, which should lead instead; undefined when there is none. Pure. */
+export function betterLeader(
+  status: ConsensusStatus,
+  health: (peer: string) => VoterHealth,
+  ownSyncMs: number,
+): string | undefined {
+  const can = status.membership.voters.filter((peer) => {
+    const { alive, syncMs } = health(peer);
+    const progress = status.progress[peer];
+    const close = progress?.active === true && progress.match + closeEntries >= status.lastIndex;
+    return peer !== status.id && alive && close && syncMs !== undefined && syncMs <= slowMs && syncMs * 2 <= ownSyncMs;
+  });
+  return can.sort((a, b) => (status.progress[b]?.match ?? 0) - (status.progress[a]?.match ?? 0))[0];
+}
+
+export interface SlowDiskOptions extends TransferOptions {
+  medianMs: () => number;
+  health: (peer: string) => VoterHealth;
+}
+
+export function transferOnSlowDisk({ medianMs, health, ...options }: SlowDiskOptions): RepeatingTask {
+  return transferWhenDegraded(options, () => {
+    const syncMs = medianMs();
+    if (syncMs <= slowMs) return undefined;
+    const successor = (status: ConsensusStatus) => betterLeader(status, health, syncMs);
+    return { text: "the leader's disk is slow", facts: { code: 'LeaderDiskSlow', syncMs: Math.round(syncMs) }, successor };
+  });
+}

@@ -1,0 +1,69 @@
+/**
+ * Hands leadership to a voter for whom something is better than for this leader, once that has lasted for a while. Leadership moves only once
+ * in a while, because it would not help when all have the same trouble.
+ */
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+
+/** How long the reason must have lasted. */
+const lastsMs = 5_000;
+/** The shortest time between two handovers. */
+const cooldownMs = 60_000;
+const checkIntervalMs = 500;
+/** While nobody else votes. */
+const aloneIntervalMs = 1_000;
+const transferTimeoutMs = 3_000;
+
+export interface TransferOptions {
+  status: () => ConsensusStatus;
+  transfer: (to: string, signal: AbortSignal) => Promise<void>;
+  clock: Clock;
+  logger: Logger;
+}
+
+interface Degradation {
+  /** The words for the log. */
+  text: string;
+  facts?: object;
+  /** It would do harm to wait. */
+  isUrgent?: boolean;
+  /** Who should lead instead; undefined when nobody is better off. */
+  successor: (status: ConsensusStatus) => string | undefined;
+}
+
+/** `trouble`: what speaks against this peer as leader at the moment, if anything does. */
+export function transferWhenDegraded(
+  { status, transfer, clock, logger }: TransferOptions,
+  trouble: () => Degradation | undefined,
+): RepeatingTask {
+  let sinceMs: number | undefined;
+  let triedMs = Number.NEGATIVE_INFINITY;
+  const run = async (signal: AbortSignal) => {
+    const nowMs = clock.monotonicMs();
+    const present = trouble();
+    if (!present) {
+      sinceMs = undefined;
+      return;
+    }
+    sinceMs ??= nowMs;
+    if ((nowMs - sinceMs < lastsMs && !present.isUrgent) || nowMs - triedMs < cooldownMs) return;
+    const current = status();
+    if (current.role !== 'leader') return;
+    const to = present.successor(current);
+    if (to === undefined) return;
+    triedMs = nowMs;
+    logger.warn({ ...present.facts, to }, `${present.text}: transferring leadership`);
+    const late = new AbortController();
+    const timer = clock.setTimer(transferTimeoutMs, () => late.abort(new Error('leadership transfer timed out')));
+    try {
+      await transfer(to, AbortSignal.any([signal, late.signal]));
+    } finally {
+      timer.cancel();
+    }
+  };
+  const onError = (error: unknown) => logger.warn({ error }, 'failed to transfer leadership');
+  const intervalMs = () => (status().membership.voters.length > 1 ? checkIntervalMs : aloneIntervalMs);
+  return new RepeatingTask({ clock, intervalMs, run, onError });
+}

@@ -1,0 +1,459 @@
+/**
+ * Combines the libp2p node, a link to each member, gossip, service streams and questions into one object. Peers are authenticated
+ * by their keys: an address only says where to look for one.
+ */
+import type { Duplex } from 'node:stream';
+import { TopicValidatorResult } from '@libp2p/gossipsub';
+import type { Connection, Stream } from '@libp2p/interface';
+import { multiaddr } from '@multiformats/multiaddr';
+import { assert } from '../lib/assert.ts';
+import { type Clock, systemClock } from '../lib/clock.ts';
+import { errorMessage } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import { type Random, systemRandom } from '../lib/random.ts';
+import { RepeatingTask } from '../lib/repeating-task.ts';
+import { type Answer, ask } from './asker.ts';
+import { Answerer, type AskHandler, askOver, askProtocol, askTimeoutMs } from './asking.ts';
+import { Connections, withoutPeer } from './connections.ts';
+import { EnvelopeWriter, readEnvelope } from './envelope.ts';
+import { TransportError } from './errors.ts';
+import { readFrames, refuseFrames, type SignOfLife } from './frame-stream.ts';
+import { dialTimeoutMs, Guests } from './guests.ts';
+import { readIdentity } from './identity.ts';
+import { type CreatedNode, createNode, type Node } from './libp2p-node.ts';
+import { frameProtocol, Link, purposes } from './link.ts';
+import { Paths } from './paths.ts';
+import { relaysOf } from './relayed-connection.ts';
+import { type ServiceHandler, Services, serviceProtocol, serviceStreamsMax } from './services.ts';
+import type { GossipHandler, PeerAddress, PeerId, Purpose, TransportMember } from './types.ts';
+
+export interface TransportOptions {
+  /** Ed25519 key in libp2p's protobuf form, as from generateIdentity. */
+  privateKey: Uint8Array;
+  /** Multiaddrs, for example /ip4/10.0.0.2/tcp/7420. Port 0 takes any free port. */
+  listen: string[];
+  /** Further multiaddrs at which others reach this peer, such as the external address of 1:1 NAT. */
+  announce?: string[];
+  logger: Logger;
+  clock?: Clock;
+  random?: Random;
+}
+
+const tickMs = 1000;
+/** Each heartbeat tells the machine's addresses. Asking the operating system for them costs as much as the rest of it. */
+const addressesMs = 10_000;
+
+type FrameHandler = (from: PeerId, frame: Uint8Array) => void;
+
+/** Resolves when the transport listens. Rejects when it cannot listen on an address, or when the key is invalid. */
+export async function createTransport(options: TransportOptions): Promise<Transport> {
+  const transport = new Transport(options);
+  await transport.start(options.privateKey, options.listen);
+  return transport;
+}
+
+export class Transport {
+  readonly id: PeerId;
+  readonly #logger: Logger;
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #members = new Map<PeerId, TransportMember>();
+  readonly #links = new Map<PeerId, Link>();
+  /** The members whose links can send. */
+  readonly #connected = new Set<PeerId>();
+  readonly #connections: Connections;
+  readonly #guests: Guests;
+  readonly #services: Services;
+  readonly #paths: Paths;
+  readonly #announced: readonly string[];
+  readonly #servicesForGuests = new Set<string>();
+  readonly #answerer: Answerer;
+  readonly #envelopes: EnvelopeWriter;
+  readonly #frameHandlers = new Map<Purpose, FrameHandler>();
+  /** What sends signs of life to each member, for the streams of frames that come from it. */
+  readonly #signs = new Map<PeerId, Set<SignOfLife>>();
+  #isPatientWith: (peer: PeerId) => boolean = () => false;
+  readonly #connectionHandlers: ((peer: PeerId, connected: boolean) => void)[] = [];
+  readonly #ticker: RepeatingTask;
+  #libp2p: CreatedNode | undefined;
+  #closed = false;
+  #addresses: { found: string[]; readMs: number } = { found: [], readMs: Number.NEGATIVE_INFINITY };
+
+  constructor({ privateKey, announce = [], logger, clock = systemClock, random = systemRandom }: TransportOptions) {
+    this.id = readIdentity(privateKey).id;
+    this.#logger = logger;
+    this.#clock = clock;
+    this.#random = random;
+    this.#announced = announce;
+    const nowMs = () => clock.monotonicMs();
+    this.#guests = new Guests({ nowMs, dial: (peer, signal) => this.#paths.dialGuest(peer, signal) });
+    this.#connections = new Connections({
+      id: this.id,
+      isMember: (peer) => this.#members.has(peer),
+      isGuest: (peer) => this.#guests.has(peer),
+      nowMs,
+      onOpen: (peer) => this.#links.get(peer)?.wake(),
+      isLinkDirect: (peer) => this.#linkTo(peer)?.direct === true,
+    });
+    this.#services = new Services(
+      logger,
+      (connection, service) =>
+        this.#connections.isMembers(connection) ||
+        (this.#connections.isGuests(connection) && this.#servicesForGuests.has(service)),
+    );
+    this.#paths = new Paths({
+      id: this.id,
+      libp2p: () => this.#created,
+      services: this.#services,
+      members: this.#members,
+      connected: this.#connected,
+      linkTo: (peer) => this.#linkTo(peer),
+      isGuest: (peer) => this.#guests.has(peer),
+      clock,
+      random,
+      logger,
+    });
+    this.#answerer = new Answerer(logger);
+    this.#envelopes = new EnvelopeWriter(this.id, clock.wallMs());
+    this.#ticker = new RepeatingTask({
+      clock,
+      intervalMs: tickMs,
+      run: () => this.#tick(),
+      onError: (error) => logger.error({ error }, 'transport tick failed'),
+    });
+  }
+
+  async start(privateKey: Uint8Array, listen: string[]): Promise<void> {
+    this.#libp2p = await createNode({
+      privateKey: readIdentity(privateKey).key,
+      listen,
+      isMember: (connection) => this.#connections.isMembers(connection),
+      admit: (peer) => !this.#closed && this.#connections.admits(peer),
+    });
+    const { node } = this.#libp2p;
+    node.addEventListener('connection:open', (event) => this.#connections.opened(event.detail));
+    node.addEventListener('connection:close', (event) => this.#connections.closed(event.detail));
+    for (const purpose of purposes) {
+      await node.handle(frameProtocol(purpose), (stream, connection) => this.#acceptFrames(purpose, stream, connection));
+    }
+    const accept = this.#services.accept.bind(this.#services);
+    await node.handle(serviceProtocol, accept, { maxInboundStreams: serviceStreamsMax, maxOutboundStreams: serviceStreamsMax });
+    await node.handle(askProtocol, (stream, connection) => this.#acceptAsk(stream, connection));
+    await node.start();
+    this.#ticker.start();
+  }
+
+  /** The listening addresses that others can dial. */
+  addresses(): string[] {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#addresses.readMs > addressesMs) {
+      const found = this.#started.getMultiaddrs().map((address) => withoutPeer(address.toString()));
+      this.#addresses = { found: [...new Set([...found, ...this.#announced])], readMs: nowMs };
+    }
+    return this.#addresses.found;
+  }
+
+  /** Sets who may connect, and keeps connections to all of them. Others can only ask to join. */
+  setMembers(members: TransportMember[]): void {
+    if (this.#closed) return;
+    const next = new Map(members.filter(({ id }) => id !== this.id).map((member) => [member.id, member]));
+    for (const id of [...this.#members.keys()]) if (!next.has(id)) this.#removeMember(id);
+    for (const [id, member] of next) {
+      const moved = this.#members.get(id)?.addresses.join() !== member.addresses.join();
+      this.#members.set(id, member);
+      const link = this.#links.get(id);
+      if (!link) {
+        this.#paths.add(id);
+        this.#links.set(id, this.#newLink(id));
+      } else if (moved) link.wake();
+    }
+  }
+
+  /**
+   * Queues one frame; frames of one tick are sent together. Returns false and drops the frame when the peer is not connected or
+   * the queue is full.
+   */
+  send(to: PeerId, purpose: Purpose, frame: Uint8Array): boolean {
+    // Signs of life that are due travel in the same packet. Frames of consensus are too many to look each time.
+    if (purpose === 'gossip') this.#sign('along', to);
+    return this.#links.get(to)?.send(purpose, frame) ?? false;
+  }
+
+  /** The same to every connected member. */
+  sendToAll(purpose: Purpose, frame: Uint8Array): void {
+    for (const peer of this.#links.keys()) this.send(peer, purpose, frame);
+  }
+
+  onFrame(purpose: Purpose, handler: FrameHandler): void {
+    this.#frameHandlers.set(purpose, handler);
+  }
+
+  /** Which members may be silent for longer before their connections end. By default none. */
+  allowLongSilence(isPatientWith: (peer: PeerId) => boolean): void {
+    this.#isPatientWith = isPatientWith;
+  }
+
+  /** Calls `handler` when a member is connected or lost. */
+  onConnection(handler: (peer: PeerId, connected: boolean) => void): void {
+    this.#connectionHandlers.push(handler);
+  }
+
+  connected(): PeerId[] {
+    return [...this.#connected];
+  }
+
+  /** The connection to each connected member, named by its other end: a multiaddr without the /p2p part. */
+  connections(): ReadonlyMap<PeerId, string> {
+    const ends = [...this.#links].flatMap(([peer, { connection }]) =>
+      connection ? [[peer, withoutPeer(connection.remoteAddr.toString())] as const] : [],
+    );
+    return new Map(ends);
+  }
+
+  /** The members that the link to a member passes: none if it is direct. Undefined without a link. */
+  relaysTo(peer: PeerId): PeerId[] | undefined {
+    const connection = this.#linkTo(peer);
+    return connection && relaysOf(connection);
+  }
+
+  /** Drops all connections to a member and dials it again at once. Everything open on them is reset. */
+  reconnect(peer: PeerId): void {
+    this.#connections.abortMember(peer, new TransportError('StreamReset', 'reconnecting to the peer'));
+  }
+
+  /** Members that were reached, but do not accept this peer as a member. */
+  refusedBy(): PeerId[] {
+    return [...this.#links].filter(([, link]) => link.refused).map(([id]) => id);
+  }
+
+  /** Publishes by gossipsub to every member that subscribes, but not to this peer's own handler. */
+  publish(topic: string, data: Uint8Array): void {
+    if (this.#closed) return;
+    // The signs travel in the same packets.
+    for (const peer of this.#signs.keys()) this.#sign('along', peer);
+    this.#started.services.pubsub.publish(topic, this.#envelopes.write(data)).catch((error: unknown) => {
+      // Gossip may lose messages, so senders repeat what matters.
+      this.#logger.debug({ topic, error: errorMessage(error) }, 'failed to publish a gossip message');
+    });
+  }
+
+  /**
+   * Each message reaches every subscriber once, over its link to the publisher. `handler` returns whether this peer should pass it on, for
+   * those that have no such link.
+   */
+  subscribe(topic: string, handler: GossipHandler): void {
+    const { pubsub } = this.#started.services;
+    // Gossipsub passes on what is accepted.
+    pubsub.topicValidators.set(topic, (peer, { data }) => this.#onGossip(topic, data, peer.toString(), handler));
+    pubsub.subscribe(topic);
+  }
+
+  /**
+   * This peer and that one may use services of each other that are open to guests for some minutes, although neither needs to know the other as a
+   * member.
+   */
+  introduce(peer: PeerAddress): void {
+    if (!this.#closed && peer.id !== this.id) this.#guests.add(peer);
+  }
+
+  /** Takes an introduction back, and cuts what is open. */
+  dismiss(peer: PeerId): void {
+    this.#guests.delete(peer);
+    this.#connections.abortGuest(peer, new TransportError('NotMember', `${peer} is no longer a guest`));
+  }
+
+  isGuest(peer: PeerId): boolean {
+    return this.#guests.has(peer);
+  }
+
+  /** Makes a connection to a guest that cannot make one. Nobody is told when that fails, too. */
+  callGuest(peer: PeerId): void {
+    if (this.#closed || this.#connections.guests.has(peer)) return;
+    this.#guests.dial(peer, AbortSignal.timeout(dialTimeoutMs)).catch((error: unknown) => {
+      this.#logger.debug({ peer, error: errorMessage(error) }, 'a guest peer is unreachable');
+    });
+  }
+
+  /** Guests to which there is a connection. */
+  connectedGuests(): PeerId[] {
+    return [...this.#connections.guests.keys()];
+  }
+
+  /**
+   * Opens a byte stream to a service on another member or guest, with flow control and half-close. Used for logs, exec, snapshots and images. To a
+   * guest it makes a connection if there is none.
+   */
+  async openStream(to: PeerId, service: string, signal: AbortSignal): Promise<Duplex> {
+    const existing = this.#connections.preferred(to) ?? this.#connections.guests.get(to);
+    if (this.#closed) throw new TransportError('NotConnected', `no connection to peer ${to}`, { peer: to });
+    const connection = existing ?? (await this.#guests.dial(to, signal));
+    try {
+      return await this.#services.open(connection, service, signal);
+    } catch (error) {
+      // It has started anew, or its list is full. Whoever introduces them again helps.
+      if (error instanceof TransportError && error.code === 'NotMember' && !this.#members.has(to)) this.dismiss(to);
+      // The other end closes the connection at this moment.
+      if (!(error instanceof Error) || error.name !== 'UnexpectedEOFError') throw error;
+      throw new TransportError('NotConnected', `the connection to peer ${to} is closing`, { peer: to }, error);
+    }
+  }
+
+  handleStream(service: string, handler: ServiceHandler, { forGuests = false } = {}): void {
+    if (forGuests) this.#servicesForGuests.add(service);
+    this.#services.handle(service, handler);
+  }
+
+  /**
+   * Asks a peer that need not know this one, such as to join. With `peer`, its link or a connection that it opens is used if the address cannot be
+   * dialed.
+   */
+  ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer> {
+    const dial = async (to: string, until: AbortSignal) => this.#started.dial(multiaddr(to), { signal: until, force: true });
+    const linkTo = (member: PeerId) => this.#linkTo(member);
+    const options = { connections: this.#connections, dial, linkTo, clock: this.#clock, logger: this.#logger };
+    return ask(options, { address, peer }, request, signal);
+  }
+
+  /** The same over the existing connection to a member. Rejects with TransportError 'NotConnected' without one. */
+  async askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const connection = this.#links.get(to)?.connected ? this.#connections.preferred(to) : undefined;
+    if (!connection) throw new TransportError('NotConnected', `no connection to peer ${to}`, { peer: to });
+    return await askOver(connection, request, AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]), this.#logger);
+  }
+
+  /** Answers both kinds of questions, with at most 64 KiB each way and within 10 s. */
+  onAsk(handler: AskHandler): void {
+    this.#answerer.handle(handler);
+  }
+
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    const reason = new TransportError('Closed', 'the transport is closed');
+    await this.#ticker.stop();
+    for (const link of this.#links.values()) link.stop(reason);
+    for (const peer of this.#links.keys()) this.#paths.remove(peer, reason);
+    this.#links.clear();
+    this.#connected.clear();
+    this.#members.clear();
+    this.#services.closeAll(reason);
+    this.#connections.abortAll(reason);
+    await this.#libp2p?.node.stop();
+  }
+
+  get #created(): CreatedNode {
+    assert(this.#libp2p, 'the transport has started');
+    return this.#libp2p;
+  }
+
+  get #started(): Node {
+    return this.#created.node;
+  }
+
+  #linkTo(peer: PeerId): Connection | undefined {
+    return this.#links.get(peer)?.connection;
+  }
+
+  #newLink(peer: PeerId): Link {
+    const link: Link = new Link({
+      peer,
+      dialsFirst: this.id < peer,
+      clock: this.#clock,
+      random: this.#random,
+      logger: this.#logger,
+      lost: () => this.#links.size - this.#connected.size,
+      isPatient: () => this.#isPatientWith(peer),
+      existing: () => this.#connections.preferred(peer),
+      dial: (signal) => this.#paths.dialMember(peer, signal),
+      abortAll: (reason) => this.#connections.abortMember(peer, reason),
+      onChange: (connected) => {
+        // The link of a member that was removed ends a moment later, when it may have a new one.
+        if (this.#links.get(peer) === link) {
+          this.#connected[connected ? 'add' : 'delete'](peer);
+          this.#paths.linkChanged(peer);
+        }
+        const relays = link.connection?.direct === false && { relays: relaysOf(link.connection) };
+        this.#logger.info({ peer, ...relays }, connected ? 'connected to peer' : 'lost the connection to peer');
+        for (const handler of this.#connectionHandlers) handler(peer, connected);
+      },
+      onMove: () => {
+        this.#paths.linkChanged(peer);
+        this.#logger.info({ peer }, 'the connection to the peer is direct now');
+      },
+    });
+    return link;
+  }
+
+  #removeMember(id: PeerId): void {
+    const reason = new TransportError('NotMember', `${id} is no longer a member`);
+    this.#members.delete(id);
+    this.#links.get(id)?.stop(reason);
+    this.#links.delete(id);
+    this.#paths.remove(id, reason);
+    this.#connected.delete(id);
+    this.#connections.abortMember(id, reason);
+    this.dismiss(id);
+  }
+
+  async #acceptFrames(purpose: Purpose, stream: Stream, connection: Connection): Promise<void> {
+    if (!this.#connections.isMembers(connection)) {
+      // The refusal makes the other side close the connection.
+      await this.#connections.unasked(connection);
+      return await refuseFrames(stream);
+    }
+    const from = connection.remotePeer.toString();
+    const sign = readFrames(
+      stream,
+      () => this.#clock.monotonicMs(),
+      (frame) => {
+        try {
+          this.#frameHandlers.get(purpose)?.(from, frame);
+        } catch (error) {
+          this.#logger.error({ peer: from, purpose, error }, 'failed to handle a frame, resetting its stream');
+          throw error;
+        }
+      },
+    );
+    const signs = this.#signs.get(from) ?? new Set();
+    this.#signs.set(from, signs.add(sign));
+    stream.addEventListener('close', () => {
+      signs.delete(sign);
+      if (signs.size === 0 && this.#signs.get(from) === signs) this.#signs.delete(from);
+    });
+  }
+
+  #sign(how: Parameters<SignOfLife>[0], peer: PeerId): void {
+    for (const sign of this.#signs.get(peer) ?? []) sign(how);
+  }
+
+  async #acceptAsk(stream: Stream, connection: Connection): Promise<void> {
+    this.#connections.askStarted(connection);
+    try {
+      await this.#answerer.accept(stream, connection);
+    } finally {
+      this.#connections.askEnded(connection);
+    }
+  }
+
+  #onGossip(topic: string, data: Uint8Array, by: PeerId, handler: GossipHandler): TopicValidatorResult {
+    const envelope = readEnvelope(data);
+    if (!envelope) return TopicValidatorResult.Reject;
+    if (envelope.from === this.id) return TopicValidatorResult.Ignore;
+    try {
+      return handler(envelope.from, envelope.data, by) ? TopicValidatorResult.Accept : TopicValidatorResult.Ignore;
+    } catch (error) {
+      this.#logger.error({ peer: envelope.from, topic, error }, 'failed to handle a gossip message');
+      return TopicValidatorResult.Ignore;
+    }
+  }
+
+  #tick(): void {
+    for (const [peer, link] of this.#links) {
+      link.tick(this.#isPatientWith(peer));
+      const connection = link.connected ? this.#connections.preferred(peer) : undefined;
+      if (connection) this.#created.meetGossip(connection);
+    }
+    for (const peer of this.#signs.keys()) this.#sign(this.#isPatientWith(peer) ? 'patient' : 'alone', peer);
+    this.#connections.tick();
+  }
+}

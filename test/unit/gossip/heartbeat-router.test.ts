@@ -1,0 +1,129 @@
+/** Which way heartbeats go. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { HeartbeatRouter } from '../../../src/gossip/heartbeat-router.ts';
+import type { Heartbeat } from '../../../src/gossip/index.ts';
+import type { Member } from '../../../src/peer/peer-protocol.ts';
+import type { GossipHandler } from '../../../src/transport/types.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { heartbeat } from './cluster.ts';
+
+test('heartbeats go over links, unless a living member has none or a release that takes them by gossipsub only', () => {
+  const connected = ['b'];
+  const dead = new Set<string>();
+  const last = new Map<string, Heartbeat>([['b', heartbeat('b', 1, { overLinks: true })]]);
+  const sent: string[] = [];
+  const heard: string[] = [];
+  const way = new HeartbeatRouter({
+    self: 'a',
+    transport: {
+      connected: () => connected,
+      send: (to, _purpose, frame) => sent.push(`${to} ${frame.length}`) > 0,
+      sendToAll: (_purpose, frame) => {
+        way.receive('a', frame);
+      },
+      publish: () => void sent.push('gossipsub'),
+      subscribe: () => undefined,
+      allowLongSilence: () => undefined,
+    },
+    clock: new ManualClock(),
+    last: (peer) => last.get(peer),
+    isDead: (peer) => dead.has(peer),
+    onHeartbeat: (from, content, by) => heard.push(`${from} ${content.join()} ${by}`) > 0,
+  });
+  way.setMembers(['a', 'b', 'c'].map((id) => ({ id, addresses: [], nodeName: id })));
+  const beat = () => way.send(() => Uint8Array.of(7, 8));
+
+  beat();
+  assert.equal(sent.splice(0), ['gossipsub'], 'c lives, and has no link');
+  dead.add('c');
+  beat();
+  assert.equal(sent, []);
+  assert.equal(heard.splice(0), ['a 7,8 a']);
+  connected.push('c');
+  beat();
+  assert.equal(sent.splice(0), ['gossipsub'], 'c is back, and has not said what it takes');
+  last.set('c', heartbeat('c', 1, {}));
+  beat();
+  assert.equal(sent.splice(0), ['gossipsub'], 'c has an earlier release');
+  last.set('c', heartbeat('c', 2, { overLinks: true }));
+  beat();
+  assert.is(heard.length, 1);
+  way.receive('b', Uint8Array.of(1, 7, 8));
+  assert.is(heard.length, 1, 'that was no heartbeat');
+  way.sendTo('b', Uint8Array.of(7, 8));
+  assert.equal(sent, ['b 3']);
+});
+
+test('in a large cluster workers are answered by members that hold the log, and speak half as often when they are hundreds', async () => {
+  const clock = new ManualClock();
+  const workers = Array.from({ length: 200 }, (_, number) => `w${number}`);
+  const members: Member[] = [...['a', 'b'].map((id) => ({ id })), ...workers.map((id) => ({ id, log: 'none' as const }))].map(
+    (member) => ({ ...member, addresses: [], nodeName: member.id }),
+  );
+  const last = new Map<string, Heartbeat>();
+  let sent: string[] = [];
+  let byGossipsub: GossipHandler = () => false;
+  let patience: (peer: string) => boolean = () => false;
+  const wayOf = (self: string) => {
+    const way = new HeartbeatRouter({
+      self,
+      transport: {
+        connected: () => members.map(({ id }) => id),
+        send: (to, _purpose, frame) => sent.push(`${to}: ${frame[1]}`) > 0,
+        sendToAll: () => void sent.push('all'),
+        publish: () => void sent.push('gossipsub'),
+        subscribe: (_topic, handler) => {
+          byGossipsub = handler;
+        },
+        allowLongSilence: (isPatientWith) => {
+          patience = isPatientWith;
+        },
+      },
+      clock,
+      last: (peer) => last.get(peer),
+      isDead: () => false,
+      onHeartbeat: () => false,
+      onAnswer: (to) => void sent.push(`with it to ${to}`),
+    });
+    way.setMembers(members);
+    return way;
+  };
+  const holder = wayOf('a');
+  last.set('b', heartbeat('b', 1, { overLinks: true }));
+  const beat = () =>
+    holder.send(({ answeredEveryMs, stateHashes }) => Uint8Array.of(answeredEveryMs && stateHashes?.length === 0 ? 2 : 1));
+  beat();
+  assert.equal(sent, ['b: 1'], 'workers that have not spoken yet get nothing');
+  sent = [];
+  holder.receive('w3', Uint8Array.of(5, 0));
+  holder.receive('w3', Uint8Array.of(5, 0));
+  holder.receive('b', Uint8Array.of(5, 0));
+  await clock.advance(100);
+  assert.equal(sent, ['with it to w3', 'w3: 2']);
+  holder.start();
+  sent = [];
+  byGossipsub('w5', Uint8Array.of(0), 'b');
+  await clock.advance(100);
+  assert.equal(sent, ['with it to w5', 'w5: 2'], 'one that does not know yet that it is heard over the link');
+  assert.equal([holder.everyMs(), holder.intervalOf('b'), holder.intervalOf('w3')], [500, 500, 1_000]);
+
+  const worker = wayOf('w3');
+  assert.is(worker.everyMs(), 500, 'nobody has said that it answers');
+  last.set('a', heartbeat('a', 1, { answeredEveryMs: 1_000 }));
+  assert.is(worker.everyMs(), 500, 'b does not answer');
+  last.set('b', heartbeat('b', 2, { answeredEveryMs: 1_000 }));
+  assert.equal([worker.everyMs(), worker.intervalOf('a')], [1_000, 1_000]);
+  assert.equal(['w3', 'b'].map(patience), [true, false], 'a worker that is late keeps its connection');
+  worker.start();
+  assert.equal(['a', 'w4'].map(patience), [true, false], 'and so does a busy leader');
+
+  sent = [];
+  last.set('w4', heartbeat('w4', 1, {}));
+  beat();
+  assert.equal(sent, ['gossipsub'], 'w4 has an earlier release, which takes no answers');
+  worker.stop();
+  holder.stop();
+});
+
+test.run();

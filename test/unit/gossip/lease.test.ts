@@ -1,0 +1,399 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { earlierWaitMs, FencingLease, fencedAfterMs, leaseMs } from '../../../src/gossip/lease.ts';
+import { alignedClock } from '../../../src/lib/aligned-clock.ts';
+import { type Clock, withSleep } from '../../../src/lib/clock.ts';
+import { abortable } from '../../../src/lib/deferred.ts';
+import { RepeatingTask } from '../../../src/lib/repeating-task.ts';
+import { ManualClock, settle } from '../../support/manual-clock.ts';
+
+/** Peers a (leads) and b, with a network and a quorum that the test controls. One clock: the keepers only measure durations. */
+function pair() {
+  const clock = new ManualClock();
+  const world = {
+    term: 5,
+    leader: 'a',
+    quorum: true,
+    network: true,
+    dead: false,
+    confirming: [] as (() => void)[],
+    slow: false,
+    othersWaitMs: fencedAfterMs,
+    isKnown: true,
+    isAnswered: false,
+    /** When voters last heard from the leader of an earlier term. */
+    formerLeaderAtMs: {} as Record<string, number>,
+  };
+  const keepers: Record<string, FencingLease> = {};
+  const sleep = { ms: 0 };
+  const leaseClock: Clock = { ...withSleep(clock), monotonicMs: () => clock.monotonicMs() + sleep.ms };
+  const make = (id: string) =>
+    new FencingLease({
+      id,
+      consensus: {
+        status: () => ({
+          role: world.leader === id ? 'leader' : 'follower',
+          term: world.term,
+          leader: world.isKnown ? world.leader : undefined,
+          membership: { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] },
+        }),
+        async confirmLeadership(signal) {
+          if (world.slow) await abortable(new Promise<void>((resolve) => world.confirming.push(resolve)), signal);
+          if (!world.quorum) throw new Error('no quorum');
+        },
+      },
+      send: (to, frame) => {
+        if (world.network) keepers[to]?.receive(id, frame);
+        return world.network;
+      },
+      isDead: (peer) => peer === 'b' && world.dead,
+      othersWaitMs: () => world.othersWaitMs,
+      heartbeatMs: () => 500,
+      isAnswered: () => world.isAnswered,
+      formerLeaderAtMs: (peer, term) => (term === world.term ? world.formerLeaderAtMs[peer] : undefined),
+      clock,
+      leaseClock,
+      onError: (error) => {
+        throw error;
+      },
+    });
+  const [a, b] = [make('a'), make('b')];
+  Object.assign(keepers, { a, b });
+  a.start();
+  b.start();
+  const beat = () => {
+    for (const keeper of [a, b]) keeper.withHeartbeat();
+    clock.setTimer(500, beat);
+  };
+  clock.setTimer(500, beat);
+  return { clock, sleep, world, a, b, end: () => Promise.all([a.stop(), b.stop()]) };
+}
+
+test('leader and follower hold a lease while the quorum confirms', async () => {
+  const { clock, a, b, end } = pair();
+  await clock.advance(30_000);
+  for (const keeper of [a, b]) assert.ok(keeper.remainingMs() > leaseMs - 600);
+  await end();
+});
+
+test('on the clock of a daemon, each heartbeat takes one request along and none goes alone', async () => {
+  for (const [heartbeatMs, isAlone] of [
+    [500, false],
+    [1_000, false],
+    [1_000, true],
+  ] as const) {
+    const exact = new ManualClock();
+    const clock = alignedClock(exact, 250);
+    const counts = { requests: 0, heartbeats: 0 };
+    const keeper = new FencingLease({
+      id: 'b',
+      consensus: { status: () => ({ role: 'follower', term: 1, leader: 'a' }), confirmLeadership: async () => undefined },
+      send: () => ++counts.requests > 0,
+      ...{ isDead: () => false, isAlone: () => isAlone, othersWaitMs: () => fencedAfterMs, heartbeatMs: () => heartbeatMs },
+      ...{ clock, onError: assert.unreachable as never },
+    });
+    const run = () => {
+      counts.heartbeats++;
+      keeper.withHeartbeat();
+    };
+    const heartbeats = new RepeatingTask({ clock, intervalMs: heartbeatMs, run, onError: assert.unreachable as never });
+    for (const task of [heartbeats, keeper]) task.start();
+    await exact.advance(20_100);
+    assert.is(counts.requests, counts.heartbeats, `every ${heartbeatMs} ms`);
+    await Promise.all([heartbeats.stop(), keeper.stop()]);
+  }
+});
+
+test('a confirmation is given up when no answer comes, and leaves no timer behind when one comes', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(1_000);
+  world.slow = true;
+  await clock.advance(leaseMs);
+  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), 0);
+  world.slow = false;
+  await clock.advance(2_000);
+  for (const keeper of [a, b]) assert.ok(keeper.remainingMs() > 0);
+  assert.is(clock.timers, 3, 'the next questions of both, and the next heartbeat');
+  await end();
+});
+
+test('peers whose heartbeats are answered share a round, and get their grants with the answer', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(400);
+  world.isAnswered = true;
+  await clock.advance(200);
+  const answer = async () => {
+    await a.grantGathered();
+    a.withHeartbeat('b');
+  };
+  const heldMs = b.remainingMs();
+  await a.grantGathered();
+  assert.is(b.remainingMs(), heldMs, 'granted, but not yet told');
+  await answer();
+  assert.is(b.remainingMs(), leaseMs - 100, 'counted from the request, which came with the last heartbeat');
+  await clock.advance(1_000);
+  world.quorum = false;
+  await answer();
+  assert.is(b.remainingMs(), leaseMs - 1_100);
+  assert.is(a.fencedAtMs('b'), 500 + fencedAfterMs);
+  await end();
+});
+
+test('an answered peer whose request is late waits for the common round, unless it was away', async () => {
+  for (const [awayMs, isAlone] of [
+    [1_500, false],
+    [3_000, true],
+  ] as const) {
+    const { clock, world, b, end } = pair();
+    await clock.advance(1_100);
+    Object.assign(world, { isAnswered: true, network: false });
+    await clock.advance(awayMs);
+    world.network = true;
+    await clock.advance(400);
+    assert.is(b.remainingMs() === leaseMs, isAlone, `${awayMs} ms`);
+    await end();
+  }
+});
+
+test('a machine that slept has no lease when it wakes, until it is granted anew', async () => {
+  const { clock, sleep, b, end } = pair();
+  await clock.advance(1_000);
+  sleep.ms += 60_000;
+  assert.is(b.remainingMs(), 0);
+  await clock.advance(1_000);
+  assert.ok(b.remainingMs() > 0);
+  await end();
+});
+
+test('a leader without a quorum loses its own lease and grants none', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(1_000);
+  world.quorum = false;
+  await clock.advance(leaseMs);
+  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), 0);
+  await end();
+});
+
+test('a follower that is cut off loses its lease in time', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(1_000);
+  world.network = false;
+  await clock.advance(leaseMs);
+  assert.is(b.remainingMs(), 0);
+  assert.ok(a.remainingMs() > 0);
+  await end();
+});
+
+test('what the leader calls dead gets no lease any more, though it reaches the leader: it is fenced in time', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(10_000);
+  world.dead = true;
+  const fencedMs = a.fencedAtMs('b')!;
+  assert.is(fencedMs, 10_000 + fencedAfterMs, 'counted from the last request that was granted');
+  await clock.advance(3_000);
+  assert.is(a.fencedAtMs('b'), fencedMs);
+  assert.ok(b.remainingMs() > 0);
+  await clock.advance(fencedMs - clock.monotonicMs());
+  assert.is(b.remainingMs(), 0);
+  assert.is(b.fencedAtMs('a'), undefined, 'a peer that does not lead knows nothing');
+  await end();
+});
+
+test('fencing counts from the coming of a request, like the lease, however long the quorum takes to confirm', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(10_400);
+  world.slow = true;
+  await clock.advance(500);
+  for (const confirm of world.confirming.splice(0)) confirm();
+  await settle();
+  Object.assign(world, { network: false, dead: true });
+  assert.is(a.fencedAtMs('b'), 10_500 + fencedAfterMs);
+  assert.is(b.remainingMs(), leaseMs - 400);
+  world.slow = false;
+  await end();
+});
+
+test('a machine that is away for three seconds, and found again within two more, keeps its lease', async () => {
+  const { clock, world, b, end } = pair();
+  // Cut off just before it would have asked again.
+  await clock.advance(10_499);
+  world.network = false;
+  await clock.advance(5_000);
+  assert.ok(b.remainingMs() > 0);
+  await end();
+});
+
+test('no grant lasts longer than every other voter would wait for it as the next leader', async () => {
+  const { clock, world, a, b, end } = pair();
+  world.othersWaitMs = earlierWaitMs;
+  await clock.advance(10_000);
+  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), 3_800);
+  world.othersWaitMs = fencedAfterMs;
+  await clock.advance(500);
+  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), leaseMs);
+  await end();
+});
+
+test('machines of earlier releases take the grant that they know, and theirs is understood', async () => {
+  const { world, clock, a, b, end } = pair();
+  const sent: Uint8Array[] = [];
+  const receive = b.receive.bind(b);
+  b.receive = (from, frame) => {
+    sent.push(frame);
+    // Theirs have five bytes.
+    if (frame.byteLength === 5) receive(from, frame);
+  };
+  await clock.advance(10_000);
+  assert.is(b.remainingMs(), earlierWaitMs - 200);
+  assert.ok(sent.some(({ byteLength }) => byteLength > 5));
+  assert.ok(a.remainingMs() > b.remainingMs());
+  world.network = false;
+  await end();
+});
+
+test('a machine that comes back is granted what it asked for while it was dead, counted from then', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(10_000);
+  world.dead = true;
+  await clock.advance(leaseMs - 100);
+  assert.ok(b.remainingMs() < 300);
+  world.dead = false;
+  a.revived('b');
+  await settle();
+  assert.ok(b.remainingMs() > leaseMs - 600);
+  assert.ok(b.remainingMs() < leaseMs);
+  await end();
+});
+
+test('after an absence the last leader is asked, and answers as soon as it can send', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(10_000);
+  Object.assign(world, { isKnown: false, dead: true });
+  await clock.advance(leaseMs - 100);
+  assert.ok(b.remainingMs() <= 100);
+  // The machine is heard again before the leader has a link to it.
+  Object.assign(world, { dead: false, network: false });
+  a.revived('b');
+  await settle();
+  assert.ok(b.remainingMs() <= 100);
+  world.network = true;
+  a.revived('b');
+  await settle();
+  assert.ok(b.remainingMs() > leaseMs - 600);
+  await end();
+});
+
+test('a machine that comes back to a busy leader gets what its last round still allows, and the rest when the next one has ended', async () => {
+  const { clock, world, b, end } = pair();
+  await clock.advance(10_000);
+  world.network = false;
+  await clock.advance(3_400);
+  Object.assign(world, { network: true, slow: true });
+  const { length } = world.confirming;
+  b.askNow('a');
+  await settle();
+  assert.is(b.remainingMs(), leaseMs - 400, 'as if it had asked when that round began');
+  assert.ok(world.confirming.length > length);
+  for (const confirm of world.confirming.splice(0)) confirm();
+  await settle();
+  assert.is(b.remainingMs(), leaseMs);
+  world.slow = false;
+  await end();
+});
+
+test('a leader grants nothing on the strength of a round of an earlier term', async () => {
+  const { clock, world, b, end } = pair();
+  await clock.advance(10_000);
+  world.network = false;
+  await clock.advance(leaseMs);
+  Object.assign(world, { network: true, slow: true, term: 7 });
+  b.askNow('a');
+  await settle();
+  assert.is(b.remainingMs(), 0);
+  world.slow = false;
+  for (const confirm of world.confirming.splice(0)) confirm();
+  await end();
+});
+
+test('a leader that was cut off asks each voter that it meets again, while little is left of its lease', async () => {
+  const { clock, world, a, b, end } = pair();
+  await clock.advance(10_000);
+  assert.not.ok(a.mayNeed('b', true), 'it leads');
+  Object.assign(world, { network: false, quorum: false });
+  await clock.advance(leaseMs - 500);
+  // The other one has been elected meanwhile, which this machine does not know.
+  Object.assign(world, { network: true, quorum: true, leader: 'b', term: 6, isKnown: false });
+  assert.not.ok(a.mayNeed('w', false), 'a worker never leads');
+  assert.ok(a.mayNeed('b', true));
+  a.askNow('b');
+  await settle();
+  assert.is(a.remainingMs(), leaseMs);
+  assert.ok(b.ledSinceMs() !== undefined);
+  await end();
+});
+
+test('a new leader counts from its election: it does not know what its predecessor has granted', async () => {
+  const { clock, world, a, end } = pair();
+  await clock.advance(10_000);
+  Object.assign(world, { term: 6, dead: true });
+  a.ledSinceMs();
+  await clock.advance(500);
+  assert.is(a.fencedAtMs('b'), 10_000 + fencedAfterMs);
+  await end();
+});
+
+test('a new leader counts from when a majority last heard its predecessor, as soon as they have told', async () => {
+  const { clock, world, a, end } = pair();
+  await clock.advance(10_000);
+  Object.assign(world, { term: 6, dead: true });
+  a.ledSinceMs();
+  await clock.advance(500);
+  world.formerLeaderAtMs = { a: 9_400 };
+  assert.is(a.fencedAtMs('b'), 10_000 + fencedAfterMs, 'the others may have heard it since');
+  world.formerLeaderAtMs = { a: 9_400, c: 9_550 };
+  assert.is(a.fencedAtMs('b'), 9_550 + fencedAfterMs);
+  world.formerLeaderAtMs = { a: 9_400, c: 10_400 };
+  assert.is(a.fencedAtMs('b'), 9_550 + fencedAfterMs, 'c has started anew, and no longer knows');
+  await end();
+});
+
+test('a new leader is asked at once, since little may be left of the lease', async () => {
+  const { clock, world, a, end } = pair();
+  await clock.advance(10_400);
+  Object.assign(world, { term: 6, leader: 'b' });
+  a.leaderChanged();
+  await settle();
+  assert.is(a.remainingMs(), leaseMs);
+  await end();
+});
+
+test('a confirmation that spans a change of term grants nothing', async () => {
+  const { clock, world, b, end } = pair();
+  world.slow = true;
+  await clock.advance(leaseMs);
+  world.term = 6;
+  for (const confirm of world.confirming.splice(0)) confirm();
+  await settle();
+  assert.is(b.remainingMs(), 0);
+  world.slow = false;
+  for (const confirm of world.confirming.splice(0)) confirm();
+  await end();
+});
+
+test('the lease counts from the asking, and an unknown grant or strange frame counts for nothing', async () => {
+  const { clock, world, b, end } = pair();
+  world.network = false;
+  await clock.advance(leaseMs + 500);
+  b.receive('a', Uint8Array.of(2, 0, 0, 3, 231));
+  b.receive('a', Uint8Array.of(2, 0));
+  b.receive('a', Uint8Array.of(9, 0, 0, 0, 1));
+  assert.is(b.remainingMs(), 0);
+  // The answer to the first request, which was made at the very start.
+  b.receive('a', Uint8Array.of(2, 0, 0, 0, 1));
+  assert.is(b.remainingMs(), 0);
+  b.receive('c', Uint8Array.of(2, 0, 0, 0, 2));
+  assert.is(b.remainingMs(), 0, 'only the leader that was asked may grant');
+  await end();
+});
+
+test.run();

@@ -1,0 +1,100 @@
+/** Machines tell each other when they lead the clients of services by a certain revision of the state. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { delay } from '../../../src/lib/clock.ts';
+import { EndpointSyncBarrier } from '../../../src/peer/endpoint-sync-barrier.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const everybody = (_one: string, _other: string) => true;
+
+/** Each machine reaches a revision at its time. */
+function machines(reachesMs: Record<string, number>, hears = everybody, answersFor: (id: string) => string[] = () => []) {
+  const clock = new ManualClock();
+  const world = { dead: new Set<string>(), lost: 0 };
+  const all = new Map<string, EndpointSyncBarrier>();
+  for (const id of Object.keys(reachesMs)) {
+    const led = new EndpointSyncBarrier({
+      living: () => Object.keys(reachesMs).filter((other) => other !== id && !world.dead.has(other) && hears(id, other)),
+      answersFor: () => answersFor(id),
+      send(to, frame) {
+        if (world.lost > 0) world.lost -= 1;
+        else all.get(to)?.receive(id, frame);
+        return true;
+      },
+      async ownAgent(revision) {
+        assert.is(revision, 9_007_199_254_740_991);
+        const leftMs = reachesMs[id]! - clock.monotonicMs();
+        if (leftMs > 0) await delay(clock, leftMs);
+      },
+      clock,
+    });
+    all.set(id, led);
+  }
+  return { clock, world, all };
+}
+
+async function answeredMs({ clock, all }: ReturnType<typeof machines>, signal = new AbortController().signal) {
+  let doneMs: number | undefined;
+  const asked = all.get('a')!.everywhere(Number.MAX_SAFE_INTEGER, signal);
+  void asked.then(() => {
+    doneMs = clock.monotonicMs();
+  });
+  await clock.until(() => doneMs !== undefined, 'all machines have answered');
+  return doneMs!;
+}
+
+test('the slowest living machine decides, and a lost frame is sent again', async () => {
+  const world = machines({ a: 0, b: 100, c: 600 });
+  world.world.lost = 2;
+  const ms = await answeredMs(world);
+  assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
+});
+
+test('a machine that does not hear the others learns of them from the one that answers for them', async () => {
+  // a and c hear b only.
+  const world = machines(
+    { a: 0, b: 0, c: 600 },
+    (one, other) => [one, other].includes('b'),
+    (id) => (id === 'b' ? ['a', 'c'] : []),
+  );
+  const ms = await answeredMs(world);
+  assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
+});
+
+test('however many pods depart, each machine is asked one question at a time, for the latest revision', async () => {
+  const clock = new ManualClock();
+  const asked: number[] = [];
+  const led = new EndpointSyncBarrier({
+    living: () => ['b'],
+    answersFor: () => [],
+    send(_to, frame) {
+      asked.push(Buffer.from(frame).readDoubleBE(5));
+      const answer = Buffer.from([4, ...Buffer.from(frame).subarray(1, 5)]);
+      clock.setTimer(100, () => led.receive('b', answer));
+      return true;
+    },
+    ownAgent: async () => undefined,
+    clock,
+  });
+  const { signal } = new AbortController();
+  let done = 0;
+  for (let revision = 1; revision <= 100; revision++) void led.everywhere(revision, signal).then(() => done++);
+  await clock.until(() => done === 100, 'all are told');
+  assert.equal(asked, [1, 100]);
+});
+
+test('nobody waits for a machine that is found dead', async () => {
+  const world = machines({ a: 0, b: 0, c: 1e9 });
+  world.clock.setTimer(500, () => world.world.dead.add('c'));
+  const ms = await answeredMs(world);
+  assert.ok(ms >= 500 && ms < 600, `${ms} ms`);
+});
+
+test('a machine alone has nobody to ask, and frames of others are left alone', async () => {
+  const world = machines({ a: 0 });
+  for (const frame of [[], [3], [4, 0], [1, 0, 0, 0, 1], [3, 0, 0, 0, 1]])
+    world.all.get('a')!.receive('x', Uint8Array.from(frame));
+  assert.is(await answeredMs(world), 0);
+});
+
+test.run();

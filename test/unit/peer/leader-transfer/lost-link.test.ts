@@ -1,0 +1,67 @@
+/** Leader a; b lives, but the link between the two may be cut; c reaches both. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { transferOnLostLink } from '../../../../src/peer/leader-transfer/lost-link.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+function leading() {
+  const clock = new ManualClock();
+  const world = { role: 'leader' as ConsensusStatus['role'], reaching: new Set(['a', 'b', 'c']), dead: '', endsLease: false };
+  const transfers: string[] = [];
+  const handover = transferOnLostLink({
+    reachesAll: (peer = 'a') => world.reaching.has(peer),
+    endsLease: () => world.endsLease,
+    status: () => ({
+      ...{ id: 'a', role: world.role, term: 3, leader: 'a', committed: 50, applied: 50, firstIndex: 1, lastIndex: 50 },
+      membership: { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] },
+      progress: { b: { match: 50, active: world.reaching.has('b') }, c: { match: 50, active: true } },
+    }),
+    health: (peer) => ({ alive: peer !== world.dead, syncMs: 2 }),
+    transfer: async (to) => void transfers.push(to),
+    clock,
+    logger: silentLogger,
+  });
+  handover.start();
+  return { clock, world, transfers, handover };
+}
+
+test('a leader without a link to a living machine hands over to the voter that reaches all, once in a while', async () => {
+  const { clock, world, transfers, handover } = leading();
+  await clock.advance(60_000);
+  assert.equal(transfers, []);
+  world.reaching = new Set('c');
+  await clock.advance(4_000);
+  assert.equal(transfers, [], 'the link may come back');
+  await clock.advance(2_000);
+  assert.equal(transfers, ['c']);
+  await clock.advance(50_000);
+  assert.equal(transfers, ['c']);
+  await handover.stop();
+});
+
+test('it does not wait while the machine without a link is about to lose its lease, and with it its pods', async () => {
+  const { clock, world, transfers, handover } = leading();
+  await clock.advance(60_000);
+  Object.assign(world, { reaching: new Set('c'), endsLease: true });
+  handover.now();
+  await clock.advance(0);
+  assert.equal(transfers, ['c']);
+  await handover.stop();
+});
+
+test('it stays when nobody reaches all, when that one is dead, and when it does not lead', async () => {
+  const { clock, world, transfers, handover } = leading();
+  world.reaching = new Set();
+  await clock.advance(20_000);
+  world.reaching = new Set('c');
+  world.dead = 'c';
+  await clock.advance(20_000);
+  Object.assign(world, { dead: '', role: 'follower' });
+  await clock.advance(20_000);
+  assert.equal(transfers, []);
+  await handover.stop();
+});
+
+test.run();
