@@ -15,7 +15,7 @@ const rooms: Record<string, string[]> = {
   lib: [],
   host: ['lib'],
   consensus: ['lib'],
-  gossip: ['lib', 'host'],
+  gossip: ['lib', 'machinery', 'consensus', 'transport', 'records'],
   transport: ['lib', 'host'],
   store: ['lib'],
   machinery: ['lib'],

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../lib/clock.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
-import type { Heartbeat, Resources } from './index.ts';
+import type { Heartbeat, Resources } from './types.ts';
 
 const askMs = 1_000;
 /** While it answers. Nothing follows from its silence earlier than after ten seconds. */

@@ -7,36 +7,25 @@ import type { Clock, Timer } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
-import type { VoterHealth } from '../peer/leader-transfer/slow-disk.ts';
-import { endOf } from '../peer/linux/tcp-stats.ts';
-import type { Member, PeerThreadOptions } from '../peer/peer-protocol.ts';
-import type { HeardVoter } from '../peer/voter-relay.ts';
 import { isWitness } from '../records/cluster-records.ts';
 import { isWorker, linksAmong, meshMax } from '../records/links.ts';
-import type { StateHash } from '../store/types.ts';
-import type { Transport } from '../transport/libp2p-transport.ts';
+import type { Transport } from '../transport/types.ts';
 import { AgentSummary, type Summary } from './agent-summary.ts';
+import { FailureDetector, usualDeadAfterMs, type VerdictChange } from './failure-detector.ts';
+import { frameTypes } from './frame-types.ts';
 import { healthViews } from './health-views.ts';
+import { decodeHeartbeat, encodeHeartbeat } from './heartbeat.ts';
 import { HeartbeatRouter, heartbeatMs } from './heartbeat-router.ts';
-import {
-  type Counted,
-  decodeHeartbeat,
-  encodeHeartbeat,
-  FailureDetector,
-  type Heartbeat,
-  type QuorumReport,
-  SlowLinks,
-  usualDeadAfterMs,
-  type VerdictChange,
-} from './index.ts';
-import { IndirectLiveness, testimonyKind } from './indirect-liveness.ts';
+import { IndirectLiveness } from './indirect-liveness.ts';
 import { earlierWaitMs, fencedAfterMs, isLeaseEnding } from './lease.ts';
 import { LinkPaths } from './link-paths.ts';
+import { type Counted, endOf, SlowLinks } from './slow-links.ts';
 import { judgeState, type StateJudgement } from './state-hashes.ts';
+import type { HeardVoter, Heartbeat, HeartbeatStateHash, Member, QuorumReport, VoterHealth } from './types.ts';
 
 /** What a heartbeat says about this peer, besides the agent's summary. */
 export interface OwnState {
-  stateHashes: readonly StateHash[];
+  stateHashes: readonly HeartbeatStateHash[];
   leaseMs: number;
   syncMs: number;
   diskLow: boolean;
@@ -62,7 +51,7 @@ const linkingMs = 500;
 const deafMs = 5_000;
 
 export interface GossipLoopOptions {
-  options: Pick<PeerThreadOptions, 'id' | 'nodeName' | 'incarnation' | 'agentExpectedUntilMs'>;
+  options: { id: string; nodeName: string; incarnation: number; agentExpectedUntilMs?: number | undefined };
   transport: Transport;
   clock: Clock;
   logger: Logger;
@@ -167,7 +156,7 @@ export class GossipLoop {
   }
 
   receive(from: string, frame: Uint8Array): void {
-    if (frame[0] === testimonyKind) this.#hearOf(from, frame);
+    if (frame[0] === frameTypes.livenessReport) this.#hearOf(from, frame);
     else this.#router.receive(from, frame);
   }
 

@@ -1,9 +1,9 @@
 /** What the other threads are told about each machine, from its heartbeats and the verdict on it. Pure. */
 
 import type { NodeHealthView } from '../machinery/node-health.ts';
-import type { Member } from '../peer/peer-protocol.ts';
 import { isWitness } from '../records/cluster-records.ts';
-import type { FailureDetector, Heartbeat } from './index.ts';
+import type { FailureDetector } from './failure-detector.ts';
+import type { Heartbeat, Member } from './types.ts';
 
 export interface HealthSources {
   own: Required<Pick<NodeHealthView, 'nodeName' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> &

@@ -7,14 +7,12 @@
  */
 
 import { type Clock, delay, type Timer } from '../lib/clock.ts';
-import type { Member } from '../peer/peer-protocol.ts';
 import { isWorker, linksAmong, meshMax } from '../records/links.ts';
-import type { Transport } from '../transport/libp2p-transport.ts';
-import type { Heartbeat } from './index.ts';
+import type { Transport } from '../transport/types.ts';
+import { frameTypes, typedFrame } from './frame-types.ts';
+import type { Heartbeat, Member } from './types.ts';
 
 const topic = 'kontiki/heartbeats/1';
-/** The first byte of a heartbeat that goes over a link. Other numbers than those of lease.ts, clients-led.ts and testimony.ts. */
-const heartbeatKind = 5;
 
 /**
  * Often enough that a detector that has just started knows the network within seconds, and that three missing heartbeats prove
@@ -121,7 +119,7 @@ export class HeartbeatRouter {
 
   /** Ignores frames of other kinds. */
   receive(from: string, frame: Uint8Array): void {
-    if (frame[0] !== heartbeatKind) return;
+    if (frame[0] !== frameTypes.heartbeat) return;
     this.#options.onHeartbeat(from, frame.subarray(1), from);
     this.#answerSoon(from);
   }
@@ -165,5 +163,5 @@ export class HeartbeatRouter {
 }
 
 function framed(heartbeat: Uint8Array): Uint8Array {
-  return Buffer.concat([Uint8Array.of(heartbeatKind), heartbeat]);
+  return typedFrame(frameTypes.heartbeat, heartbeat);
 }

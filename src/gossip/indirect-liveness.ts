@@ -3,13 +3,12 @@
  * workers there, so nobody else needs to know who hears them.
  */
 
-import type { Member } from '../peer/peer-protocol.ts';
 import { isWitness } from '../records/cluster-records.ts';
 import { isWorker, meshMax } from '../records/links.ts';
-import { decodeLivenessReport, encodeLivenessReport, type FailureDetector } from './index.ts';
-
-/** The first byte of its frames. Other numbers than those of lease.ts, clients-led.ts and gossip-loop.ts. */
-export const testimonyKind = 6;
+import type { FailureDetector } from './failure-detector.ts';
+import { frameTypes, typedFrame } from './frame-types.ts';
+import { decodeLivenessReport, encodeLivenessReport } from './heartbeat.ts';
+import type { Member } from './types.ts';
 
 export class IndirectLiveness {
   readonly #self: string;
@@ -35,8 +34,7 @@ export class IndirectLiveness {
   /** Must be called with each heartbeat. */
   send(nowMs: number, send: (to: string, frame: Uint8Array) => void): void {
     if (this.#judges.length === 0) return;
-    const testimony = encodeLivenessReport(this.#detector.heardMs(nowMs, this.#workers));
-    const frame = Buffer.concat([Uint8Array.of(testimonyKind), testimony]);
+    const frame = typedFrame(frameTypes.livenessReport, encodeLivenessReport(this.#detector.heardMs(nowMs, this.#workers)));
     for (const peer of this.#judges) send(peer, frame);
   }
 

@@ -16,9 +16,11 @@
  * Leaders of 0.1.0 wait for `earlierWaitMs` only, from the verdict or their election. So each voter says how long it would wait, and
  * a grant lasts no longer than the least of that.
  */
-import { type Membership, quorumValue } from '../consensus/index.ts';
+import { quorumValue } from '../consensus/quorum.ts';
+import type { Membership } from '../consensus/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
+import { frameTypes } from './frame-types.ts';
 
 /**
  * Clocks may differ by 0.1 %, which is 6 ms, and timers may be late. Then the agent and lease-guard.pl, each by itself, send SIGKILL to all that must
@@ -55,7 +57,6 @@ const confirmTimeoutMs = 1_000;
 const asksMax = 16;
 
 /** A grant that tells how long it lasts is longer. Earlier releases ignore that one, and take the other. */
-const frameKind = { request: 1, grant: 2 } as const;
 const frameBytes = 5;
 const timedGrantBytes = 9;
 /** More than there can be members. */
@@ -223,12 +224,13 @@ export class FencingLease {
   /** Takes a request for a grant, or a grant, from another peer. */
   receive(from: string, frame: Uint8Array): void {
     const kind = frame[0];
-    const isTimed = kind === frameKind.grant && frame.byteLength === timedGrantBytes;
+    const isTimed = kind === frameTypes.leaseGrant && frame.byteLength === timedGrantBytes;
     if (frame.byteLength !== frameBytes && !isTimed) return;
     const bytes = Buffer.from(frame);
     const number = bytes.readUInt32BE(1);
-    if (kind === frameKind.request) this.#take(from, number);
-    else if (kind === frameKind.grant) this.#extendBy(from, number, isTimed ? bytes.readUInt32BE(frameBytes) : earlierLeaseMs);
+    if (kind === frameTypes.leaseRequest) this.#take(from, number);
+    else if (kind === frameTypes.leaseGrant)
+      this.#extendBy(from, number, isTimed ? bytes.readUInt32BE(frameBytes) : earlierLeaseMs);
   }
 
   /** Must be called when a peer no longer counts as dead, or can be answered again. Its lease may end before it asks again. */
@@ -266,7 +268,7 @@ export class FencingLease {
       if (this.#asked.size <= asksMax) break;
       this.#asked.delete(oldest);
     }
-    this.#options.send(leader, encode(frameKind.request, number));
+    this.#options.send(leader, encode(frameTypes.leaseRequest, number));
   }
 
   async #grant(to: string, number: number): Promise<void> {
@@ -279,7 +281,7 @@ export class FencingLease {
     const earlyMs = this.#earlyMs(to);
     if (earlyMs > 0) {
       // The link may stand before the next round has ended.
-      if (!send(to, encode(frameKind.grant, number, earlyMs))) return void this.#refused.set(to, number);
+      if (!send(to, encode(frameTypes.leaseGrant, number, earlyMs))) return void this.#refused.set(to, number);
       this.#noteGrant(to, cameMs);
     }
     if (!(await this.#confirm())) return;
@@ -292,8 +294,8 @@ export class FencingLease {
   #sendGrant(to: string, number: number): void {
     const { send } = this.#options;
     const forMs = this.#grantMs();
-    if (forMs > earlierLeaseMs) send(to, encode(frameKind.grant, number, forMs));
-    if (!send(to, encode(frameKind.grant, number))) this.#refused.set(to, number);
+    if (forMs > earlierLeaseMs) send(to, encode(frameTypes.leaseGrant, number, forMs));
+    if (!send(to, encode(frameTypes.leaseGrant, number))) this.#refused.set(to, number);
   }
 
   #isOverdue(peer: string): boolean {

@@ -1,9 +1,8 @@
 /** Which of this peer's links are not direct: for its heartbeats, and for the alert about a broken connection. */
 
-import type { Member } from '../peer/peer-protocol.ts';
 import { reportedPaths } from '../records/links.ts';
-import type { Transport } from '../transport/libp2p-transport.ts';
-import type { Heartbeat } from './index.ts';
+import type { Transport } from '../transport/types.ts';
+import type { Heartbeat, Member } from './types.ts';
 
 export class LinkPaths {
   readonly #self: string;

@@ -2,6 +2,7 @@
  * Finds a peer's connections that are bad but not broken. Pure: the caller brings what the kernel counts about each of them, which a busy machine
  * does not change, unlike the time of arrival of messages.
  */
+import { canonical, hostPort } from '../lib/addresses.ts';
 import type { BadLink } from './types.ts';
 
 /** A connection, as its two ends name it, and what the kernel has counted since it was made; undefined: nobody could count. */
@@ -88,3 +89,9 @@ export class SlowLinks {
 }
 
 const rounded = (share: number) => Math.round(share * 100) / 100;
+
+/** HOST:PORT of a multiaddr such as /ip4/10.0.0.2/tcp/7420. */
+export function endOf(address: string): string {
+  const [, , host = '', , port = ''] = address.split('/');
+  return hostPort(canonical(host.replace('::ffff:', '')), port);
+}

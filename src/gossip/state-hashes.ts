@@ -1,5 +1,5 @@
 /** Compares this peer's state with the others', by the hashes in their heartbeats. Pure. */
-import type { StateHash } from '../store/types.ts';
+import type { HeartbeatStateHash as StateHash } from './types.ts';
 
 export type StateJudgement =
   /** The state equals the others', or there is nothing to compare. */

@@ -1,4 +1,12 @@
-/** Heartbeats and verdicts. Pure data: `transport` carries them, and `node` provides the clock. */
+/** Members, heartbeats and verdicts. */
+import type { LogPlace } from '../records/cluster-records.ts';
+import type { PeerAddress } from '../transport/types.ts';
+
+/** What a peer needs to know about a member of the cluster. */
+export interface Member extends PeerAddress {
+  nodeName: string;
+  log?: LogPlace;
+}
 
 export interface Resources {
   /** Thousandths of a core. */
@@ -92,4 +100,18 @@ export interface MemberView {
   lastHeardMs: number;
   /** Peers whose evidence agrees with the suspicion. */
   accusers: string[];
+}
+
+/** A voter as its heartbeats describe it. */
+export interface HeardVoter {
+  peer: string;
+  verdict: Verdict;
+  /** 0 when it is cut off from the quorum. */
+  leaseMs: number;
+}
+
+export interface VoterHealth {
+  alive: boolean;
+  /** The median latency of its log writes; undefined if it has not reported one. */
+  syncMs: number | undefined;
 }

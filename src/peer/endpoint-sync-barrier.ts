@@ -3,6 +3,7 @@
  * until then. Each machine is asked by a frame, and answers when its agent has done it. Machines of earlier releases do not answer.
  */
 import { request } from 'node:http';
+import { frameTypes } from '../gossip/frame-types.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { abortable } from '../lib/deferred.ts';
 
@@ -14,8 +15,6 @@ const agentPatienceMs = 5_000;
 /** Questions of others that wait for this machine's agent. Further ones are asked again. */
 const answeringMax = 2_000;
 
-/** Other numbers than those of lease.ts, with which they share a stream. */
-const frameKind = { question: 3, answer: 4 } as const;
 const questionBytes = 13;
 const answerBytes = 5;
 
@@ -62,9 +61,9 @@ export class EndpointSyncBarrier {
 
   receive(from: string, bytes: Uint8Array): void {
     const frame = Buffer.from(bytes);
-    if (frame[0] === frameKind.question && frame.length === questionBytes) {
+    if (frame[0] === frameTypes.syncRequest && frame.length === questionBytes) {
       void this.#answer(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
-    } else if (frame[0] === frameKind.answer && frame.length === answerBytes) {
+    } else if (frame[0] === frameTypes.syncResponse && frame.length === answerBytes) {
       const told = this.#told.get(from);
       if (told?.asked.number === frame.readUInt32BE(1)) told.revision = Math.max(told.revision, told.asked.revision);
     }
@@ -122,7 +121,7 @@ export class EndpointSyncBarrier {
       const others = answersFor().length > 0 && this.#led(revision, answersFor, AbortSignal.timeout(agentPatienceMs));
       await Promise.all([ownAgent(revision), others]);
       const frame = Buffer.alloc(answerBytes);
-      frame[0] = frameKind.answer;
+      frame[0] = frameTypes.syncResponse;
       frame.writeUInt32BE(number, 1);
       this.#options.send(to, frame);
     } catch {
@@ -135,7 +134,7 @@ export class EndpointSyncBarrier {
 
 function question(number: number, revision: number): Uint8Array {
   const frame = Buffer.alloc(questionBytes);
-  frame[0] = frameKind.question;
+  frame[0] = frameTypes.syncRequest;
   frame.writeUInt32BE(number, 1);
   frame.writeDoubleBE(revision, 5);
   return frame;

@@ -3,20 +3,14 @@
 import type { LogLoan } from '../consensus/index.ts';
 import type { ConsensusStatus, Forgotten, MembershipChange } from '../consensus/types.ts';
 import type { StateJudgement } from '../gossip/state-hashes.ts';
+import type { Member } from '../gossip/types.ts';
 import type { LogLevel } from '../lib/logger.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
-import type { LogPlace } from '../records/cluster-records.ts';
 import type { StateHash } from '../store/types.ts';
-import type { PeerAddress } from '../transport/types.ts';
 import type { EntryBatch } from './log/entry-batch.ts';
 import type { ReturnedLog } from './log/log-loan.ts';
 
-/** A member, as far as the peer thread needs to know it. */
-export interface Member extends PeerAddress {
-  nodeName: string;
-  /** Whether it holds the log: see LogPlace. */
-  log?: LogPlace;
-}
+export type { Member };
 
 export interface PeerThreadOptions {
   id: string;

@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import { replicationService } from '../agent/mirror/peer-link.ts';
 import type { Network } from '../host/interfaces.ts';
 import { ownNetworks } from '../host/linux/network.ts';
-import type { Transport } from '../transport/libp2p-transport.ts';
+import type { Transport } from '../transport/types.ts';
 import type { Member } from './peer-protocol.ts';
 
 export interface ReplicationStreamsOptions {

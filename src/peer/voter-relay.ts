@@ -4,19 +4,12 @@
  * tried on other voters, so whoever gets one knows that none of its request was sent before.
  */
 import type { Duplex } from 'node:stream';
+import type { HeardVoter } from '../gossip/types.ts';
 import { type Clock, delay } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import type { Random } from '../lib/random.ts';
-
-/** A voter as its heartbeats describe it. */
-export interface HeardVoter {
-  peer: string;
-  verdict: 'alive' | 'suspect' | 'dead';
-  /** 0 when it is cut off from the quorum. */
-  leaseMs: number;
-}
 
 /** The services that control-plane members offer to other members: API, control socket, and the API for clients of that member. */
 export const relayedServices = ['door-api', 'door-control', 'door-clients'] as const;

@@ -9,7 +9,7 @@ import type { Logger } from '../lib/logger.ts';
 import { askOver, askTimeoutMs } from './asking.ts';
 import { abortConnection, type Connections } from './connections.ts';
 import { TransportError } from './errors.ts';
-import type { PeerId } from './types.ts';
+import type { Answer, PeerId } from './types.ts';
 
 /** A member redials a lost one within this time (link.ts). A peer that has not connected by then is unreachable. */
 const inboundWaitMs = 3_000;
@@ -21,11 +21,6 @@ export interface AskerOptions {
   linkTo: (peer: PeerId) => Connection | undefined;
   clock: Clock;
   logger: Logger;
-}
-
-export interface Answer {
-  from: PeerId;
-  answer: Uint8Array;
 }
 
 /** `peer`: who is expected at the address. Another peer may answer there. Rejects with TransportError 'AskFailed', or the signal's reason. */

@@ -10,7 +10,7 @@ import { toDuplex } from './duplex.ts';
 import { readFrame } from './duplex-frame.ts';
 import { TransportError } from './errors.ts';
 import { encodeFrame } from './frames.ts';
-import type { PeerId } from './types.ts';
+import type { AskHandler, PeerId } from './types.ts';
 
 export const askProtocol = '/kontiki/ask/1';
 /** The largest question or answer. Larger and slower ones fail. */
@@ -20,8 +20,6 @@ export const askTimeoutMs = 10_000;
 const asksMax = 16;
 
 const outcome = { failed: 0, answered: 1 } as const;
-
-export type AskHandler = (from: PeerId, request: Uint8Array) => Promise<Uint8Array>;
 
 /** Asks over an open connection. Rejects with TransportError 'AskFailed', or the signal's reason. */
 export async function askOver(

@@ -1,7 +1,4 @@
-/**
- * Combines the libp2p node, a link to each member, gossip, service streams and questions into one object. Peers are authenticated
- * by their keys: an address only says where to look for one.
- */
+/** The Transport over libp2p: a link to each member, gossipsub, service streams and requests. */
 import type { Duplex } from 'node:stream';
 import { TopicValidatorResult } from '@libp2p/gossipsub';
 import type { Connection, Stream } from '@libp2p/interface';
@@ -12,8 +9,8 @@ import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
-import { type Answer, ask } from './asker.ts';
-import { Answerer, type AskHandler, askOver, askProtocol, askTimeoutMs } from './asking.ts';
+import { ask } from './asker.ts';
+import { Answerer, askOver, askProtocol, askTimeoutMs } from './asking.ts';
 import { Connections, withoutPeer } from './connections.ts';
 import { EnvelopeWriter, readEnvelope } from './envelope.ts';
 import { TransportError } from './errors.ts';
@@ -24,8 +21,19 @@ import { type CreatedNode, createNode, type Node } from './libp2p-node.ts';
 import { frameProtocol, Link, purposes } from './link.ts';
 import { Paths } from './paths.ts';
 import { relaysOf } from './relayed-connection.ts';
-import { type ServiceHandler, Services, serviceProtocol, serviceStreamsMax } from './services.ts';
-import type { GossipHandler, PeerAddress, PeerId, Purpose, TransportMember } from './types.ts';
+import { Services, serviceProtocol, serviceStreamsMax } from './services.ts';
+import type {
+  Answer,
+  AskHandler,
+  FrameHandler,
+  GossipHandler,
+  PeerAddress,
+  PeerId,
+  Purpose,
+  ServiceHandler,
+  Transport,
+  TransportMember,
+} from './types.ts';
 
 export interface TransportOptions {
   /** Ed25519 key in libp2p's protobuf form, as from generateIdentity. */
@@ -43,16 +51,14 @@ const tickMs = 1000;
 /** Each heartbeat tells the machine's addresses. Asking the operating system for them costs as much as the rest of it. */
 const addressesMs = 10_000;
 
-type FrameHandler = (from: PeerId, frame: Uint8Array) => void;
-
 /** Resolves when the transport listens. Rejects when it cannot listen on an address, or when the key is invalid. */
 export async function createTransport(options: TransportOptions): Promise<Transport> {
-  const transport = new Transport(options);
+  const transport = new Libp2pTransport(options);
   await transport.start(options.privateKey, options.listen);
   return transport;
 }
 
-export class Transport {
+class Libp2pTransport implements Transport {
   readonly id: PeerId;
   readonly #logger: Logger;
   readonly #clock: Clock;
@@ -143,7 +149,6 @@ export class Transport {
     this.#ticker.start();
   }
 
-  /** The listening addresses that others can dial. */
   addresses(): string[] {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#addresses.readMs > addressesMs) {
@@ -153,7 +158,6 @@ export class Transport {
     return this.#addresses.found;
   }
 
-  /** Sets who may connect, and keeps connections to all of them. Others can only ask to join. */
   setMembers(members: TransportMember[]): void {
     if (this.#closed) return;
     const next = new Map(members.filter(({ id }) => id !== this.id).map((member) => [member.id, member]));
@@ -169,17 +173,12 @@ export class Transport {
     }
   }
 
-  /**
-   * Queues one frame; frames of one tick are sent together. Returns false and drops the frame when the peer is not connected or
-   * the queue is full.
-   */
   send(to: PeerId, purpose: Purpose, frame: Uint8Array): boolean {
     // Signs of life that are due travel in the same packet. Frames of consensus are too many to look each time.
     if (purpose === 'gossip') this.#sign('along', to);
     return this.#links.get(to)?.send(purpose, frame) ?? false;
   }
 
-  /** The same to every connected member. */
   sendToAll(purpose: Purpose, frame: Uint8Array): void {
     for (const peer of this.#links.keys()) this.send(peer, purpose, frame);
   }
@@ -188,12 +187,10 @@ export class Transport {
     this.#frameHandlers.set(purpose, handler);
   }
 
-  /** Which members may be silent for longer before their connections end. By default none. */
   allowLongSilence(isPatientWith: (peer: PeerId) => boolean): void {
     this.#isPatientWith = isPatientWith;
   }
 
-  /** Calls `handler` when a member is connected or lost. */
   onConnection(handler: (peer: PeerId, connected: boolean) => void): void {
     this.#connectionHandlers.push(handler);
   }
@@ -202,7 +199,6 @@ export class Transport {
     return [...this.#connected];
   }
 
-  /** The connection to each connected member, named by its other end: a multiaddr without the /p2p part. */
   connections(): ReadonlyMap<PeerId, string> {
     const ends = [...this.#links].flatMap(([peer, { connection }]) =>
       connection ? [[peer, withoutPeer(connection.remoteAddr.toString())] as const] : [],
@@ -210,23 +206,19 @@ export class Transport {
     return new Map(ends);
   }
 
-  /** The members that the link to a member passes: none if it is direct. Undefined without a link. */
   relaysTo(peer: PeerId): PeerId[] | undefined {
     const connection = this.#linkTo(peer);
     return connection && relaysOf(connection);
   }
 
-  /** Drops all connections to a member and dials it again at once. Everything open on them is reset. */
   reconnect(peer: PeerId): void {
     this.#connections.abortMember(peer, new TransportError('StreamReset', 'reconnecting to the peer'));
   }
 
-  /** Members that were reached, but do not accept this peer as a member. */
   refusedBy(): PeerId[] {
     return [...this.#links].filter(([, link]) => link.refused).map(([id]) => id);
   }
 
-  /** Publishes by gossipsub to every member that subscribes, but not to this peer's own handler. */
   publish(topic: string, data: Uint8Array): void {
     if (this.#closed) return;
     // The signs travel in the same packets.
@@ -237,10 +229,6 @@ export class Transport {
     });
   }
 
-  /**
-   * Each message reaches every subscriber once, over its link to the publisher. `handler` returns whether this peer should pass it on, for
-   * those that have no such link.
-   */
   subscribe(topic: string, handler: GossipHandler): void {
     const { pubsub } = this.#started.services;
     // Gossipsub passes on what is accepted.
@@ -248,15 +236,10 @@ export class Transport {
     pubsub.subscribe(topic);
   }
 
-  /**
-   * This peer and that one may use services of each other that are open to guests for some minutes, although neither needs to know the other as a
-   * member.
-   */
   introduce(peer: PeerAddress): void {
     if (!this.#closed && peer.id !== this.id) this.#guests.add(peer);
   }
 
-  /** Takes an introduction back, and cuts what is open. */
   dismiss(peer: PeerId): void {
     this.#guests.delete(peer);
     this.#connections.abortGuest(peer, new TransportError('NotMember', `${peer} is no longer a guest`));
@@ -266,7 +249,6 @@ export class Transport {
     return this.#guests.has(peer);
   }
 
-  /** Makes a connection to a guest that cannot make one. Nobody is told when that fails, too. */
   callGuest(peer: PeerId): void {
     if (this.#closed || this.#connections.guests.has(peer)) return;
     this.#guests.dial(peer, AbortSignal.timeout(dialTimeoutMs)).catch((error: unknown) => {
@@ -274,15 +256,10 @@ export class Transport {
     });
   }
 
-  /** Guests to which there is a connection. */
   connectedGuests(): PeerId[] {
     return [...this.#connections.guests.keys()];
   }
 
-  /**
-   * Opens a byte stream to a service on another member or guest, with flow control and half-close. Used for logs, exec, snapshots and images. To a
-   * guest it makes a connection if there is none.
-   */
   async openStream(to: PeerId, service: string, signal: AbortSignal): Promise<Duplex> {
     const existing = this.#connections.preferred(to) ?? this.#connections.guests.get(to);
     if (this.#closed) throw new TransportError('NotConnected', `no connection to peer ${to}`, { peer: to });
@@ -303,10 +280,6 @@ export class Transport {
     this.#services.handle(service, handler);
   }
 
-  /**
-   * Asks a peer that need not know this one, such as to join. With `peer`, its link or a connection that it opens is used if the address cannot be
-   * dialed.
-   */
   ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer> {
     const dial = async (to: string, until: AbortSignal) => this.#started.dial(multiaddr(to), { signal: until, force: true });
     const linkTo = (member: PeerId) => this.#linkTo(member);
@@ -314,14 +287,12 @@ export class Transport {
     return ask(options, { address, peer }, request, signal);
   }
 
-  /** The same over the existing connection to a member. Rejects with TransportError 'NotConnected' without one. */
   async askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const connection = this.#links.get(to)?.connected ? this.#connections.preferred(to) : undefined;
     if (!connection) throw new TransportError('NotConnected', `no connection to peer ${to}`, { peer: to });
     return await askOver(connection, request, AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]), this.#logger);
   }
 
-  /** Answers both kinds of questions, with at most 64 KiB each way and within 10 s. */
   onAsk(handler: AskHandler): void {
     this.#answerer.handle(handler);
   }

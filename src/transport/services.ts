@@ -10,7 +10,7 @@ import { toDuplex } from './duplex.ts';
 import { readFrame } from './duplex-frame.ts';
 import { TransportError } from './errors.ts';
 import { encodeFrame } from './frames.ts';
-import type { PeerId } from './types.ts';
+import type { ServiceHandler } from './types.ts';
 
 export const serviceProtocol = '/kontiki/stream/1';
 /** The limit for streams of one connection in one direction; more are refused. */
@@ -19,8 +19,6 @@ export const serviceStreamsMax = 1024;
 const nameBytesMax = 1024;
 const openTimeoutMs = 5000;
 const answer = { refused: 0, accepted: 1, unknown: 2 } as const;
-
-export type ServiceHandler = (from: PeerId, stream: Duplex) => void;
 
 export class Services {
   readonly #logger: Logger;

@@ -1,4 +1,5 @@
-/** The network between peers as other rooms see it. Only `transport` imports libp2p. */
+/** The network between peers. libp2p-transport.ts implements it. */
+import type { Duplex } from 'node:stream';
 
 export type PeerId = string;
 
@@ -20,3 +21,63 @@ export type Purpose = 'consensus' | 'gossip';
 
 /** `by`: the member that has brought the message, which alone the connection proves. */
 export type GossipHandler = (from: PeerId, data: Uint8Array, by: PeerId) => boolean;
+export type FrameHandler = (from: PeerId, frame: Uint8Array) => void;
+export type ServiceHandler = (from: PeerId, stream: Duplex) => void;
+export type AskHandler = (from: PeerId, request: Uint8Array) => Promise<Uint8Array>;
+
+export interface Answer {
+  from: PeerId;
+  answer: Uint8Array;
+}
+
+/** Peers are authenticated by their keys: an address only says where to look for one. Errors are TransportErrors. */
+export interface Transport {
+  readonly id: PeerId;
+  /** The listening addresses that others can dial. */
+  addresses(): string[];
+  close(): Promise<void>;
+
+  /** Sets who may connect, and keeps a link to each of them. Other peers can only `ask`. */
+  setMembers(members: TransportMember[]): void;
+  /** `handler` is called when a link to a member comes up or goes down. */
+  onConnection(handler: (peer: PeerId, connected: boolean) => void): void;
+  connected(): PeerId[];
+  /** The remote multiaddr of each connected member, without the /p2p part. */
+  connections(): ReadonlyMap<PeerId, string>;
+  /** The relays on the link to a member: none if it is direct. Undefined without a link. */
+  relaysTo(peer: PeerId): PeerId[] | undefined;
+  /** Members that are reachable, but do not accept this peer as a member. */
+  refusedBy(): PeerId[];
+  /** Resets all connections to a member, and dials it again at once. */
+  reconnect(peer: PeerId): void;
+  /** Selects the members whose links get a longer idle timeout. By default none. */
+  allowLongSilence(isAllowed: (peer: PeerId) => boolean): void;
+
+  /** Queues a frame; frames of one tick are sent together. Returns false and drops it if the link is down or the queue is full. */
+  send(to: PeerId, purpose: Purpose, frame: Uint8Array): boolean;
+  sendToAll(purpose: Purpose, frame: Uint8Array): void;
+  onFrame(purpose: Purpose, handler: FrameHandler): void;
+  /** Broadcasts to every other member that subscribes. Messages may be lost. */
+  publish(topic: string, data: Uint8Array): void;
+  /** `handler` returns whether to forward the message to members that have no link to its publisher. */
+  subscribe(topic: string, handler: GossipHandler): void;
+
+  /** Opens a byte stream with flow control and half-close to a service of a member or guest. Dials a guest if necessary. */
+  openStream(to: PeerId, service: string, signal: AbortSignal): Promise<Duplex>;
+  handleStream(service: string, handler: ServiceHandler, options?: { forGuests?: boolean }): void;
+  /** Sends a request to a peer that need not know this one. With `peer`, an existing connection is the fallback for `address`. */
+  ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer>;
+  /** Sends a request over the link to a member. Rejects with 'NotConnected' without one. */
+  askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  /** Answers both kinds of requests, with at most 64 KiB each way and within 10 s. */
+  onAsk(handler: AskHandler): void;
+
+  /** Admits a peer as a guest for some minutes: it may use the services that are `forGuests`. */
+  introduce(peer: PeerAddress): void;
+  /** Revokes an introduction, and resets the guest's connections. */
+  dismiss(peer: PeerId): void;
+  isGuest(peer: PeerId): boolean;
+  connectedGuests(): PeerId[];
+  /** Dials a guest that cannot dial this peer. A failure is not reported. */
+  callGuest(peer: PeerId): void;
+}

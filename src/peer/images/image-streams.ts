@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { type Asker, imagesService, type Machines, type Question } from '../../agent/images/sharing/messages.ts';
-import type { Transport } from '../../transport/libp2p-transport.ts';
+import type { Transport } from '../../transport/types.ts';
 import type { Member } from '../peer-protocol.ts';
 import type { Introductions } from './introductions.ts';
 

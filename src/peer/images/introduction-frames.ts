@@ -1,8 +1,7 @@
 /** What machines say to introduce workers to each other (introductions.ts). Pure. */
+import { frameTypes, typedFrame } from '../../gossip/frame-types.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 
-/** The first byte of the frames; the rest is JSON. Other numbers than those of lease.ts, clients-led.ts, gossip-loop.ts and testimony.ts. */
-const frameKind = 7;
 const frameBytesMax = 16 * 1024;
 /** Names in one question. */
 export const namesMax = 16;
@@ -35,7 +34,7 @@ export type Message =
   | { type: 'removed'; peer: string };
 
 export function frameOf(message: Message): Uint8Array {
-  return Buffer.concat([Uint8Array.of(frameKind), Buffer.from(JSON.stringify(message))]);
+  return typedFrame(frameTypes.introduction, Buffer.from(JSON.stringify(message)));
 }
 
 const isText = (value: unknown): value is string => typeof value === 'string';
@@ -64,7 +63,7 @@ const fields: Record<string, Record<string, (value: unknown) => boolean>> = {
 
 /** Undefined for anything malformed: whoever sends it may be a thief. */
 export function messageOf(frame: Uint8Array): Message | undefined {
-  if (frame[0] !== frameKind || frame.length > frameBytesMax) return undefined;
+  if (frame[0] !== frameTypes.introduction || frame.length > frameBytesMax) return undefined;
   let value: Record<string, unknown> | null;
   try {
     value = JSON.parse(Buffer.from(frame.subarray(1)).toString()) as Record<string, unknown> | null;

@@ -9,7 +9,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
 import { meshMax } from '../../records/links.ts';
-import type { Transport } from '../../transport/libp2p-transport.ts';
+import type { Transport } from '../../transport/types.ts';
 import type { Member } from '../peer-protocol.ts';
 import { frameOf, type Introduced, introducedMax, type Message, messageOf, namesMax } from './introduction-frames.ts';
 

@@ -4,8 +4,9 @@
  * another machine would not be safe: without the log it does not learn that a pod was deleted by force, and would run it beside the new one.
  * While that machine still has a lease, there is no time to lose. One that has just started has none, and its links may take a moment.
  */
+import type { VoterHealth } from '../../gossip/types.ts';
 import type { RepeatingTask } from '../../lib/repeating-task.ts';
-import { betterLeader, type VoterHealth } from './slow-disk.ts';
+import { betterLeader } from './slow-disk.ts';
 import { type TransferOptions, transferWhenDegraded } from './when-degraded.ts';
 
 export interface LostLinkOptions extends TransferOptions {

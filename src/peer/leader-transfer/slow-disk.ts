@@ -4,6 +4,7 @@
  */
 import type { LogBatch, LogStorage, StoredLog } from '../../consensus/index.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { VoterHealth } from '../../gossip/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { RepeatingTask } from '../../lib/repeating-task.ts';
 import { type TransferOptions, transferWhenDegraded } from './when-degraded.ts';
@@ -62,13 +63,6 @@ export class MeasuredLogStorage implements LogStorage {
     took.sort((a, b) => a - b);
     return took[took.length >> 1] ?? 0;
   }
-}
-
-/** The other voters' health, from their heartbeats. */
-export interface VoterHealth {
-  alive: boolean;
-  /** The median time of its log's writes; undefined when it has not said. */
-  syncMs: number | undefined;
 }
 
 /** The most advanced healthy voter with a fast disk, which should lead instead; undefined when there is none. Pure. */

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import type { Counted } from '../../gossip/index.ts';
 import { canonical, hostPort } from '../../lib/addresses.ts';
 
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 /** A thousand machines with two connections to each. */
 const outputBytesMax = 8 * 1024 * 1024;
 
@@ -14,7 +14,7 @@ const outputBytesMax = 8 * 1024 * 1024;
 export function tcpStats(port: number): Promise<Map<string, Counted>> {
   const args = ['-HtinO', 'state', 'established', `( sport = :${port} or dport = :${port} )`];
   return new Promise((resolve, reject) => {
-    execFile('ss', args, { timeout: patienceMs, maxBuffer: outputBytesMax }, (error, stdout) => {
+    execFile('ss', args, { timeout: timeoutMs, maxBuffer: outputBytesMax }, (error, stdout) => {
       if (error) reject(error);
       else resolve(countsIn(stdout));
     });
@@ -35,10 +35,4 @@ export function countsIn(text: string): Map<string, Counted> {
     found.set(hostPort(canonical(host.replace('::ffff:', '')), port), counted);
   }
   return found;
-}
-
-/** HOST:PORT of a multiaddr such as /ip4/10.0.0.2/tcp/7420. */
-export function endOf(address: string): string {
-  const [, , host = '', , port = ''] = address.split('/');
-  return hostPort(canonical(host.replace('::ffff:', '')), port);
 }

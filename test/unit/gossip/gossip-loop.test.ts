@@ -6,8 +6,7 @@ import { decodeHeartbeat, encodeHeartbeat, type Heartbeat } from '../../../src/g
 import { earlierWaitMs, fencedAfterMs } from '../../../src/gossip/lease.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { PeerThreadOptions } from '../../../src/peer/peer-protocol.ts';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
-import type { GossipHandler } from '../../../src/transport/types.ts';
+import type { GossipHandler, Transport } from '../../../src/transport/types.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { heartbeat } from './cluster.ts';
 

@@ -4,8 +4,7 @@ import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { encodeFrame, FrameReader } from '../../../src/transport/frames.ts';
 import { generateIdentity } from '../../../src/transport/identity.ts';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
-import type { PeerId } from '../../../src/transport/types.ts';
+import type { PeerId, Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, introduce, lostConnection, startPeer, withPeers } from './peers.ts';
 
 function collect(peer: Transport, count: number): Promise<{ from: PeerId; frame: Buffer }[]> {

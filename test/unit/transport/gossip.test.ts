@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { EnvelopeWriter, envelopeId, readEnvelope } from '../../../src/transport/envelope.ts';
 import { generateIdentity, readIdentity } from '../../../src/transport/identity.ts';
 import { createNode } from '../../../src/transport/libp2p-node.ts';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
+import type { Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, introduce, lostConnection, startPeer, withPeers } from './peers.ts';
 
 /** Every peer publishes until every other one has heard from all: gossip is lossy, so senders repeat. */

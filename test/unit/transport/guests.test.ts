@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Guests, guestMs } from '../../../src/transport/guests.ts';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
+import type { Transport } from '../../../src/transport/types.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { addressOf, errorCodeOf, never, startPeer } from './peers.ts';
 

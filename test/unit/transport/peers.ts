@@ -2,9 +2,8 @@
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { generateIdentity, type Identity } from '../../../src/transport/identity.ts';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
 import { createTransport } from '../../../src/transport/libp2p-transport.ts';
-import type { PeerAddress, PeerId } from '../../../src/transport/types.ts';
+import type { PeerAddress, PeerId, Transport } from '../../../src/transport/types.ts';
 
 export const never = new AbortController().signal;
 

@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { encodeFrame } from '../../../src/transport/frames.ts';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
+import type { Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, errorCodeOf, lostConnection, never, startPeer } from './peers.ts';
 
 async function withUnlinked(count: number, run: (peers: Transport[]) => Promise<void>): Promise<void> {

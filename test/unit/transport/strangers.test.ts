@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
+import type { Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, errorCodeOf, introduce, never, roundTrip, startPeer, withPeers } from './peers.ts';
 
 async function withStranger(run: (peers: Transport[], stranger: Transport) => Promise<void>): Promise<void> {

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Transport } from '../../../src/transport/libp2p-transport.ts';
+import type { Transport } from '../../../src/transport/types.ts';
 import { errorCodeOf, lostConnection, never, startPeer, withPeers } from './peers.ts';
 
 const blockBytes = 100_000;

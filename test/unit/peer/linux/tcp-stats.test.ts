@@ -1,6 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { countsIn, endOf, tcpStats } from '../../../../src/peer/linux/tcp-stats.ts';
+import { endOf } from '../../../../src/gossip/slow-links.ts';
+import { countsIn, tcpStats } from '../../../../src/peer/linux/tcp-stats.ts';
 import { withPeers } from '../../transport/peers.ts';
 
 const rest =

@@ -17,12 +17,13 @@ import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
 import { machineRoutes } from '../../../../../src/daemon/control/machine-routes.ts';
 import { memberRoutes } from '../../../../../src/daemon/control/member-routes.ts';
 import { workerRoutes } from '../../../../../src/daemon/control/worker-routes.ts';
+import type { HeardVoter } from '../../../../../src/gossip/types.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { endpointSlices } from '../../../../../src/machinery/resources.ts';
-import { chooseVoter, type HeardVoter, VoterRelay } from '../../../../../src/peer/voter-relay.ts';
+import { chooseVoter, VoterRelay } from '../../../../../src/peer/voter-relay.ts';
 import {
   encodeRecord,
   type LogPlace,
