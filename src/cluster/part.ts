@@ -11,15 +11,25 @@ export interface Task {
   stop(): Promise<void>;
 }
 
-export interface PartContext extends DaemonContext {
+export interface PartContext extends DaemonContext, Lifecycle {
   /** Aborts when the daemon begins to stop. */
   signal: AbortSignal;
   /** Registers a cleanup. Cleanups run in reverse order, when the daemon stops or a later part fails to start. */
   defer(cleanup: () => unknown): void;
   /** Starts the task, and defers its stop. */
   run<T extends Task>(task: T): T;
-  /** `create` is called at the start of each term in which this node leads. Its tasks stop when that term ends. */
+  /** `create` is called for each term in which this node leads. Only for parts that come before the leadership part. */
   whileLeading(create: () => readonly Task[]): void;
+}
+
+/** How a part ends the daemon. */
+export interface Lifecycle {
+  /** Something failed that only a restart can fix. */
+  onFatal(message: string): void;
+  /** Another version of the program is installed: the process should restart. */
+  onReplaced(): void;
+  /** The cluster has removed this node. Stops all parts and containers. */
+  leaveCluster(): Promise<void>;
 }
 
 /**

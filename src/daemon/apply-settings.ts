@@ -9,7 +9,7 @@ import type { Encryption } from '../cluster/state/encryption.ts';
 import { openIdSettings } from '../config/open-id.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { AgentProcess } from './agent/agent-process.ts';
+import type { AgentHandle } from './platform.ts';
 
 /** The machine runs all the same, so that somebody can correct the settings: only this provider's tokens are refused. */
 const telling = (logger: Logger) => (error: unknown) =>
@@ -20,18 +20,16 @@ export function openIdOf(settings: FollowedSettings, logger: Logger): OpenIdSett
   return openIdSettings(settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
 }
 
-export function applySettings(
-  settings: FollowedSettings,
-  parts: {
-    encryption: Pick<Encryption, 'encrypt'>;
-    /** Has the provider that counts now. */
-    api: Pick<Api, 'signInWith'>;
-    agent: Pick<AgentProcess, 'balanceAt'>;
-    past: Pick<PastKeeper, 'limit'> | undefined;
-  },
-  logger: Logger,
-): void {
-  const { encryption, api, agent, past } = parts;
+export function applySettingsPart(node: {
+  shared: FollowedSettings;
+  encryption: Pick<Encryption, 'encrypt'>;
+  /** Already has the current provider. */
+  api: Pick<Api, 'signInWith'>;
+  agent: Pick<AgentHandle, 'balanceAt'>;
+  past: Pick<PastKeeper, 'limit'> | undefined;
+  logger: Logger;
+}): void {
+  const { shared: settings, encryption, api, agent, past, logger } = node;
   let { openId } = settings.now;
   const apply = () => {
     const { now } = settings;

@@ -25,14 +25,22 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { removeDataSync } from '../lib/removal.ts';
-import { type Daemon, type DaemonOptions, startControlPlane } from './control-plane.ts';
-import { startWorker } from './worker.ts';
+import type { LoadingThread } from '../peer/linux/loading-thread.ts';
+import { linuxPlatform } from './linux/platform.ts';
+import { type RunningNode as Daemon, type NodeOptions, startControlPlane, startWorker } from './start-role.ts';
 
 /** They are exported from here, so no other command loads them. */
 export { createLogger } from '../lib/logger.ts';
 export { setDaemonOptions } from '../lib/v8-options.ts';
 
 const farewellMs = 2_000;
+
+export interface DaemonOptions extends Pick<NodeOptions, 'config' | 'join' | 'onFatal' | 'onRemoved' | 'onReplaced'> {
+  /** Bootstraps a cluster even if there are signs of an older one. */
+  newCluster?: boolean;
+  /** Gives a peer thread that has not begun, another one at each call. Default: each is started when it is needed. */
+  peerThread?: () => LoadingThread;
+}
 
 /** Resolves when the machine works. Throws NodeError when it cannot. */
 export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
@@ -170,15 +178,17 @@ class Machine implements Daemon {
     assert(this.#disk, 'disk space must be checked first');
     let dismissedAt: number | undefined;
     try {
-      this.#daemon = await startControlPlane({
-        ...this.#options,
-        disk: this.#disk,
-        ending: this.#ending.signal,
-        onDismissed: (index) => {
-          dismissedAt = index;
-          if (this.#daemon) this.#change('role change to worker', () => this.#dismiss(index));
-        },
-      });
+      do {
+        this.#daemon = await startControlPlane({
+          ...(await this.#nodeOptions()),
+          disk: this.#disk,
+          ending: this.#ending.signal,
+          onDemoted: (index) => {
+            dismissedAt = index;
+            if (this.#daemon) this.#change('role change to worker', () => this.#dismiss(index));
+          },
+        });
+      } while (!this.#daemon);
     } catch (error) {
       if (errorCode(error) !== 'BecomesWorker') throw error;
       if (dismissedAt !== undefined) await this.#forget(dismissedAt);
@@ -188,14 +198,19 @@ class Machine implements Daemon {
   }
 
   async #beginWorker(): Promise<void> {
-    const { config } = this.#options;
     this.#dropState();
-    const identity = await openIdentity(config.dataDir, this.#paths, config.nodeName);
-    this.#daemon = await startWorker({
-      ...this.#options,
-      identity,
-      onCalled: () => this.#change('role change to control plane', () => this.#answerCall(identity)),
-    });
+    const options = await this.#nodeOptions();
+    const promote = () => this.#change('role change to control plane', () => this.#answerCall(options.identity));
+    this.#daemon = await startWorker({ ...options, promote });
+  }
+
+  async #nodeOptions(): Promise<NodeOptions> {
+    const { config, peerThread } = this.#options;
+    const paths = this.#paths;
+    const platform = linuxPlatform(peerThread);
+    const identity = await openIdentity(config.dataDir, paths, config.nodeName);
+    const logger = createLogger('node', config.log.level).child({ node: config.nodeName });
+    return { ...this.#options, ...platform, paths, identity, clock: platform.host.clock, logger };
   }
 
   #change(what: string, change: () => Promise<void>): void {

@@ -1,28 +1,17 @@
-/** The API endpoint of this machine: its parts, certificates, sockets, and the administrator's kubeconfig. */
-
+/** The API server's certificates, and the admin kubeconfig. */
 import type { FrontProxyFiles } from '../api/aggregation/extension-servers.ts';
 import { frontProxyName } from '../api/aggregation/front-proxy.ts';
-import { createApi } from '../api/index.ts';
-import { kinds } from '../api/kinds/index.ts';
 import type { User } from '../api/requests/user.ts';
-import type { Api, ApiOptions } from '../api/types.ts';
-import type { DaemonContext } from '../cluster/context.ts';
-import type { OpenedCluster } from '../cluster/membership/entering/founding.ts';
-import type { HealthTable } from '../cluster/membership/health-table.ts';
-import { lostSinceMs } from '../cluster/pki/rotation/former-authorities.ts';
+import type { Api } from '../api/types.ts';
+import { Reconciler } from '../cluster/part.ts';
 import type { KubeconfigIssuer } from '../cluster/pki/users/issuer.ts';
-import { diskPressure, voterDisks } from '../cluster/state/disk-pressure.ts';
-import type { StateReplica } from '../cluster/state/state-replica.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
-import type { DiskSpace } from '../data-dir/disk-space.ts';
-import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
+import type { Host } from '../host/host.ts';
 import { secondNodeIp } from '../host/linux/network.ts';
 import { firstOf, formatAddress, hostPort, parseAddress, plus } from '../lib/addresses.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import { systemRandom } from '../lib/random.ts';
-import { RepeatingTask } from '../lib/repeating-task.ts';
-import { type AuthorityRecord, nodeNameKey, type SettingsRecord } from '../records/cluster-records.ts';
+import type { AuthorityRecord, SettingsRecord } from '../records/cluster-records.ts';
 import {
   acceptedAuthorities,
   adminDays,
@@ -32,7 +21,6 @@ import {
   issueCertificate,
   shownAuthorities,
 } from '../records/pki.ts';
-import { StreamConnector } from './agent/agent-connector.ts';
 
 const serverCertificateDays = 365;
 const frontProxyDays = 365;
@@ -45,9 +33,6 @@ const renewalAgeMs = 90 * 86_400_000;
 /** The age is measured in wall time, since timers stand still while a machine sleeps, and clocks are often set right after a start. */
 const renewalLookMs = 60_000;
 
-/** How long a start waits for the record of a new kubeconfig, which needs a quorum. */
-const kubeconfigMsMax = 10_000;
-
 type TlsServer = Pick<Api, 'renewTls'>;
 
 /**
@@ -57,82 +42,6 @@ type TlsServer = Pick<Api, 'renewTls'>;
 export async function frontProxyOf(authority: AuthorityRecord, clock: Clock) {
   const request = { commonName: frontProxyName, organizations: [], usage: 'client' as const, days: frontProxyDays };
   return { ca: shownAuthorities(authority), ...(await issueCertificate(authority, request, clock)) };
-}
-
-/** The API of a control-plane member. `openApi` lets it listen. */
-export async function createMemberApi(
-  { config, paths, identity, clock, logger }: DaemonContext,
-  served: Pick<ApiOptions, 'addressTrouble' | 'audit' | 'openId' | 'record' | 'explain' | 'own' | 'parts' | 'past'> & {
-    state: StateReplica;
-    opened: OpenedCluster;
-    health: HealthTable;
-    disk: DiskSpace;
-    frontProxy: FrontProxyFiles;
-  },
-): Promise<Api> {
-  const { state, opened, health, disk, frontProxy, addressTrouble, audit, openId, record, explain, own, parts, past } = served;
-  const { settings, encryption } = opened;
-  const { local: store } = state;
-  const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
-  return createApi({
-    kinds,
-    store: encryption.store,
-    nodeHealth: health,
-    lostSinceMs: (id) => lostSinceMs(opened.authority, id),
-    isMember: (nodeName) => store.get(nodeNameKey(nodeName)) !== undefined,
-    // Each write asks.
-    diskPressure: () => (disk.state.low || health.hasLowDisk ? diskPressure(voters()) : undefined),
-    agents: new StreamConnector({
-      ownNodeName: config.nodeName,
-      agentSocket: paths.agentSocket,
-      streamsSocket: paths.streamsSocket,
-      store,
-    }),
-    serviceCidr: settings.serviceCidr,
-    nodePortRange: settings.nodePorts,
-    frontProxy,
-    addressTrouble,
-    audit,
-    openId,
-    record,
-    explain,
-    own,
-    parts,
-    past,
-    clock,
-    random: systemRandom,
-    logger: logger.child({ part: 'api' }),
-  });
-}
-
-/** Listens as a control-plane member does. */
-export async function openApi(context: {
-  api: Api;
-  agent: TlsServer;
-  config: NodeConfig;
-  settings: SettingsRecord;
-  authority: AuthorityRecord;
-  sharedAddress: () => string | undefined;
-  issuer: KubeconfigIssuer;
-  paths: NodePaths;
-  clock: Clock;
-  logger: Logger;
-}): Promise<void> {
-  const { api, agent, config, authority, issuer, paths, clock, logger } = context;
-  const tls = { ca: acceptedAuthorities(authority), ...(await servingCertificate(context)) };
-  // This is for clients that have connected to a worker. The key stays here.
-  const certificateFor = async (names: readonly string[]) => ({
-    ca: acceptedAuthorities(authority),
-    ...(await issueServerCertificate(authority, names, clock)),
-  });
-  await api.listen({ host: config.api.address, port: config.api.port, tls, certificateFor });
-  agent.renewTls(tls);
-  await api.listenSocket(paths.apiSocket, agentUser(config));
-  try {
-    await keepKubeconfig(config, authority, paths, clock, issuer, AbortSignal.timeout(kubeconfigMsMax));
-  } catch (error) {
-    logger.warn({ error }, 'postponed writing the admin kubeconfig: other nodes are not reachable yet');
-  }
 }
 
 /**
@@ -151,24 +60,26 @@ export function certificateRenewal(context: {
   sharedAddress?: () => string | undefined;
   issuer?: KubeconfigIssuer;
   paths: NodePaths;
-  clock: Clock;
+  host: Pick<Host, 'clock' | 'files'>;
   logger: Logger;
-}): RepeatingTask {
-  const { servers, frontProxy, config, cluster, isDue = () => false, issuer, paths, clock, logger } = context;
+}): Reconciler {
+  const { servers, frontProxy, config, cluster, isDue = () => false, issuer, paths, host, logger } = context;
+  const { clock } = host;
   const { sharedAddress = () => undefined } = context;
   let issuedMs = clock.wallMs();
   /** The address in the certificates that were issued here: it may have changed since the start. */
   let named: string | undefined;
   let signer: string | undefined;
-  return new RepeatingTask({
+  return new Reconciler({
     clock,
+    logger,
     intervalMs: renewalLookMs,
-    async run(signal) {
+    async reconcile(signal) {
       const address = sharedAddress();
       const ageMs = clock.wallMs() - issuedMs;
       // With a clock that was set back, they may not be good yet.
       if (ageMs >= 0 && ageMs < renewalAgeMs && !isDue(signer) && address === named) {
-        if (issuer) await keepKubeconfig(config, issuer.authority, paths, clock, issuer, signal);
+        if (issuer) await keepKubeconfig(config, issuer.authority, paths, host, issuer, signal);
         return;
       }
       const { settings, authority } = await cluster(signal);
@@ -179,13 +90,13 @@ export function certificateRenewal(context: {
       };
       for (const server of servers) server.renewTls(tls);
       if (frontProxy) Object.assign(frontProxy, await frontProxyOf(authority, clock));
-      await keepKubeconfig(config, authority, paths, clock, issuer, signal);
+      await keepKubeconfig(config, authority, paths, host, issuer, signal);
       issuedMs = clock.wallMs();
       signer = mark;
       named = address;
       logger.info({}, 'renewed the API server certificates');
     },
-    onError: (error) => logger.warn({ error }, 'failed to renew the API server certificates; retrying'),
+    failure: 'failed to renew the API server certificates; retrying',
   });
 }
 
@@ -222,7 +133,7 @@ export function servedNames(config: NodeConfig, settings: SettingsRecord): strin
   ];
 }
 
-function issueServerCertificate(authority: AuthorityRecord, names: readonly string[], clock: Clock) {
+export function issueServerCertificate(authority: AuthorityRecord, names: readonly string[], clock: Clock) {
   const request = { commonName: names[0] ?? '', organizations: [], usage: 'server' as const, days: serverCertificateDays };
   return issueCertificate(authority, { ...request, names: [...names] }, clock);
 }
@@ -232,16 +143,16 @@ export async function keepKubeconfig(
   config: NodeConfig,
   authority: AuthorityRecord,
   paths: NodePaths,
-  clock: Clock,
+  { clock, files }: Pick<Host, 'clock' | 'files'>,
   /** Left out: this machine has no registry of certificates. */
   issuer?: KubeconfigIssuer,
   signal?: AbortSignal,
 ): Promise<void> {
   const ownUrl = `https://${hostPort(config.nodeIp, config.api.port)}`;
-  const present = readIfExists(paths.kubeconfig);
+  const present = files.read(paths.kubeconfig);
   const restMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - clock.wallMs() : 0;
   const isGood = restMs > adminRestMs && restMs <= adminRestMsMax && !issuer?.isRevoked(present ?? '');
   if (isGood) return;
   const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(authority, ownUrl, clock);
-  writeDurably(paths.kubeconfig, made);
+  files.write(paths.kubeconfig, made);
 }

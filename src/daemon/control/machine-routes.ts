@@ -26,7 +26,7 @@ import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts
 import { type AuthorityRecord, memberPrefix, type SettingsRecord } from '../../records/cluster-records.ts';
 import { shownAuthorities } from '../../records/pki.ts';
 import type { ControlRoutes } from '../../rpc/control-server.ts';
-import type { AgentProcess } from '../agent/agent-process.ts';
+import type { AgentHandle } from '../platform.ts';
 import { setAsideKeys } from '../watchdog/loop-stalls.ts';
 import { serverUrl, usableVip } from './access-routes.ts';
 
@@ -41,7 +41,7 @@ export interface MachineParts {
   issuer: KubeconfigIssuer;
   snapshots: SnapshotSource;
   backups: BackupKeeper;
-  agent: AgentProcess;
+  agent: AgentHandle;
   explain: Explain;
   whatIf: Explain;
   shared: FollowedSettings;

@@ -22,7 +22,7 @@ import type { Member } from '../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import { holdsState, type SettingsRecord } from '../../records/cluster-records.ts';
 import type { ControlRoutes } from '../../rpc/control-server.ts';
-import type { AgentProcess } from '../agent/agent-process.ts';
+import type { AgentHandle } from '../platform.ts';
 import { administratorCalls, readingCalls } from './administrator-calls.ts';
 
 /** The status comes without what another machine does not tell within this time. */
@@ -33,7 +33,7 @@ export interface WorkerRoutesOptions {
   config: NodeConfig;
   relay: ClusterRelay;
   peer: PeerThread;
-  agent: AgentProcess;
+  agent: AgentHandle;
   parts: () => WatchedPart[];
   members: () => Member[];
   /** Undefined until another machine has told them. */

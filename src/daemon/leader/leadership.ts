@@ -1,67 +1,55 @@
-/** What runs only while this peer leads: the control loops, the bootstrap objects, and the membership keeper. */
-
+/** Runs what only the leader runs, for one term at a time: the controllers, the bootstrap objects, and the parts' leader tasks. */
 import { isDeepStrictEqual } from 'node:util';
-import { MembershipTask } from '../../cluster/membership/voting/membership-task.ts';
-import { RotationTask } from '../../cluster/pki/rotation/rotation-task.ts';
+import type { FollowedSettings } from '../../cluster/settings/followed-settings.ts';
+import { keepSettings } from '../../cluster/settings/take-over.ts';
 import type { Encryption } from '../../cluster/state/encryption.ts';
+import type { StateReplica } from '../../cluster/state/state-replica.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
-import type { ClusterKeyFile } from '../../data-dir/cluster-key-file.ts';
-import { daemonClock } from '../../lib/aligned-clock.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
-import type { PeerThread } from '../../peer/peer-thread-handle.ts';
-import { nodeNameKey } from '../../records/cluster-records.ts';
+import { nodeNameKey, type SettingsRecord } from '../../records/cluster-records.ts';
 import { servingApi } from '../../records/links.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { ClusterStore } from '../../store/types.ts';
+import type { RoleContext } from '../role.ts';
 import { LoopStalls, setAsideKeys } from '../watchdog/loop-stalls.ts';
 import { type RunControlLoopsOptions, runControlLoops } from './control-loops-handle.ts';
 import { oldEvents } from './old-events.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 import { tagKeeper } from './tag-keeper.ts';
 
-export interface LeaderPart {
-  start(): void;
-  stop(): Promise<void>;
-}
-
-/** Options that are set anew in each term. */
-type TermOptions = Pick<RunControlLoopsOptions, 'apiAddresses' | 'isMachine' | 'keepTag' | 'prepared'>;
-/** Options that may change at any time. */
-type LoopSettings = Required<Pick<RunControlLoopsOptions, 'scheduler' | 'balancerAddresses' | 'trashRetention'>>;
-
-export interface LeadershipOptions
-  extends Omit<RunControlLoopsOptions, keyof TermOptions | keyof LoopSettings | 'setAside' | 'onStarted'> {
-  loopSettings: () => LoopSettings;
-  /** Calls `listener` when they may have changed. Returns the function that stops it. */
-  onSettings: (listener: () => void) => () => void;
-  /** Keeps the object ClusterSettings there until the signal aborts. */
-  keepSettings: (signal: AbortSignal) => Promise<void>;
-  /** Further parts that run while this peer leads, made anew for each term. */
-  parts: () => readonly LeaderPart[];
-  store: ClusterStore;
+interface Needs extends RoleContext, Pick<RunControlLoopsOptions, 'api' | 'health' | 'keys' | 'certificates' | 'journal'> {
+  state: StateReplica;
   encryption: Encryption;
-  clusterKeys: ClusterKeyFile;
-  ownId: string;
-  peer: PeerThread;
-  /** Hands leadership to another voter, if there is one. */
-  handOver: () => Promise<void>;
-  clock: Clock;
-  logger: Logger;
+  settings: SettingsRecord;
+  shared: FollowedSettings;
 }
 
-export class Leadership {
-  readonly #options: LeadershipOptions;
-  /** Kept over all terms, because this peer may lead again soon. */
-  readonly #stalls: LoopStalls;
-  #parts: () => WatchedPart[] = () => [];
-  #term: { number: number; abort: AbortController; ended: Promise<void> } | undefined;
+export function leadershipPart(node: Needs) {
+  // A task that was added later would miss the current term.
+  Object.freeze(node.leaderTasks);
+  const leadership = new Leadership(node);
+  node.defer(() => leadership.stop());
+  node.defer(node.state.onRole((status) => leadership.update(status)));
+  return { controllerProgress: () => leadership.progress() };
+}
 
-  constructor(options: LeadershipOptions) {
-    this.#options = options;
-    const { store, api, handOver, clock, logger } = options;
-    this.#stalls = new LoopStalls({ store, client: api.client(), handOver, clock, logger });
+class Leadership {
+  readonly #node: Needs;
+  /** Kept across terms, because this node may lead again soon. */
+  readonly #stalls: LoopStalls;
+  #term: { number: number; abort: AbortController; ended: Promise<void> } | undefined;
+  /** Of the controllers, while they run here. */
+  progress: () => WatchedPart[] = () => [];
+
+  constructor(node: Needs) {
+    this.#node = node;
+    const { state, api, clock, logger } = node;
+    this.#stalls = new LoopStalls({
+      store: state.cluster,
+      client: api.client(),
+      handOver: () => state.handOver(),
+      clock,
+      logger,
+    });
   }
 
   /** Starts everything when this peer becomes the leader, and stops it when it no longer is. */
@@ -77,11 +65,6 @@ export class Leadership {
     }
   }
 
-  /** The control loops' progress, while they run here. */
-  parts(): WatchedPart[] {
-    return this.#parts();
-  }
-
   async stop(): Promise<void> {
     const term = this.#term;
     this.#term = undefined;
@@ -90,20 +73,9 @@ export class Leadership {
   }
 
   async #lead(term: number, signal: AbortSignal): Promise<void> {
-    const { api, store, encryption, clusterKeys, ownId, peer, health, clock, logger } = this.#options;
-    const aligned = daemonClock(process.pid);
-    const keeper = new MembershipTask({ store: encryption.store, peer, nodeHealth: health, clock: aligned, logger });
-    const rotation = new RotationTask({
-      encryption,
-      store,
-      keys: clusterKeys,
-      api,
-      nodeHealth: health,
-      ownId,
-      clock: aligned,
-      logger,
-    });
-    const tasks = [keeper, rotation, oldEvents({ store, clock: aligned, logger }), ...this.#options.parts()];
+    const { config, api, state, encryption, shared, leaderTasks, host, clock, logger } = this.#node;
+    const store = state.cluster;
+    const tasks = [...leaderTasks.flatMap((create) => create()), oldEvents({ store, clock: host.alignedClock, logger })];
     const repeat = (what: string, run: () => Promise<void>) => repeatUntilDone(what, { run, signal, clock, logger });
     logger.info({ code: 'LeaderElected', term }, 'became the leader');
     for (const task of tasks) task.start();
@@ -116,17 +88,11 @@ export class Leadership {
         // object is retried.
         await api.bootstrap(signal).finally(begin);
       }).finally(begin);
-      const apiAddresses = () =>
-        servingApi(membersIn(store)).map(({ nodeName, apiAddress, apiPort }) => {
-          const state = health.apiState(nodeName);
-          return { ip: apiAddress, port: apiPort, ...(state ? { state } : {}) };
-        });
-      const isMachine = (nodeName: string) => store.get(nodeNameKey(nodeName)) !== undefined;
-      const keepTag = tagKeeper(this.#options);
+      const settingsOptions = { client: api.client(), nodeName: config.nodeName, file: config, clock, logger };
       await Promise.all([
         bootstrap,
-        repeat('controllers', () => this.#runControlLoops({ apiAddresses, isMachine, keepTag, prepared }, signal)),
-        prepared.then(() => repeat('settings', () => this.#options.keepSettings(signal))),
+        repeat('controllers', () => this.#runControllers(prepared, signal)),
+        prepared.then(() => repeat('settings', () => keepSettings(settingsOptions, shared, signal))),
         prepared.then(() => repeat('encryption', () => encryption.keepRewriting(signal))),
         prepared.then(() => repeat('aggregator', () => api.runAggregator(signal))),
       ]);
@@ -136,37 +102,54 @@ export class Leadership {
     }
   }
 
-  /** They begin anew with other settings, as they do with a new leader: a change is rare, and no loop has to follow it. */
-  async #runControlLoops(given: TermOptions, signal: AbortSignal): Promise<void> {
-    const { loopSettings, onSettings, logger } = this.#options;
+  /** New settings restart the controllers, as a new leader does. That is rare, and no controller has to watch them. */
+  async #runControllers(prepared: Promise<void>, signal: AbortSignal): Promise<void> {
+    const { shared, logger } = this.#node;
+    const current = () => ({
+      scheduler: shared.now.scheduler,
+      balancerAddresses: shared.now.loadBalancer.addresses,
+      trashRetention: shared.now.volumes.trashRetention,
+    });
     while (!signal.aborted) {
-      const settings = loopSettings();
+      const settings = current();
       const change = new AbortController();
-      const stopFollowing = onSettings(() => {
-        if (!isDeepStrictEqual(settings, loopSettings())) change.abort(new Error('the settings changed'));
+      const unwatch = shared.onChange(() => {
+        if (!isDeepStrictEqual(settings, current())) change.abort(new Error('the settings changed'));
       });
       try {
-        await this.#runWith(settings, given, AbortSignal.any([signal, change.signal]));
+        await runControlLoops({ ...this.#controllerOptions(), ...settings, prepared }, AbortSignal.any([signal, change.signal]));
+      } catch (error) {
+        await this.#stalls.take(error);
+        throw error;
       } finally {
-        stopFollowing();
+        this.progress = () => [];
+        unwatch();
       }
       if (!signal.aborted) logger.info({}, 'restarting the controllers with new settings');
     }
   }
 
-  async #runWith(settings: LoopSettings, given: TermOptions, signal: AbortSignal): Promise<void> {
-    try {
-      const setAside = () => setAsideKeys(this.#options.store, this.#options.clock);
-      const onStarted = (parts: () => WatchedPart[]) => {
-        this.#parts = parts;
-      };
-      const clock = daemonClock(process.pid);
-      await runControlLoops({ ...this.#options, ...settings, ...given, clock, setAside, onStarted }, signal);
-    } catch (error) {
-      await this.#stalls.take(error);
-      throw error;
-    } finally {
-      this.#parts = () => [];
-    }
+  #controllerOptions(): Omit<RunControlLoopsOptions, 'scheduler' | 'prepared'> {
+    const { config, api, health, state, settings, host, clock, logger } = this.#node;
+    const { nodeName } = config;
+    const store = state.cluster;
+    return {
+      ...this.#node,
+      podCidr: settings.podCidr,
+      nodeName,
+      logLevel: config.log.level,
+      clock: host.alignedClock,
+      apiAddresses: () =>
+        servingApi(membersIn(store)).map(({ nodeName, apiAddress, apiPort }) => {
+          const state = health.apiState(nodeName);
+          return { ip: apiAddress, port: apiPort, ...(state ? { state } : {}) };
+        }),
+      isMachine: (name) => store.get(nodeNameKey(name)) !== undefined,
+      keepTag: tagKeeper({ store, api, nodeName, logger }),
+      setAside: () => setAsideKeys(store, clock),
+      onStarted: (progress) => {
+        this.progress = progress;
+      },
+    };
   }
 }

@@ -17,6 +17,7 @@ import { KubeconfigIssuer } from '../../../src/cluster/pki/users/issuer.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { certificateRenewal, frontProxyOf, keepKubeconfig, servingCertificate } from '../../../src/daemon/serving.ts';
 import { readIfExists } from '../../../src/host/linux/durable-file.ts';
+import { linuxFiles as files } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import {
@@ -58,9 +59,9 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
   const server = await servingCertificate({ config, settings, authority, clock });
   const port = await api.listenTls({ host: '127.0.0.1', port: 0, tls: { ca: authority.cert, ...server } });
   const frontProxy = await frontProxyOf(authority, clock);
-  await keepKubeconfig(config, authority, paths, clock);
+  await keepKubeconfig(config, authority, paths, { clock, files });
   const renewal = certificateRenewal({
-    ...{ servers: [api], frontProxy, config, paths, clock, logger: silentLogger },
+    ...{ servers: [api], frontProxy, config, paths, host: { clock, files }, logger: silentLogger },
     cluster: async () => ({ settings, authority }),
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
@@ -100,7 +101,15 @@ test("a machine's kubeconfig that was revoked is made anew within a minute, and 
   const registry = new CertificateRegistry({ store: await MemoryCluster.open(), clock });
   const issuer = new KubeconfigIssuer({ authority, registry, machine: 'one', clock });
   const cluster = async () => ({ settings, authority });
-  const renewal = certificateRenewal({ servers: [], issuer, config, paths, clock, logger: silentLogger, cluster });
+  const renewal = certificateRenewal({
+    servers: [],
+    issuer,
+    config,
+    paths,
+    host: { clock, files },
+    logger: silentLogger,
+    cluster,
+  });
   /** The file, once it is another one. */
   const next = async (before?: string): Promise<string> => {
     const now = readIfExists(paths.kubeconfig);
@@ -134,7 +143,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
     clock.offMs = offMs;
     const authority = await createAuthority(clock, 'ca');
     let shown = await servingCertificate({ config, settings, authority, clock });
-    await keepKubeconfig(config, authority, paths, clock);
+    await keepKubeconfig(config, authority, paths, { clock, files });
     const renewal = certificateRenewal({
       servers: [
         {
@@ -143,7 +152,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
           },
         },
       ],
-      ...{ config, paths, clock, logger: silentLogger, cluster: async () => ({ settings, authority }) },
+      ...{ config, paths, host: { clock, files }, logger: silentLogger, cluster: async () => ({ settings, authority }) },
     });
     renewal.start();
     clock.offMs = 0;

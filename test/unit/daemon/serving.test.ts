@@ -4,6 +4,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { keepKubeconfig } from '../../../src/daemon/serving.ts';
+import { linuxFiles as files } from '../../../src/host/linux/index.ts';
 import { createAuthority } from '../../../src/records/pki.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -17,7 +18,7 @@ test("a start renews the machine's kubeconfig before its certificate ends, and w
     const { startMs } = new ManualClock();
     const [first, second] = [await createAuthority(new ManualClock(), 'ca'), await createAuthority(new ManualClock(), 'ca')];
     const after = async (days: number, authority = first) => {
-      await keepKubeconfig(config, authority, paths, new ManualClock(startMs + days * dayMs));
+      await keepKubeconfig(config, authority, paths, { clock: new ManualClock(startMs + days * dayMs), files });
       return readFileSync(paths.kubeconfig, 'utf8');
     };
     const made = await after(0);

@@ -1,58 +1,70 @@
-/** The daemon's part of what would become of the cluster if a machine failed or were drained: see src/why. */
-
+/** Connects `kontiki why` and its what-if questions (src/why) to this node. */
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
+import { alertBook } from '../cluster/alerts/book.ts';
+import { machineTroubles } from '../cluster/alerts/slow-network.ts';
 import type { MemberAdministration } from '../cluster/membership/voting/administration.ts';
+import type { PartContext } from '../cluster/part.ts';
 import type { FollowedSettings } from '../cluster/settings/followed-settings.ts';
+import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { usualDeadAfterMs } from '../gossip/failure-detector.ts';
 import { fencedAfterMs } from '../gossip/lease.ts';
-import type { Clock } from '../lib/clock.ts';
-import type { Logger } from '../lib/logger.ts';
-import { systemRandom } from '../lib/random.ts';
 import type { Manifest } from '../machinery/manifests/reading.ts';
 import { badRequest } from '../machinery/status.ts';
+import type { Store } from '../store/index.ts';
+import { explainer } from '../why/index.ts';
 import { MachineFailures } from '../why/what-if/failures.ts';
 import { whatIf } from '../why/what-if/what-if.ts';
 import { whatIfApplied } from '../why/what-if/what-if-applied.ts';
+import { listed } from './leader/control-loops-handle.ts';
+import type { Platform } from './platform.ts';
 
-export interface OutlookOptions {
-  /** Both are there when somebody asks. */
-  api: () => Api;
-  administration: () => MemberAdministration;
+interface Needs extends Pick<Platform, 'probePort'> {
+  local: Store;
   shared: FollowedSettings;
-  clock: Clock;
-  logger: Logger;
+  journal: DecisionJournal;
+  later: { api: Api; administration: MemberAdministration };
 }
 
 const agentTimeoutMs = 5_000;
 
-export function outlook({ api, administration, shared, clock, logger }: OutlookOptions) {
+export function whyPart({ local, shared, journal, probePort, later, host, clock, logger }: PartContext & Needs) {
   const options = {
-    client: () => api().client(),
+    client: () => later.api.client(),
     voters: async () =>
-      (await administration().list())
+      (await later.administration.list())
         .filter(({ role }) => role === 'leader' || role === 'voter')
         .map(({ name, verdict }) => ({ name, lives: verdict === 'alive' })),
     async allowedSysctls(nodeName: string) {
-      const answer = await api().askAgent({ nodeName, path: '/configz', timeoutMs: agentTimeoutMs });
+      const answer = await later.api.askAgent({ nodeName, path: '/configz', timeoutMs: agentTimeoutMs });
       return (answer as { kubeletconfig: { allowedUnsafeSysctls?: string[] } }).kubeletconfig.allowedUnsafeSysctls ?? [];
     },
     get defaultSpread() {
       return shared.now.scheduler.defaultSpread;
     },
     clock,
-    random: systemRandom,
+    random: host.random,
     logger,
     deadAfterMs: usualDeadAfterMs,
     fencedAfterMs: fencedAfterMs - usualDeadAfterMs,
   };
   const applied = whatIfApplied(options);
+  const failures = new MachineFailures(options);
   return {
-    failures: new MachineFailures(options),
+    explain: explainer({
+      decisions: () => journal.read(),
+      knock: probePort,
+      askAgent: (asked) => later.api.askAgent(asked),
+      usage: (query, signal) => later.api.usage(query, signal),
+      failures: () => failures.look(),
+      machineTroubles: () => machineTroubles(alertBook(local)),
+      namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
+      clock,
+    }),
     whatIf: whatIf(options),
     whatIfApplied: (asked: unknown, signal: AbortSignal, user: User) => {
       const { namespace, manifests } = manifestsAsked(asked);
-      return applied({ manifests, namespace, copy: (until) => api().suppose(until, user), signal });
+      return applied({ manifests, namespace, copy: (until) => later.api.suppose(until, user), signal });
     },
   };
 }

@@ -1,0 +1,110 @@
+/** The membership parts of a control-plane node. */
+import type { Api } from '../../api/types.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { MemberRecord } from '../../records/cluster-records.ts';
+import type { PartContext } from '../part.ts';
+import type { Encryption } from '../state/encryption.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import { clientsLeft, leaveService, returnToService } from './api-service.ts';
+import { announceAway, leaveOpenly } from './away.ts';
+import { openCluster, refreshMember } from './entering/founding.ts';
+import { type Joining, OwnMembership } from './entering/own-membership.ts';
+import { finishReplacement } from './entering/replacement.ts';
+import type { HealthTable } from './health-table.ts';
+import { MemberAdministration } from './voting/administration.ts';
+import { MembershipTask } from './voting/membership-task.ts';
+
+export const announceTimeoutMs = 2_000;
+
+interface Needs {
+  join?: Joining;
+  /** This node should no longer hold the log: see Forgotten. */
+  demote(index: number): void;
+  /** Stops all parts, calls `between`, and starts them again. Never resolves. */
+  restart(between: () => void): Promise<never>;
+  state: StateReplica;
+  membership: OwnMembership;
+  self: MemberRecord;
+  encryption: Encryption;
+  health: HealthTable;
+  api: Api;
+}
+
+type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
+
+/** Starts consensus: bootstraps a cluster, joins one, or rejoins. */
+export async function joinPart(node: Node<'state' | 'join' | 'demote' | 'restart'>) {
+  const { config, paths, identity, host, clock, logger, state } = node;
+  const context = { config, paths, identity, host, clock, logger };
+  const membership = new OwnMembership({ ...context, state, onRemoved: node.leaveCluster, onDismissed: node.demote });
+  node.defer(() => membership.close());
+  const self = await membership.ownRecord();
+  if ((await membership.enter(self, node.join)) === 'replaced') {
+    await node.restart(() => finishReplacement(config.dataDir, paths, identity, logger));
+  }
+  return { membership, self };
+}
+
+/** Reads the cluster's settings, CA and encryption keys. The first node creates them. */
+export async function openClusterPart(node: Node<'state' | 'membership' | 'self'>) {
+  const opened = await openCluster(node, node);
+  const { settings, encryption, authority } = opened;
+  node.defer(() => encryption.close());
+  return { opened, settings, encryption, authority };
+}
+
+/** Adds and removes members: on the leader by itself, and on any node for an administrator. */
+export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>) {
+  const { identity, state, encryption, health, api, host, clock, logger } = node;
+  const { peer } = state;
+  node.whileLeading(() => [
+    new MembershipTask({ store: encryption.store, peer, nodeHealth: health, clock: host.alignedClock, logger }),
+  ]);
+  const administration = new MemberAdministration({
+    ownId: identity.id,
+    store: state.cluster,
+    nodeHealth: health,
+    client: api.client(),
+    clock,
+    ask: (member, request) => peer.call('askMember', { peer: member, request }),
+    status: () => state.status(),
+    // Revokes the admin kubeconfig on the removed node's disk.
+    async onRemoved(nodeName, signal) {
+      const own = api.certificates.live().filter(({ machine, purpose }) => machine === nodeName && purpose === 'machine');
+      const ids = own.map(({ id }) => id);
+      if (ids.length > 0) await api.certificates.revoke(ids, signal);
+    },
+  });
+  return { administration };
+}
+
+/** Announces that this node serves, and provides the announcement of its shutdown. */
+export function announcePart({
+  config,
+  paths,
+  identity,
+  state,
+  self,
+  api,
+  signal,
+  clock,
+  logger,
+}: Node<'state' | 'self' | 'api'>) {
+  // Otherwise the leader does it, half a minute after the last stop.
+  returnToService(api.client(), config.nodeIp, config.api.port, signal).catch((error: unknown) => {
+    logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');
+  });
+  refreshMember(state.cluster, self, clock, signal).catch((error: unknown) => {
+    if (signal.aborted) return;
+    logger.warn({ error }, "failed to update this node's member record; other nodes keep using its known addresses");
+  });
+  return {
+    /** Fails without a quorum. The failure detector then treats the node like any other silent one. */
+    async announceShutdown(): Promise<void> {
+      const timeout = timeoutSignal(clock, announceTimeoutMs);
+      await leaveOpenly(paths.awayFile, clock, () => announceAway(state.cluster, identity, clock, timeout));
+      const left = await leaveService(api.client(), config.nodeIp, timeout);
+      if (left !== undefined) await clientsLeft(paths, left);
+    },
+  };
+}

@@ -1,0 +1,118 @@
+/** The membership parts of a worker. It holds no log and no state, and reaches the cluster through a control-plane node. */
+import { timeoutSignal } from '../../lib/clock.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
+import { commonPeerOptions } from '../../peer/peer-options.ts';
+import { PeerThread } from '../../peer/peer-thread-handle.ts';
+import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
+import type { PartContext } from '../part.ts';
+import { clientsLeft } from './api-service.ts';
+import { leaveOpenly } from './away.ts';
+import type { Joining } from './entering/own-membership.ts';
+import { watchForRemoval } from './leaving/removal-watch.ts';
+import { noteMembership } from './membership-note.ts';
+import { multiaddrOf } from './multiaddr.ts';
+import { announceTimeoutMs } from './part.ts';
+import { ClusterRelay } from './workers/cluster-relay.ts';
+import type { MemberUpdate } from './workers/cluster-routes.ts';
+import { MemberFeed } from './workers/feed.ts';
+import { KnownMembers } from './workers/known-members.ts';
+
+/** For a join request that this node forwards. */
+const forwardTimeoutMs = 8_000;
+
+/** Registers a listener for what the control plane streams to this worker. Only for parts that come before `feedPart`. */
+export type Updates = (listener: (update: MemberUpdate) => void) => void;
+
+/** Starts transport and gossip. */
+export async function workerPeerPart(
+  node: PartContext & { join?: Joining; loadPeer(): LoadingThread; programFacts(): ProgramFacts },
+) {
+  const { config, identity, paths, join, signal, host, clock, logger } = node;
+  const { id, incarnation } = identity;
+  const relay = new ClusterRelay(paths.streamsSocket);
+  const known = new KnownMembers(paths.members);
+  noteMembership(config, identity, known.list, logger);
+
+  const unused = () => Promise.reject(new NodeError('NoVoter', 'a worker node does not participate in Raft'));
+  const peer = new PeerThread(
+    {
+      ...commonPeerOptions(config, identity, paths, Number(host.files.read(paths.awayFile) ?? 0)),
+      raftDir: undefined,
+      durable: { index: 0, term: 0 },
+    },
+    undefined,
+    {
+      onEntries: unused,
+      beforeRestore: unused,
+      onRestored: () => undefined,
+      distrusted: () => 'a worker node stores no state',
+      onChanged: () => undefined,
+      onStateJudged: () => undefined,
+      onHealth: () => undefined,
+      onFatal: node.onFatal,
+      onAsk: (from, request) => relay.answer(id, from, request, timeoutSignal(clock, forwardTimeoutMs, signal)),
+    },
+    host.alignedClock,
+    node.loadPeer(),
+  );
+  node.defer(() => peer.stop());
+  const self: MemberRecord = {
+    id,
+    nodeName: config.nodeName,
+    addresses: await peer.call('addresses', null),
+    apiAddress: config.nodeIp,
+    apiPort: config.api.port,
+    incarnation,
+    log: 'none',
+    ownKeysOnly: true,
+    followsKeys: true,
+    program: node.programFacts(),
+    knowsWitness: true,
+  };
+  const hint = join && multiaddrOf(join.address);
+  if (hint && !self.addresses.includes(hint)) peer.hintAddress(hint);
+  await peer.call('start', { members: known.list, bootstrap: false, expectsLog: false });
+
+  const updateListeners: Parameters<Updates>[0][] = [];
+  const updates: Updates = (listener) => void updateListeners.push(listener);
+  updates(({ members }) =>
+    known.take(members, (changed) => {
+      peer.setMembers(changed);
+      noteMembership(config, identity, changed, logger);
+    }),
+  );
+  async function announceShutdown(): Promise<void> {
+    const announce = () => relay.announceAway(config.nodeName, incarnation, timeoutSignal(clock, announceTimeoutMs));
+    const left = await leaveOpenly(paths.awayFile, clock, announce);
+    if (left !== undefined) await clientsLeft(paths, left);
+  }
+  return { relay, known, peer, self, updates, updateListeners, announceShutdown };
+}
+
+export function removalPart(node: PartContext & { peer: PeerThread; known: KnownMembers }): void {
+  const { peer, known, clock, logger } = node;
+  const watch = watchForRemoval({ peer, clock, logger, members: () => known.list, onRemoved: node.leaveCluster });
+  node.defer(() => watch.stop());
+}
+
+/** Passes the control plane's updates to the parts above, and accepts a promotion. */
+export function feedPart(
+  node: PartContext & { relay: ClusterRelay; updateListeners: Parameters<Updates>[0][]; promote(): void },
+): void {
+  const { identity, relay, signal, clock, logger } = node;
+  const { id } = identity;
+  const listeners = Object.freeze(node.updateListeners);
+  let isPromoted = false;
+  async function onUpdate(update: MemberUpdate): Promise<void> {
+    for (const listener of listeners) listener(update);
+    const log = update.members.find((member) => member.id === id)?.log;
+    if (log === 'dismissed') await relay.setLogPlace(id, 'dismissed', 'none', signal);
+    const isAccepted = log === 'held' || (log === 'called' && (await relay.setLogPlace(id, 'called', 'held', signal)));
+    if (!isAccepted || isPromoted) return;
+    isPromoted = true;
+    logger.info({ code: 'Promoted' }, 'this node is being promoted to a control-plane node');
+    node.promote();
+  }
+  node.run(new MemberFeed({ relay, onUpdate, clock, logger: logger.child({ part: 'feed' }) }));
+}

@@ -1,0 +1,82 @@
+/** The parts that issue certificates and rotate the cluster's keys. */
+import type { Api } from '../../api/types.ts';
+import { secondNodeIp } from '../../host/linux/network.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { TlsFiles } from '../../machinery/access/credentials.ts';
+import type { OpenedCluster } from '../membership/entering/founding.ts';
+import type { OwnMembership } from '../membership/entering/own-membership.ts';
+import type { HealthTable } from '../membership/health-table.ts';
+import type { Updates } from '../membership/worker-part.ts';
+import type { ClusterRelay } from '../membership/workers/cluster-relay.ts';
+import { keepOwnCertificate } from '../membership/workers/own-certificate.ts';
+import type { PartContext } from '../part.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import { certificateSigner } from './certificate-requests.ts';
+import { ClusterKeyKeeper } from './rotation/cluster-key-keeper.ts';
+import { PresentKeys } from './rotation/present-keys.ts';
+import { RotationTask } from './rotation/rotation-task.ts';
+import { KubeconfigIssuer } from './users/issuer.ts';
+import { People } from './users/people.ts';
+
+/** A certificate is handed out only once it is recorded. The controller retries. */
+const recordTimeoutMs = 10_000;
+
+interface Needs {
+  api: Api;
+  opened: OpenedCluster;
+  state: StateReplica;
+  membership: OwnMembership;
+  health: HealthTable;
+  agent: { signTokensWith(tokenKey: string): void; renewTls(tls: TlsFiles): void };
+  /** Of the API server's certificates. */
+  renewal: { now(): void };
+  relay: ClusterRelay;
+  updates: Updates;
+}
+
+type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
+
+export function issuerPart({ config, api, opened: { authority }, clock }: Node<'api' | 'opened'>) {
+  const machine = config.nodeName;
+  const issuer = new KubeconfigIssuer({ authority, registry: api.certificates, machine, clock });
+  const certificates = certificateSigner(authority, clock, (cert, signer) =>
+    api.certificates.add(cert, { purpose: 'request', machine, authority: signer }, timeoutSignal(clock, recordTimeoutMs)),
+  );
+  return { issuer, certificates, people: new People({ api, issuer, clock }) };
+}
+
+export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'membership' | 'health' | 'agent' | 'renewal'>) {
+  const { api, opened, membership, health, agent, renewal, host, clock, logger } = node;
+  const { encryption, authority } = opened;
+  const common = { keys: opened.clusterKeys, store: node.state.cluster, ownId: node.identity.id, logger };
+  node.run(new ClusterKeyKeeper({ ...common, ask: membership.ask, clock }));
+  node.whileLeading(() => [new RotationTask({ ...common, encryption, api, nodeHealth: health, clock: host.alignedClock })]);
+  const keys = new PresentKeys({ store: encryption.store, authority, clock, logger });
+  keys.onChange(() => {
+    api.certificates.review();
+    renewal.now();
+    if (keys.credentials.tokenKey !== undefined) agent.signTokensWith(keys.credentials.tokenKey);
+  });
+  return { keys: node.run(keys) };
+}
+
+/** A worker's kubelet certificate and token key. The caller starts `certificate` once the control plane knows this node. */
+export function workerKeysPart({ config, relay, agent, updates, defer, clock, logger }: Node<'relay' | 'agent' | 'updates'>) {
+  const second = secondNodeIp(config.nodeIp);
+  const certificate = keepOwnCertificate({
+    relay,
+    nodeName: config.nodeName,
+    addresses: [config.nodeIp, ...(second ? [second] : [])],
+    onTls: (tls) => agent.renewTls(tls),
+    clock,
+    logger,
+  });
+  defer(() => certificate.stop());
+  let lastCa: string | undefined;
+  updates(({ tokenKey, authority }) => {
+    if (tokenKey !== undefined) agent.signTokensWith(tokenKey);
+    if (authority !== lastCa) certificate.now();
+    lastCa = authority;
+  });
+  return { certificate };
+}

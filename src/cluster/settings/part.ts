@@ -1,0 +1,35 @@
+/** The parts that provide the cluster's settings to a node. */
+import type { Updates } from '../membership/worker-part.ts';
+import type { SettingsNews } from '../membership/workers/cluster-routes.ts';
+import type { PartContext } from '../part.ts';
+import type { Encryption } from '../state/encryption.ts';
+import { FollowedSettings } from './followed-settings.ts';
+import { workerReport } from './in-force.ts';
+import { notePlace } from './place-note.ts';
+
+export function settingsPart({ config, encryption, defer, logger }: PartContext & { encryption: Encryption }) {
+  const shared = new FollowedSettings({
+    file: config,
+    store: encryption.store.local,
+    notePlace: (note) => notePlace(config, note, logger),
+    logger: logger.child({ part: 'settings' }),
+  });
+  defer(() => shared.close());
+  return { shared };
+}
+
+export function workerSettingsPart(
+  node: PartContext & { updates: Updates; agent: { balanceAt(addresses: readonly string[]): void } },
+) {
+  const { config, agent, logger } = node;
+  let latest: SettingsNews | undefined;
+  node.updates(({ settings }) => {
+    if (!settings) return;
+    latest = settings;
+    const { now, held } = workerReport(config, settings);
+    agent.balanceAt((now.loadBalancer ?? config.loadBalancer).addresses);
+    const note = held.includes('backup') ? { backup: now.backup, backupOfFiles: settings.backupOfFiles } : undefined;
+    notePlace(config, note, logger);
+  });
+  return { latestSettings: () => latest };
+}

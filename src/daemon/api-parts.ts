@@ -1,0 +1,157 @@
+/** The parts that make up the API server of a control-plane node. */
+import { createApi } from '../api/index.ts';
+import { kinds } from '../api/kinds/index.ts';
+import type { Api, ApiOptions } from '../api/types.ts';
+import type { SnapshotSource } from '../cluster/backup/recovery/backup.ts';
+import type { PastKeeper } from '../cluster/history/keeper.ts';
+import { pastSource } from '../cluster/history/source.ts';
+import { adoptAuthority, isAuthorityOld, youngAuthority } from '../cluster/membership/authority.ts';
+import type { OpenedCluster } from '../cluster/membership/entering/founding.ts';
+import type { OwnMembership } from '../cluster/membership/entering/own-membership.ts';
+import type { HealthTable } from '../cluster/membership/health-table.ts';
+import type { PartContext } from '../cluster/part.ts';
+import { lostSinceMs } from '../cluster/pki/rotation/former-authorities.ts';
+import type { KubeconfigIssuer } from '../cluster/pki/users/issuer.ts';
+import type { People } from '../cluster/pki/users/people.ts';
+import type { FollowedSettings } from '../cluster/settings/followed-settings.ts';
+import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
+import { diskPressure, voterDisks } from '../cluster/state/disk-pressure.ts';
+import type { StateReplica } from '../cluster/state/state-replica.ts';
+import type { DiskSpace } from '../data-dir/disk-space.ts';
+import { timeoutSignal } from '../lib/clock.ts';
+import { nodeNameKey } from '../records/cluster-records.ts';
+import { acceptedAuthorities, authorityMark } from '../records/pki.ts';
+import type { ControlRoutes } from '../rpc/control-server.ts';
+import { StreamConnector } from './agent/agent-connector.ts';
+import { openIdOf } from './apply-settings.ts';
+import { serverUrl } from './control/access-routes.ts';
+import { ownPathsOf } from './control/orders.ts';
+import type { AgentHandle, Platform } from './platform.ts';
+import {
+  agentUser,
+  certificateRenewal,
+  frontProxyOf,
+  issueServerCertificate,
+  keepKubeconfig,
+  servingCertificate,
+} from './serving.ts';
+import type { whyPart } from './why-part.ts';
+
+/** How long a start waits for the record of a new kubeconfig, which needs a quorum. */
+const kubeconfigTimeoutMs = 10_000;
+
+type Node = PartContext & Platform & { opened: OpenedCluster; shared: FollowedSettings };
+
+export function auditPart({ config, openAudit, defer, clock, logger }: PartContext & Platform) {
+  const audit = openAudit(config, clock, logger);
+  defer(() => audit?.log.flush());
+  return { audit };
+}
+
+interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPart>, Pick<ApiOptions, 'parts'> {
+  state: StateReplica;
+  health: HealthTable;
+  disk: DiskSpace;
+  membership: OwnMembership;
+  journal: DecisionJournal;
+  snapshots: SnapshotSource;
+  past: PastKeeper | undefined;
+  checkAddress: ApiOptions['addressTrouble'];
+  later: { people: People; routes: ControlRoutes };
+}
+
+export async function apiPart(node: Node & ApiNeeds) {
+  const { config, paths, identity, state, health, disk, shared, audit, past, later, host, clock, logger } = node;
+  const { settings, encryption, authority } = node.opened;
+  const { local: store } = state;
+  const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
+  const frontProxy = await frontProxyOf(authority, clock);
+  const api: Api = createApi({
+    kinds,
+    store: encryption.store,
+    nodeHealth: health,
+    lostSinceMs: (id) => lostSinceMs(authority, id),
+    isMember: (nodeName) => store.get(nodeNameKey(nodeName)) !== undefined,
+    // Called for each write.
+    diskPressure: () => (disk.state.low || health.hasLowDisk ? diskPressure(voters()) : undefined),
+    agents: new StreamConnector({
+      ownNodeName: config.nodeName,
+      agentSocket: paths.agentSocket,
+      streamsSocket: paths.streamsSocket,
+      store,
+    }),
+    serviceCidr: settings.serviceCidr,
+    nodePortRange: settings.nodePorts,
+    frontProxy,
+    addressTrouble: node.checkAddress,
+    audit: audit && { ...audit, confidential: () => shared.now.encryption.resources },
+    openId: openIdOf(shared, logger),
+    record: node.journal.record,
+    explain: node.explain,
+    own: ownPathsOf({
+      config,
+      joinService: node.membership.joinService,
+      snapshots: node.snapshots,
+      store: state.cluster,
+      clock,
+      people: () => later.people,
+      server: () => serverUrl(config, shared.sharedAddress),
+      whatIf: {
+        get: (user, query, signal) => node.whatIf({ query, client: api.client(user), signal }),
+        post: (body, signal, { user }) => node.whatIfApplied(body, signal, user),
+      },
+      routes: () => later.routes,
+    }),
+    parts: node.parts,
+    past: past && pastSource(past.reader, encryption.clusterKeys),
+    clock,
+    random: host.random,
+    logger: logger.child({ part: 'api' }),
+  });
+  node.defer(() => api.close());
+  return { api, frontProxy };
+}
+
+/** Opens the API's port and socket, writes the admin kubeconfig, and renews their certificates. */
+export async function servePart(
+  node: Node & Awaited<ReturnType<typeof apiPart>> & { agent: AgentHandle; issuer: KubeconfigIssuer },
+) {
+  const { config, paths, api, agent, opened, shared, issuer, frontProxy, host, clock, logger } = node;
+  const { settings, encryption, authority } = opened;
+  const sharedAddress = () => shared.sharedAddress;
+  const tls = {
+    ca: acceptedAuthorities(authority),
+    ...(await servingCertificate({ config, settings, authority, sharedAddress, clock })),
+  };
+  // For clients that have connected to a worker. The key stays here.
+  const certificateFor = async (names: readonly string[]) => ({
+    ca: acceptedAuthorities(authority),
+    ...(await issueServerCertificate(authority, names, clock)),
+  });
+  await node.listenApi(api, { host: config.api.address, port: config.api.port, tls, certificateFor });
+  agent.renewTls(tls);
+  await node.listenApiSocket(api, paths.apiSocket, agentUser(config));
+  try {
+    await keepKubeconfig(config, authority, paths, host, issuer, timeoutSignal(clock, kubeconfigTimeoutMs));
+  } catch (error) {
+    logger.warn({ error }, 'postponed writing the admin kubeconfig: other nodes are not reachable yet');
+  }
+  const signer = authorityMark(authority);
+  const renewal = certificateRenewal({
+    servers: [api, agent],
+    frontProxy,
+    issuer,
+    config,
+    sharedAddress,
+    paths,
+    host,
+    logger,
+    isDue: (last = signer) => isAuthorityOld(authority, clock) || last !== authorityMark(authority),
+    async cluster(signal) {
+      adoptAuthority(authority, await youngAuthority({ store: encryption.store, clock, logger }, signal));
+      return opened;
+    },
+  });
+  shared.onChange(() => renewal.now());
+  return { renewal: node.run(renewal) };
+}

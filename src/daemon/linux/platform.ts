@@ -1,0 +1,28 @@
+/** The composition root: the real implementations that the parts are given. */
+import { openState } from '../../cluster/membership/entering/replacement.ts';
+import { depart } from '../../cluster/membership/leaving/departure.ts';
+import { openAudit } from '../../config/audit.ts';
+import { OwnProgram } from '../../data-dir/own-program.ts';
+import { linuxHost } from '../../host/linux/index.ts';
+import { knock } from '../../lib/knock.ts';
+import { heapGrowthKeeper } from '../../lib/v8-options.ts';
+import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
+import { AgentProcess } from '../agent/agent-process.ts';
+import type { Platform } from '../platform.ts';
+
+export function linuxPlatform(loadPeer = loadPeerThread): Platform {
+  const host = linuxHost();
+  return {
+    host,
+    loadPeer,
+    openStore: ({ paths, config, clock, logger }, options) => openState(paths, config.dataDir, options, clock, logger),
+    createAgent: (agent, logger) => new AgentProcess({ agent, clock: host.alignedClock, logger }),
+    openAudit,
+    listenApi: (api, options) => api.listen(options),
+    listenApiSocket: (server, path, user) => server.listenSocket(path, user),
+    programFacts: () => new OwnProgram().facts,
+    depart,
+    probePort: knock,
+    limitHeapGrowth: heapGrowthKeeper(),
+  };
+}

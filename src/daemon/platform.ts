@@ -1,0 +1,52 @@
+/** What a daemon needs from outside, beyond the Host. linux/platform.ts is the real one; a simulation passes its own. */
+import type { AgentOptions } from '../agent/agent-options.ts';
+import type { User } from '../api/requests/user.ts';
+import type { Api } from '../api/types.ts';
+import type { depart } from '../cluster/membership/leaving/departure.ts';
+import type { openAudit } from '../config/audit.ts';
+import type { Host } from '../host/host.ts';
+import type { knock } from '../lib/knock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { TlsFiles } from '../machinery/access/credentials.ts';
+import type { LoadingThread } from '../peer/linux/loading-thread.ts';
+import type { ProgramFacts } from '../records/cluster-records.ts';
+import type { StateNeeds } from './state-parts.ts';
+
+export interface Platform extends Pick<StateNeeds, 'openStore'> {
+  host: Host;
+  /** Starts loading a peer, which waits for its options. */
+  loadPeer(): LoadingThread;
+  createAgent(options: AgentOptions, logger: Logger): AgentHandle;
+  openAudit: typeof openAudit;
+  listenApi(api: Api, options: Parameters<Api['listen']>[0]): Promise<unknown>;
+  listenApiSocket(server: Pick<Api, 'listenSocket'>, path: string, user: User): Promise<void>;
+  programFacts(): ProgramFacts;
+  /** Stops the containers of a removed node, and marks its identity as used. */
+  depart: typeof depart;
+  /** Tests whether a TCP port accepts connections. */
+  probePort: typeof knock;
+  /** Adapts the garbage collector to the size of the heap. */
+  limitHeapGrowth(): void;
+}
+
+/** The node's agent, as the daemon sees it. An agent that restarts gets the latest values again. */
+export interface AgentHandle {
+  readonly pid: number | undefined;
+  /** How long the agent has not answered. */
+  readonly silentMs: number;
+  /** How long the agent's executor had not answered when the agent last reported. */
+  readonly executorSilentMs: number;
+  /** Loads the agent, which then waits for `start`. */
+  prepare(): void;
+  start(): void;
+  /** Containers keep running. */
+  stop(): Promise<void>;
+  /** The certificate for the kubelet port. */
+  renewTls(tls: TlsFiles): void;
+  /** The id of the key that signs service account tokens now. */
+  signTokensWith(tokenKey: string): void;
+  /** See AgentOptions.balancerAddresses. */
+  balanceAt(addresses: readonly string[]): void;
+  /** For a shutdown of the host. Resolves when no pod runs any more, or when the grace period is over. */
+  endPods(): Promise<void>;
+}

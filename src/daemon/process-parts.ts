@@ -1,0 +1,51 @@
+/** The parts that start and watch the daemon's other threads and processes. */
+import type { Joining } from '../cluster/membership/entering/own-membership.ts';
+import { type PartContext, Reconciler } from '../cluster/part.ts';
+import { showParts } from '../cluster/state/metrics.ts';
+import { silenceMsMax, type WatchedPart } from '../lib/watchdog.ts';
+import { agentOptions } from './agent/agent-options.ts';
+import type { AgentHandle, Platform } from './platform.ts';
+
+const heapIntervalMs = 3_000;
+
+type Node<Needs = unknown> = PartContext & Platform & Needs;
+
+/** The peer thread loads while this thread reads the state. */
+export function loadPeerPart({ loadPeer, defer }: Node) {
+  const thread = loadPeer();
+  defer(() => thread.worker.terminate());
+  return { thread };
+}
+
+/** The agent loads while this thread starts. A node that may yet be refused needs none. */
+export function loadAgentPart({ config, paths, identity, join, createAgent, defer, logger }: Node<{ join?: Joining }>) {
+  const agent = createAgent(agentOptions(config, paths), logger);
+  defer(() => agent.stop());
+  if (!join || identity.member) agent.prepare();
+  return { agent };
+}
+
+export function agentPart({ agent, run }: Node<{ agent: AgentHandle }>): void {
+  run(agent);
+}
+
+export function heapPart({ limitHeapGrowth, host, logger, run }: Node): void {
+  const failure = 'failed to limit heap growth';
+  run(new Reconciler({ clock: host.alignedClock, logger, intervalMs: heapIntervalMs, reconcile: limitHeapGrowth, failure }));
+}
+
+/** Provides how long ago each thread and process last made progress, for health checks and metrics. */
+export function progressPart(
+  node: Node<{ peer: { silentMs: number }; agent: AgentHandle; later: { controllerProgress?: () => WatchedPart[] } }>,
+) {
+  const { peer, agent, later } = node;
+  const part = (name: string, ageMs: number): WatchedPart => ({ name, ageMs, ageMsMax: silenceMsMax });
+  const parts = (): WatchedPart[] => [
+    part('peer-thread', peer.silentMs),
+    ...(later.controllerProgress?.() ?? []),
+    part('agent', agent.silentMs),
+    part('executor', agent.executorSilentMs),
+  ];
+  showParts(parts);
+  return { parts };
+}

@@ -1,0 +1,110 @@
+/** What runs on a node, by role. The witness' list is in witness/role.ts, so that its bundle loads none of this. */
+import type { Api } from '../api/types.ts';
+import type { Joining } from '../cluster/membership/entering/own-membership.ts';
+import { announcePart, joinPart, openClusterPart, votersPart } from '../cluster/membership/part.ts';
+import type { MemberAdministration } from '../cluster/membership/voting/administration.ts';
+import { feedPart, removalPart, workerPeerPart } from '../cluster/membership/worker-part.ts';
+import { issuerPart, keyRotationPart, workerKeysPart } from '../cluster/pki/part.ts';
+import type { People } from '../cluster/pki/users/people.ts';
+import { settingsPart, workerSettingsPart } from '../cluster/settings/part.ts';
+import type { StateReplica } from '../cluster/state/state-replica.ts';
+import type { DiskSpace } from '../data-dir/disk-space.ts';
+import type { ControlRoutes } from '../rpc/control-server.ts';
+import { apiPart, auditPart, servePart } from './api-parts.ts';
+import { applySettingsPart } from './apply-settings.ts';
+import {
+  alertsPart,
+  backupPart,
+  closeHistoryPart,
+  gitopsPart,
+  historyPart,
+  openHistoryPart,
+  snapshotsPart,
+  startUpgradePart,
+  upgradePart,
+  vipCheckPart,
+  vipPart,
+  workerBackupPart,
+  workerUpgradePart,
+} from './feature-parts.ts';
+import { leadershipPart } from './leader/leadership.ts';
+import type { Platform } from './platform.ts';
+import { agentPart, heapPart, loadAgentPart, loadPeerPart, progressPart } from './process-parts.ts';
+import { Role } from './role.ts';
+import { rpcPart, workerRpcPart } from './rpc-parts.ts';
+import { diskPressurePart, journalPart, replicaPart, stateCheckPart, storePart } from './state-parts.ts';
+import { whyPart } from './why-part.ts';
+import { agentApiPart, apiProxyPart } from './worker-api.ts';
+
+interface ControlPlaneGiven extends Platform {
+  join?: Joining;
+  disk: DiskSpace;
+  demote(index: number): void;
+  restart(between: () => void): Promise<never>;
+}
+
+interface ControlPlaneLater extends Partial<ReturnType<typeof leadershipPart>> {
+  state: StateReplica;
+  api: Api;
+  administration: MemberAdministration;
+  people: People;
+  routes: ControlRoutes;
+}
+
+/** A node that holds the log and the state. */
+export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
+  .add(auditPart)
+  .add(loadPeerPart)
+  .add(loadAgentPart)
+  .add(storePart)
+  .add(openHistoryPart)
+  .add(replicaPart)
+  .add(closeHistoryPart)
+  .add(joinPart)
+  .add(diskPressurePart)
+  .add(heapPart)
+  .add(stateCheckPart)
+  .add(historyPart)
+  .add(openClusterPart)
+  .add(settingsPart)
+  .add(progressPart)
+  .add(journalPart)
+  .add(whyPart)
+  .add(snapshotsPart)
+  .add(vipCheckPart)
+  .add(apiPart)
+  .add(applySettingsPart)
+  .add(issuerPart)
+  .add(servePart)
+  .add(vipPart)
+  .add(votersPart)
+  .add(keyRotationPart)
+  .add(gitopsPart)
+  .add(upgradePart)
+  .add(leadershipPart)
+  .add(agentPart)
+  .add(backupPart)
+  .add(alertsPart)
+  .add(rpcPart)
+  .add(startUpgradePart)
+  .add(announcePart);
+
+/** A node that holds no log and no state. It takes part in transport and gossip, and runs pods. */
+export const worker = new Role<
+  Platform & { join?: Joining; promote(): void },
+  Partial<ReturnType<typeof apiProxyPart> & ReturnType<typeof leadershipPart>>
+>()
+  .add(workerPeerPart)
+  .add(agentApiPart)
+  .add(loadAgentPart)
+  .add(agentPart)
+  .add(progressPart)
+  .add(removalPart)
+  .add(workerKeysPart)
+  .add(workerSettingsPart)
+  .add(workerBackupPart)
+  .add(workerUpgradePart)
+  .add(feedPart)
+  .add(workerRpcPart)
+  .add(apiProxyPart)
+  .add(startUpgradePart);

@@ -1,0 +1,65 @@
+/** The parts that hold a control-plane node's replica of the state. */
+
+import type { DaemonContext } from '../cluster/context.ts';
+import { awayOf } from '../cluster/membership/away.ts';
+import { noteDamage } from '../cluster/membership/entering/log-damage.ts';
+import { HealthTable } from '../cluster/membership/health-table.ts';
+import type { PartContext } from '../cluster/part.ts';
+import { DecisionJournal } from '../cluster/state/decision-journal.ts';
+import { watchDiskSpace } from '../cluster/state/disk-pressure.ts';
+import { StateReplica } from '../cluster/state/state-replica.ts';
+import type { DiskSpace } from '../data-dir/disk-space.ts';
+import type { LoadingThread } from '../peer/linux/loading-thread.ts';
+import { commonPeerOptions } from '../peer/peer-options.ts';
+import type { Store, StoreOptions } from '../store/index.ts';
+
+export interface StateNeeds {
+  openStore(context: DaemonContext, options: StoreOptions): Promise<Store>;
+  thread: LoadingThread;
+  local: Store;
+  health: HealthTable;
+  state: StateReplica;
+  disk: DiskSpace;
+}
+
+type Node<Needs extends keyof StateNeeds> = PartContext & Pick<StateNeeds, Needs>;
+
+export async function storePart(node: Node<'openStore'>) {
+  const local = await node.openStore(node, { onFailure: (error) => node.onFatal(error.message) });
+  return { local, health: new HealthTable((nodeName, heard) => awayOf(local, nodeName, node.clock, heard)) };
+}
+
+export function replicaPart(node: Node<'local' | 'health' | 'thread'>) {
+  const { config, identity, paths, local, health, thread, clock, logger } = node;
+  const common = commonPeerOptions(config, identity, paths, awayOf(local, config.nodeName, clock)?.untilMs);
+  const state = new StateReplica({
+    local,
+    peer: { ...common, raftDir: paths.raft, forgotten: identity.forgotten, durable: local.durable() },
+    thread,
+    onHealth: (views) => health.update(views),
+    async onFatal(message, code) {
+      try {
+        if (code === 'LogSetBack') await noteDamage(paths, identity, message, clock);
+      } finally {
+        node.onFatal(message);
+      }
+    },
+    clock,
+    logger,
+  });
+  node.defer(() => state.close());
+  return { state, peer: state.peer };
+}
+
+export function diskPressurePart({ disk, state, host, logger, run }: Node<'disk' | 'state'>): void {
+  run(watchDiskSpace(disk, { peer: state.peer, clock: host.alignedClock, logger }));
+}
+
+/** Waits until the replica is trusted. A damaged one is repaired first. */
+export function stateCheckPart({ state }: Node<'state'>): Promise<void> {
+  return state.check();
+}
+
+export function journalPart({ state, clock, logger }: Node<'state'>) {
+  return { journal: new DecisionJournal({ store: state.cluster, clock, logger }) };
+}

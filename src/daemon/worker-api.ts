@@ -1,0 +1,62 @@
+/** A worker's API endpoints. They only pass bytes on to a control-plane node, so nothing here grows with the cluster. */
+import { createRelay } from '../api/index.ts';
+import type { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
+import type { PartContext, Task } from '../cluster/part.ts';
+import { delay } from '../lib/clock.ts';
+import { errorMessage } from '../lib/errors.ts';
+import type { MemberRecord, SettingsRecord } from '../records/cluster-records.ts';
+import { ClientPassage } from './api-proxy.ts';
+import type { Platform } from './platform.ts';
+import { agentUser, servedNames } from './serving.ts';
+
+const retryMs = 500;
+
+type Node = PartContext & Platform & { relay: ClusterRelay };
+
+export async function agentApiPart({ config, paths, relay, listenApiSocket, signal, defer, clock, logger }: Node): Promise<void> {
+  const server = createRelay({
+    connect: (stop) => relay.connect('door-api', AbortSignal.any([stop, signal])),
+    clock,
+    logger: logger.child({ part: 'relay' }),
+  });
+  defer(() => server.close());
+  await listenApiSocket(server, paths.apiSocket, agentUser(config));
+}
+
+/** Opens the API port in the background, as soon as a control-plane node answers. */
+export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Task }) {
+  const { config, relay, self, signal, clock, logger } = node;
+  const proxy = new ClientPassage(relay, logger.child({ part: 'clients' }));
+  node.defer(() => proxy.close());
+  let settings: SettingsRecord | undefined;
+  const serving = serve().catch((error: unknown) => {
+    if (!signal.aborted) node.onFatal(`failed to serve the API: ${errorMessage(error)}`);
+  });
+  node.defer(() => serving);
+  return { clusterSettings: () => settings };
+
+  async function serve(): Promise<void> {
+    // The record comes first: it says that this node needs no cluster key.
+    await retry("updating this node's member record", () => relay.putRecord(self, signal));
+    settings = (await retry('reading the cluster settings', () => relay.facts(signal))).settings;
+    node.certificate.start();
+    await proxy.listen({ host: config.api.address, port: config.api.port, names: servedNames(config, settings) });
+    // Nodes of earlier releases do not know this call.
+    await relay.serves(config.nodeName, signal).catch((error: unknown) => {
+      logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');
+    });
+  }
+
+  /** Until the daemon stops: the control plane may be down for long. */
+  async function retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        signal.throwIfAborted();
+        logger.warn({ what, error: errorMessage(error) }, 'no control-plane node is reachable yet');
+      }
+      await delay(clock, retryMs, signal);
+    }
+  }
+}
