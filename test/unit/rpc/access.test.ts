@@ -1,0 +1,189 @@
+/** Who may make which call. A change of this matrix is a change of the security model. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { isDeepStrictEqual } from 'node:util';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { PastKeeper } from '../../../src/cluster/history/keeper.ts';
+import { workerCalls } from '../../../src/cluster/membership/workers/worker-calls.ts';
+import { upgradeRoutes } from '../../../src/cluster/upgrade/orders.ts';
+import { controlRoutes } from '../../../src/daemon/control/control-routes.ts';
+import { MemberDoor } from '../../../src/daemon/control/member-door.ts';
+import { ownPathsOf } from '../../../src/daemon/control/orders.ts';
+import { workerRoutes } from '../../../src/daemon/control/worker-routes.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { encodeRecord, type MemberRecord, memberKey } from '../../../src/records/cluster-records.ts';
+import { ControlServer } from '../../../src/rpc/control-server.ts';
+import { storeOfOne } from '../cluster/state/store-of-one.ts';
+
+/**
+ * Columns: root on a control-plane node; root on a worker; an administrator through the API; a control-plane peer; a restricted worker; an
+ * unrestricted worker (of an earlier release); a witness. `own`: only about itself. `-`: not served.
+ */
+const matrix = `
+GET /access                     yes  refuse  yes  yes  -    yes  -
+GET /alerts                     yes  relay   yes  yes  yes  yes  yes
+GET /authority                  yes  local   -    yes  -    yes  -
+GET /backup-settings            yes  local   -    yes  -    yes  -
+GET /cluster                    yes  -       -    yes  -    yes  -
+GET /cluster/backups            yes  -       -    yes  yes  yes  yes
+GET /cluster/facts              -    -       -    yes  yes  yes  -
+GET /cluster/members            yes  -       -    own  own  yes  yes
+GET /manifests/prune            yes  refuse  yes  yes  -    yes  -
+GET /members                    yes  relay   yes  yes  yes  yes  yes
+GET /past/files                 yes  -       -    yes  -    yes  -
+GET /rotation                   yes  refuse  yes  yes  -    yes  -
+GET /settings                   yes  local   -    yes  -    yes  -
+GET /status                     yes  local   -    yes  -    yes  -
+GET /tokens                     yes  refuse  yes  yes  -    yes  -
+GET /upgrade                    yes  relay   yes  yes  yes  yes  yes
+POST /access/add                yes  refuse  yes  yes  -    yes  -
+POST /access/renew              yes  refuse  yes  yes  -    yes  -
+POST /access/revoke             yes  refuse  yes  yes  -    yes  -
+POST /backup                    yes  local   -    yes  -    yes  -
+POST /cluster/ask               yes  -       -    yes  own  yes  own
+POST /cluster/away              yes  -       -    yes  own  yes  -
+POST /cluster/backup-settings   yes  -       -    yes  own  yes  -
+POST /cluster/backups           yes  -       -    yes  own  yes  -
+POST /cluster/certificate       -    -       -    yes  yes  yes  -
+POST /cluster/log               yes  -       -    yes  own  yes  -
+POST /cluster/program           yes  -       -    yes  -    yes  own
+POST /cluster/record            yes  -       -    yes  own  yes  -
+POST /cluster/serves            yes  -       -    yes  own  yes  -
+POST /kubeconfig                yes  refuse  yes  yes  -    yes  -
+POST /manifests/prune           yes  refuse  yes  yes  -    yes  -
+POST /members/add               yes  refuse  yes  yes  -    yes  -
+POST /members/auto              yes  refuse  yes  yes  -    yes  -
+POST /members/demote            yes  refuse  yes  yes  -    yes  -
+POST /members/promote           yes  refuse  yes  yes  -    yes  -
+POST /members/remove            yes  refuse  yes  yes  -    yes  -
+POST /past/file                 yes  -       -    yes  -    yes  -
+POST /rotation                  yes  refuse  yes  yes  -    yes  -
+POST /sealing-keys              yes  refuse  yes  yes  -    yes  -
+POST /service-account-keys      yes  refuse  yes  yes  -    yes  -
+POST /snapshot                  yes  refuse  yes  yes  own  yes  -
+POST /tokens                    yes  refuse  yes  yes  -    yes  -
+POST /tokens/revoke             yes  refuse  yes  yes  -    yes  -
+POST /upgrade                   yes  refuse  yes  yes  -    yes  -
+POST /upgrade/change            yes  refuse  yes  yes  -    yes  -
+POST /upgrade/file              yes  -       -    yes  yes  yes  yes
+POST /upgrade/part              yes  refuse  yes  yes  -    yes  -
+POST /usage                     yes  refuse  -    yes  -    yes  -
+POST /what-if                   yes  refuse  -    yes  -    yes  -
+POST /why                       yes  refuse  -    yes  -    yes  -
+GET /unknown                    -    -       -    -    -    -    -
+`;
+
+const members: Record<string, Partial<MemberRecord>> = {
+  peer: { log: 'held', ownKeysOnly: true },
+  restricted: { log: 'none', ownKeysOnly: true },
+  unrestricted: { log: 'none' },
+  witness: { log: 'witness', ownKeysOnly: true },
+};
+
+/** A request that every call reads as being about this node. Its ID is its name. */
+const about = (node: string, encrypted: boolean) => ({
+  ...{ id: node, nodeName: node, worker: node, asked: node, record: { id: node }, argument: { nodeName: node } },
+  ...{ from: 'called', to: 'held', encrypted, request: Buffer.from('{"type":"standing"}').toString('base64') },
+});
+
+interface Reply {
+  code?: string;
+  received?: unknown;
+  relayed?: true;
+}
+
+/** Undefined: the call is not served. */
+type Send = (name: string, request: object) => Promise<Reply | undefined>;
+
+const over =
+  (path: string, header = ''): Send =>
+  async (name, request) => {
+    const socket = connect(path);
+    await once(socket, 'connect');
+    const body = JSON.stringify(request);
+    socket.write(`${header}${name} HTTP/1.0\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+    const [head = '', reply = ''] = (await text(socket)).split('\r\n\r\n');
+    return head.startsWith('HTTP/1.1 404') ? undefined : JSON.parse(reply);
+  };
+
+async function onControlPlane(send: Send, name: string, node = 'root'): Promise<string> {
+  const own = await send(name, about(node, true));
+  if (!own) return '-';
+  if (own.code === 'MemberRefused') return 'never';
+  const request = about('other', false);
+  const { code, received = request } = (await send(name, request)) ?? {};
+  return code === 'MemberRefused' || !isDeepStrictEqual(received, request) ? 'own' : 'yes';
+}
+
+async function onWorker(send: Send, name: string): Promise<string> {
+  const reply = await send(name, {});
+  if (!reply) return '-';
+  if (reply.code === 'NeedsControlPlane') return 'refuse';
+  return reply.relayed ? 'relay' : 'local';
+}
+
+test('each caller may make exactly these calls', async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const directory = mkdtempSync(join(tmpdir(), 'kontiki-rpc-'));
+  cleanup.defer(() => rmSync(directory, { recursive: true }));
+  const { store, put } = await storeOfOne();
+  for (const [id, role] of Object.entries(members))
+    await put(memberKey(id), encodeRecord({ id, nodeName: id, addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...role }));
+
+  const past = new PastKeeper({
+    store: store.local,
+    archive: { files: [] },
+    clock: { wallMs: () => 0, monotonicMs: () => 0 },
+    logger: silentLogger,
+  } as never);
+  const parts = {
+    state: {},
+    membership: {},
+    api: {},
+    opened: { encryption: { store } },
+    upgrade: upgradeRoutes({} as never),
+    past,
+  };
+  const names = Object.keys(controlRoutes({} as never, parts as never));
+  const routes = Object.fromEntries(names.map((name) => [name, async (received: unknown) => ({ received })]));
+  const control = new ControlServer(routes, silentLogger);
+  cleanup.defer(() => control.close());
+  await control.listen(join(directory, 'control'));
+  const door = new MemberDoor({
+    ...{ store, api: {} as never, control, routes, logger: silentLogger },
+    workerRoutes: (worker) => workerCalls(worker, routes, { store } as never),
+  });
+  cleanup.defer(() => door.close());
+  await door.listen(join(directory, 'peers'));
+  const relay = { call: async () => ({ relayed: true }) };
+  const worker = new ControlServer(workerRoutes({ config: {}, relay, members: () => [] } as never), silentLogger);
+  cleanup.defer(() => worker.close());
+  await worker.listen(join(directory, 'worker'));
+  const api = ownPathsOf({ routes: () => routes } as never).get('/kontiki/control');
+  const throughApi: Send = async (call, body) =>
+    api?.post?.({ call, body }, new AbortController().signal, {} as never).catch(() => undefined) as Promise<Reply | undefined>;
+
+  const expected = matrix
+    .trim()
+    .split('\n')
+    .map((line) => line.split(/ +/).join(' '));
+  const found: string[] = [];
+  for (const name of new Set([...expected.map((line) => line.split(' ', 2).join(' ')), ...names])) {
+    const row = [
+      await onControlPlane(over(join(directory, 'control')), name),
+      await onWorker(over(join(directory, 'worker')), name),
+      await onControlPlane(throughApi, name),
+    ];
+    for (const id of Object.keys(members))
+      row.push(await onControlPlane(over(join(directory, 'peers'), `door-control ${id}\n`), name, id));
+    found.push([name, ...row].join(' '));
+  }
+  assert.equal(found, expected);
+});
+
+test.run();
