@@ -40,8 +40,11 @@ const rooms: Record<string, string[]> = {
   // Runs in browsers: only files that need neither Node nor the types of Kubernetes.
   ui: ['machinery'],
 };
-/** The command line prints the daemon's consensus status. */
-const typeOnly: Record<string, string[]> = { cli: ['consensus', 'why'] };
+/** Calls carry these modules' types, and the CLI prints them. */
+const typeOnly: Record<string, string[]> = {
+  rpc: ['consensus', 'store', 'config', 'data-dir', 'why'],
+  cli: ['consensus', 'why'],
+};
 
 /** Files that may import each other in a circle, and count as one file. */
 const oneFile: string[][] = [

@@ -29,7 +29,11 @@ import type { AgentConnector } from './streams/agent-link.ts';
 import type { AgentQuestion } from './upstream/agents.ts';
 
 /** Answers a question about the cluster (docs: `kontiki why`) from what the caller's client may see. StatusError when it cannot. */
-export type Explain = (asked: { query: URLSearchParams; client: Client; signal: AbortSignal }) => Promise<object>;
+export type Explain<Answer = object> = (asked: {
+  query: URLSearchParams;
+  client: Client;
+  signal: AbortSignal;
+}) => Promise<Answer>;
 
 export interface ApiOptions {
   store: ClusterStore;

@@ -21,7 +21,7 @@ import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { nodeNameKey } from '../records/cluster-records.ts';
 import { acceptedAuthorities, authorityMark } from '../records/pki.ts';
-import type { ControlRoutes } from '../rpc/control-server.ts';
+import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { StreamConnector } from './agent/agent-connector.ts';
 import { openIdOf } from './apply-settings.ts';
 import { serverUrl } from './control/access-routes.ts';
@@ -57,7 +57,7 @@ interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPa
   snapshots: SnapshotSource;
   past: PastKeeper | undefined;
   checkAddress: ApiOptions['addressTrouble'];
-  later: { people: People; routes: ControlRoutes };
+  later: { people: People; routes: ControlPlaneHandlers };
 }
 
 export async function apiPart(node: Node & ApiNeeds) {

@@ -130,7 +130,7 @@ export function workerBackupPart(node: Node<'relay' | 'updates'>) {
       book: relayedBook(relay),
       clusterId: async (stop) => (await relay.facts(stop)).settings.clusterId,
       // A worker passes on what it cannot read.
-      snapshot: (stop) => relay.stream('POST', '/snapshot', { encrypted: true }, stop),
+      snapshot: (stop) => relay.stream('POST /snapshot', { encrypted: true }, stop),
     },
     knownBackup(config),
   );

@@ -9,7 +9,7 @@ import type { People } from '../cluster/pki/users/people.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/part.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
-import type { ControlRoutes } from '../rpc/control-server.ts';
+import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { apiPart, auditPart, servePart } from './api-parts.ts';
 import { applySettingsPart } from './apply-settings.ts';
 import {
@@ -48,7 +48,7 @@ interface ControlPlaneLater extends Partial<ReturnType<typeof leadershipPart>> {
   api: Api;
   administration: MemberAdministration;
   people: People;
-  routes: ControlRoutes;
+  routes: ControlPlaneHandlers;
 }
 
 /** A node that holds the log and the state. */

@@ -1,26 +1,20 @@
 /** The parts that serve a node's RPCs. */
 import type { KnownMembers } from '../cluster/membership/workers/known-members.ts';
-import { workerCalls } from '../cluster/membership/workers/worker-calls.ts';
 import type { PartContext } from '../cluster/part.ts';
-import { type ControlRoutes, ControlServer } from '../rpc/control-server.ts';
+import { ControlServer } from '../rpc/control-server.ts';
 import { type ControlledParts, controlRoutes } from './control/control-routes.ts';
 import { MemberDoor } from './control/member-door.ts';
 import { type WorkerRoutesOptions, workerRoutes } from './control/worker-routes.ts';
 
 /** Serves the control socket, and the calls of other nodes. */
-export async function rpcPart(node: PartContext & Omit<ControlledParts, 'upgrade'> & { upgrade: { routes: ControlRoutes } }) {
-  const { paths, state, api, opened, clock, logger } = node;
+export async function rpcPart(
+  node: PartContext & Omit<ControlledParts, 'upgrade'> & { upgrade: { routes: ControlledParts['upgrade'] } },
+) {
+  const { paths, state, api, logger } = node;
   const routes = controlRoutes(node, { ...node, upgrade: node.upgrade.routes });
   const control = new ControlServer(routes, logger);
   node.defer(() => control.close());
-  const door = new MemberDoor({
-    store: state.local,
-    api,
-    control,
-    routes,
-    workerRoutes: (worker) => workerCalls(worker, routes, { store: state.cluster, authority: opened.authority, clock }),
-    logger,
-  });
+  const door = new MemberDoor({ store: state.local, api, control, logger });
   node.defer(() => door.close());
   await door.listen(paths.doorSocket);
   await control.listen(paths.controlSocket);

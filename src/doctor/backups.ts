@@ -1,11 +1,12 @@
 /** Looks whether backups can be made at the place in the configuration, and whether they are. */
 
-import { type BackupStatus, isKeyMissing } from '../cluster/backup/plan.ts';
+import { isKeyMissing } from '../cluster/backup/plan.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
 import { knownBackup } from '../cluster/settings/place-note.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { openPlace, PlaceError } from '../lib/places/index.ts';
+import type { BackupStatus } from '../rpc/messages/backup.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 const about = 'backups';

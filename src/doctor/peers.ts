@@ -7,12 +7,11 @@ import { connect } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { mirrorPort } from '../agent/mirror/mirror-process.ts';
 import { isWithin } from '../cluster/membership/start-checks.ts';
-import type { MemberView } from '../cluster/membership/voting/administration.ts';
-import type { MemberPath } from '../cluster/membership/voting/member-paths.ts';
 import type { Network } from '../host/interfaces.ts';
 import { ownNetworks } from '../host/linux/network.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { isOfUnknownAuthority } from '../lib/system-trust.ts';
+import type { MemberPath, MemberView } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 const answerMs = 3_000;

@@ -2,12 +2,12 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { mirrorPort } from '../agent/mirror/mirror-process.ts';
-import type { MemberPath } from '../cluster/membership/voting/member-paths.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
 import { nodes, persistentVolumes } from '../machinery/resources.ts';
 import { copiesOf, holdersOf } from '../machinery/volumes/copies.ts';
+import type { MemberPath } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 import { isAtOtherSite } from './peers.ts';
 

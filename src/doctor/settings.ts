@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { withSecrets } from '../cluster/alerts/receivers.ts';
-import type { SettingsReport } from '../cluster/settings/in-force.ts';
 import { openIdSettings } from '../config/open-id.ts';
 import { errorMessage } from '../lib/errors.ts';
+import type { SettingsReport } from '../rpc/messages/settings.ts';
 import { type Finding, warning } from './finding.ts';
 
 /** Whichever machine leads reads the repositories. */

@@ -9,28 +9,21 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { errorMessage, KontikiError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { authorize } from './authorize.ts';
+import type { CallingNode, Handlers } from './table.ts';
 
-const bodyBytesMax = 64 * 1024;
-/** The calls with more: parts of files. */
-const largeBodies: Record<string, number> = { 'POST /upgrade/part': 2 * 1024 * 1024 };
 /** Workers answer less than machines that hold the state. */
 const elsewhere = 'run the command on a control-plane node (see kontiki member list), or upgrade this node';
 
-/**
- * Handlers by `METHOD /path`. `body` is parsed JSON or undefined; `signal` aborts when the caller has gone. The answer is sent as
- * JSON, or as bytes when it is async iterable.
- */
-export type ControlRoutes = Record<string, (body: unknown, signal: AbortSignal) => Promise<unknown>>;
-
 export class ControlServer {
   readonly #server: Server;
-  readonly #routes: ControlRoutes;
-  /** What callers from other machines may call. */
-  readonly #routesOf = new Map<Socket, ControlRoutes>();
+  readonly #handlers: Partial<Handlers>;
+  /** Connections from other nodes. */
+  readonly #members = new Map<Socket, CallingNode>();
   readonly #logger: Logger;
 
-  constructor(routes: ControlRoutes, logger: Logger) {
-    this.#routes = routes;
+  constructor(handlers: Partial<Handlers>, logger: Logger) {
+    this.#handlers = handlers;
     this.#logger = logger;
     this.#server = createServer((request, response) => void this.#serve(request, response));
   }
@@ -47,9 +40,9 @@ export class ControlServer {
   }
 
   /** Serves the calls of another machine over this connection. */
-  take(socket: Socket, routes: ControlRoutes): void {
-    this.#routesOf.set(socket, routes);
-    socket.once('close', () => this.#routesOf.delete(socket));
+  take(socket: Socket, member: CallingNode): void {
+    this.#members.set(socket, member);
+    socket.once('close', () => this.#members.delete(socket));
     this.#server.emit('connection', socket);
   }
 
@@ -57,7 +50,7 @@ export class ControlServer {
     return new Promise((resolve) => {
       this.#server.close(() => resolve());
       this.#server.closeAllConnections();
-      for (const socket of this.#routesOf.keys()) socket.destroy();
+      for (const socket of this.#members.keys()) socket.destroy();
     });
   }
 
@@ -66,10 +59,9 @@ export class ControlServer {
     const gone = new AbortController();
     response.once('close', () => gone.abort(new Error('the caller disconnected')));
     try {
-      const routes = this.#routesOf.get(request.socket) ?? this.#routes;
-      const route = Object.hasOwn(routes, name) ? routes[name] : undefined;
+      const route = authorize(this.#handlers, name, this.#members.get(request.socket) ?? 'root');
       if (!route) return send(response, 404, { error: `the daemon on this node does not serve ${name}: ${elsewhere}` });
-      const answer = await route(await readBody(request, largeBodies[name] ?? bodyBytesMax), gone.signal);
+      const answer = await route.handle(await readBody(request, route.bytesMax), gone.signal);
       if (isByteStream(answer)) await sendBytes(response, answer);
       else send(response, 200, answer ?? {});
     } catch (error) {

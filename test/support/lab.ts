@@ -10,11 +10,11 @@ import { type Joining, onPeer, startPeer, statusWhenReady } from '../../src/cli/
 import { isAlive, type LabState, labId, peerOf, readLab } from '../../src/cli/lab-state/state.ts';
 import { kontikiProgram } from '../../src/cli/program.ts';
 import { failureText } from '../../src/cli/terminal/failure-text.ts';
-import type { MemberView } from '../../src/cluster/membership/voting/administration.ts';
 import { type NodeConfig, pathsOf } from '../../src/config/config.ts';
 import { delay, systemClock } from '../../src/lib/clock.ts';
 import { configMaps } from '../../src/machinery/resources.ts';
 import { isReason } from '../../src/machinery/status.ts';
+import type { MemberView } from '../../src/rpc/messages/membership.ts';
 import { withoutPrograms } from './kubectl.ts';
 import { type LogLine, parseLog, readLog } from './log-lines.ts';
 

@@ -1,9 +1,9 @@
 /** `kontiki config`: checks a machine's configuration, and shows what is in force and why. */
 import type { Command } from 'commander';
-import type { SettingsReport } from '../../cluster/settings/in-force.ts';
 import { type ShownSetting, withCluster } from '../../cluster/settings/shown.ts';
 import { loadConfig, loadSettings } from '../../config/config.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import type { SettingsReport } from '../../rpc/messages/settings.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { print, socketOf, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 

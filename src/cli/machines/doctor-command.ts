@@ -1,7 +1,5 @@
 /** `kontiki doctor`: checks this node and its connections to the other nodes, and prints a fix for each problem. */
 import type { Command } from 'commander';
-import type { MemberView } from '../../cluster/membership/voting/administration.ts';
-import type { SettingsReport } from '../../cluster/settings/in-force.ts';
 import { loadConfig, loadSettings, type NodeConfig, pathsOf } from '../../config/config.ts';
 import { runningDaemon } from '../../data-dir/lock.ts';
 import { examineBackups } from '../../doctor/backups.ts';
@@ -19,6 +17,8 @@ import type { AccessView } from '../../machinery/access/people.ts';
 import type { TrashedVolume } from '../../machinery/history/deleted-volumes.ts';
 import { connectionTestPath } from '../../machinery/network-probe.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import type { SettingsReport } from '../../rpc/messages/settings.ts';
 import { sourceOfMachine, withApi } from '../client/api-access.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.ts';

@@ -1,7 +1,7 @@
 /** What `kontiki status` says of the manifests that the cluster follows. */
 
-import type { ManifestStatus } from '../../cluster/gitops/report.ts';
 import { counted, listed } from '../../machinery/words.ts';
+import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 
 const pauses = {
   skip: 'is skipped because of its .skip file',

@@ -1,10 +1,9 @@
 /** Commands about the cluster's members and join tokens. They work on every machine of the cluster, and elsewhere by a kubeconfig. */
 import type { Command } from 'commander';
-import type { TokenView } from '../../cluster/membership/tokens.ts';
-import type { MemberView } from '../../cluster/membership/voting/administration.ts';
 import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
 import { parseToken } from '../../records/join-token.ts';
+import type { MemberView, TokenView } from '../../rpc/messages/membership.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';

@@ -1,8 +1,8 @@
 /** Commands that replace all keys of the cluster, and what they tell people to do themselves. */
 
-import type { TakenBack } from '../../cluster/pki/rotation/orders.ts';
-import type { RotationStep } from '../../daemon/control/member-routes.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
+import type { TakenBack } from '../../rpc/messages/pki.ts';
+import type { ResponseOf } from '../../rpc/table.ts';
 import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -44,7 +44,7 @@ const tokensLast =
 async function tokensEnded(access: AccessOptions): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + tokensMsMax;
   while (systemClock.monotonicMs() < untilMs) {
-    const { step } = await callCluster<RotationStep>(access, 'GET', '/rotation');
+    const { step } = await callCluster<ResponseOf<'GET /rotation'>>(access, 'GET', '/rotation');
     if (step === null) return true;
     await delay(systemClock, pollMs);
   }

@@ -1,5 +1,5 @@
 /** The paths of a member, as columns of `kontiki member list`. Pure. */
-import type { MemberPath, MemberPaths } from '../../cluster/membership/voting/member-paths.ts';
+import type { MemberPath, MemberPaths } from '../../rpc/messages/membership.ts';
 
 export const pathColumns = ['PATHS', 'POD PATHS'];
 

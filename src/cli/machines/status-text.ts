@@ -1,14 +1,14 @@
 /** The output of `kontiki status`. */
 
-import type { AlertBook } from '../../cluster/alerts/alert.ts';
-import type { BackupStatus } from '../../cluster/backup/plan.ts';
-import type { ManifestStatus } from '../../cluster/gitops/report.ts';
-import type { RotationProgress } from '../../cluster/pki/rotation/progress.ts';
-import type { SharedAddressStatus } from '../../cluster/vip/status.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import { addressTroubleText } from '../../machinery/settings/address-trouble.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
 import { counted } from '../../machinery/words.ts';
+import type { AlertBook } from '../../rpc/messages/alerts.ts';
+import type { BackupStatus } from '../../rpc/messages/backup.ts';
+import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
+import type { RotationProgress } from '../../rpc/messages/pki.ts';
+import type { SharedAddressStatus } from '../../rpc/messages/status.ts';
 import type { MachineFailure } from '../../why/explanation.ts';
 import { alertLines } from '../monitoring/alerts-command.ts';
 import { backupLines } from '../recovery/backup-text.ts';

@@ -1,10 +1,10 @@
 /** `kontiki upgrade`: brings a new version to all machines. */
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
-import type { MemberView } from '../../cluster/membership/voting/administration.ts';
-import type { OrderedUpgrade } from '../../cluster/upgrade/orders.ts';
 import { digestOf } from '../../lib/file-digest.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';

@@ -1,9 +1,9 @@
 /** What commands say about versions and upgrades. */
 
-import type { MemberView } from '../../cluster/membership/voting/administration.ts';
-import type { OrderedUpgrade } from '../../cluster/upgrade/orders.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
 import { listed } from '../../machinery/words.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
 
 export function orderedText({ version, machines, apt, others }: OrderedUpgrade): string {
   const get = machines.length === 1 ? `will be upgraded to ${version}` : `will be upgraded to ${version}, one at a time`;

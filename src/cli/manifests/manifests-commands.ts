@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import { sourceName } from '../../cluster/gitops/applied-sources.ts';
 import { reasonText } from '../../cluster/gitops/pruning/reasons.ts';
-import type { PendingObject, PruneReport, PruneResult } from '../../cluster/gitops/pruning/records.ts';
 import { confirmationTimeoutMs } from '../../cluster/gitops/pruning/routes.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { counted } from '../../machinery/words.ts';
+import type { PendingObject, PruneReport, PruneResult } from '../../rpc/messages/gitops.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { confirmed } from '../terminal/confirmation.ts';

@@ -1,6 +1,6 @@
 /** `kontiki alerts`: what is wrong with the cluster and needs somebody, and who was told. */
 import type { Command } from 'commander';
-import type { Alert, AlertBook } from '../../cluster/alerts/alert.ts';
+import type { Alert, AlertBook } from '../../rpc/messages/alerts.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';

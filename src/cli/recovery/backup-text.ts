@@ -1,8 +1,9 @@
 /** What is told of backups that are made by themselves. Pure. */
 
 import { backupOf } from '../../cluster/backup/names.ts';
-import { type BackupStatus, isKeyMissing, type OverdueVolume } from '../../cluster/backup/plan.ts';
+import { isKeyMissing } from '../../cluster/backup/plan.ts';
 import type { Stored } from '../../lib/places/index.ts';
+import type { BackupStatus, OverdueVolume } from '../../rpc/messages/backup.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';
 

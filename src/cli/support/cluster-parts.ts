@@ -1,7 +1,5 @@
 /** The parts of a support bundle that come from this node's daemon and API server. */
 import { existsSync } from 'node:fs';
-import type { AlertBook } from '../../cluster/alerts/alert.ts';
-import type { SettingsReport } from '../../cluster/settings/in-force.ts';
 import { withCluster } from '../../cluster/settings/shown.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import type { Setting } from '../../config/reference.ts';
@@ -9,6 +7,8 @@ import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { events, nodes, persistentVolumeClaims, persistentVolumes, pods, type Resource } from '../../machinery/resources.ts';
 import type { Event, KubeObject } from '../../machinery/types.ts';
+import type { AlertBook } from '../../rpc/messages/alerts.ts';
+import type { SettingsReport } from '../../rpc/messages/settings.ts';
 import { sourceOfMachine, withApi } from '../client/api-access.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { stringsIn } from './allow-list.ts';

@@ -1,11 +1,11 @@
 /** The allow-lists of a support bundle: what it takes from the configuration, the daemon and the API. Pure. */
 import { isIP } from 'node:net';
-import type { AlertBook } from '../../cluster/alerts/alert.ts';
-import type { ClusterPart } from '../../cluster/settings/in-force.ts';
 import type { ShownSetting } from '../../cluster/settings/shown.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
 import { copiesOf } from '../../machinery/volumes/copies.ts';
+import type { AlertBook } from '../../rpc/messages/alerts.ts';
+import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import { pick, stringsIn } from './allow-list.ts';
 import { redacted } from './scrubber.ts';
 

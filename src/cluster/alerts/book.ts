@@ -1,7 +1,8 @@
 /** The alerts in the replicated state, so that a new leader neither repeats nor forgets them. Daemons of earlier releases leave the record alone. */
 import { decodeJson } from '../../lib/bytes.ts';
+import type { AlertBook } from '../../rpc/messages/alerts.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
-import { type AlertBook, emptyBook } from './alert.ts';
+import { emptyBook } from './alert.ts';
 
 const key = '/kontiki/alerts';
 

@@ -2,12 +2,12 @@
 import type { Api, Explain } from '../../api/types.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { cutText } from '../../lib/cut-text.ts';
+import type { Alert } from '../../rpc/messages/alerts.ts';
+import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { DaemonContext } from '../context.ts';
-import type { ManifestStatus } from '../gitops/report.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import type { MemberAdministration } from '../membership/voting/administration.ts';
 import type { StateReplica } from '../state/state-replica.ts';
-import type { Alert } from './alert.ts';
 import { Facts } from './facts.ts';
 import { AlertKeeper } from './keeper.ts';
 import { receiversOf } from './receivers.ts';

@@ -1,7 +1,7 @@
 /** Alerts about volumes that are read-only or stalled under running pods. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { ioFaultFix, ioFaultOf, ioFaultReason, ioFaultText } from '../../machinery/volumes/io-fault.ts';
-import type { Trouble } from './alert.ts';
+import type { Trouble } from '../../rpc/messages/alerts.ts';
 
 export function ioFaults(volumes: readonly PersistentVolume[]): Trouble[] {
   return volumes.flatMap((volume) => {

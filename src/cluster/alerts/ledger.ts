@@ -1,5 +1,5 @@
 /** Makes alerts of troubles that last, and ends them when these are over. Pure. */
-import type { Alert, Trouble, Waiting } from './alert.ts';
+import type { Alert, Trouble, Waiting } from '../../rpc/messages/alerts.ts';
 
 /** What one look has found, by area; undefined: nobody could look there, so its alerts stay as they are. */
 export type Look = Readonly<Record<string, readonly Trouble[] | undefined>>;

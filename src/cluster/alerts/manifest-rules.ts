@@ -1,7 +1,7 @@
 /** Alerts about GitOps sources. Pure. */
 import { listed } from '../../machinery/words.ts';
-import type { ManifestStatus } from '../gitops/report.ts';
-import type { Trouble } from './alert.ts';
+import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 
 /** Whoever has just saved a file or pushed a commit looks for himself. */
 const manifestsMs = 10 * 60_000;

@@ -1,7 +1,7 @@
 /** News in the forms that receivers know. Pure. */
 import { createHash } from 'node:crypto';
 import type { ReceiverType } from '../../machinery/settings/alert-receivers.ts';
-import type { Alert } from './alert.ts';
+import type { Alert } from '../../rpc/messages/alerts.ts';
 
 /** A receiver with its secrets. */
 export interface Receiver {

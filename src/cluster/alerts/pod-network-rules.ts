@@ -2,8 +2,8 @@
 import { asBuffer } from '../../lib/bytes.ts';
 import { currentProbeCondition, networkFix } from '../../machinery/network-probe.ts';
 import type { Node } from '../../machinery/types.ts';
+import type { Trouble } from '../../rpc/messages/alerts.ts';
 import type { StoreEvent, StoreRecord } from '../../store/types.ts';
-import type { Trouble } from './alert.ts';
 
 export const nodePrefix = '/registry/core/nodes/';
 

@@ -4,7 +4,7 @@ import { unescape as decoded } from 'node:querystring';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
-import type { Alert } from './alert.ts';
+import type { Alert } from '../../rpc/messages/alerts.ts';
 import { isToldOneByOne, messageOf, type Receiver } from './messages.ts';
 import { postMessage } from './post.ts';
 

@@ -6,9 +6,10 @@ import { endsSoon } from '../../api/access/certificates/expiry.ts';
 import { type KnownCertificate, lifeMs } from '../../api/access/certificates/records.ts';
 import type { DaemonSet, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Deployment } from '../../machinery/types.ts';
-import { type BackupStatus, isKeyMissing } from '../backup/plan.ts';
-import type { MemberView } from '../membership/voting/administration.ts';
-import type { Trouble } from './alert.ts';
+import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { BackupStatus } from '../../rpc/messages/backup.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import { isKeyMissing } from '../backup/plan.ts';
 import { type Filling, fillingText } from './filling-up.ts';
 
 const minute = 60_000;

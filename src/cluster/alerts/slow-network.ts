@@ -1,8 +1,8 @@
 /** Says which machine, or which connection, makes the network bad, and whose disk is slow. Pure. */
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { slowMs } from '../../peer/leader-transfer/slow-disk.ts';
+import type { AlertBook, Trouble } from '../../rpc/messages/alerts.ts';
 import type { MachineTrouble } from '../../why/explanation.ts';
-import type { AlertBook, Trouble } from './alert.ts';
 
 /** Less is often a backup or an update. */
 const lastsMs = 5 * 60_000;

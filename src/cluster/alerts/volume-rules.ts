@@ -3,7 +3,7 @@ import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Copies } from '../../machinery/volumes/copies.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
-import type { Trouble } from './alert.ts';
+import type { Trouble } from '../../rpc/messages/alerts.ts';
 
 /** A copy is complete again by then after a short absence of its machine. */
 const copyMs = 5 * 60_000;

@@ -6,47 +6,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { backupKeyOf } from '../../api/backup-key.ts';
 import { decodeJson } from '../../lib/bytes.ts';
-import type { BackupKey } from '../../machinery/volumes/backups.ts';
 import { membersIn } from '../../records/recorded-members.ts';
+import type { BackupNews, LastBackup, Maker, Turn } from '../../rpc/messages/backup.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
-
-/** A machine that is configured to make backups. */
-export interface Maker {
-  nodeName: string;
-  to: string;
-  everyMs: number;
-  /** Wall time of its configuration. */
-  sinceMs: number;
-  /** Why its last attempt failed, and when. */
-  problem?: { message: string; atMs: number };
-}
-
-export interface LastBackup {
-  name: string;
-  to: string;
-  nodeName: string;
-  /** Wall time of its content. */
-  savedMs: number;
-  bytes: number;
-  /** It is encrypted for the recovery key. */
-  encrypted?: boolean;
-}
-
-/** It is renewed by a higher `beat`. One that is not for a while is over. */
-export interface Turn {
-  nodeName: string;
-  /** Another one each time. */
-  id: string;
-  beat: number;
-}
-
-export interface BackupNews {
-  makers: Maker[];
-  turn?: Turn;
-  last?: LastBackup;
-  /** Missing until somebody has decided. */
-  key?: BackupKey;
-}
 
 /** The calls of a machine that makes backups. Workers make them through another machine. */
 export interface BackupBook {

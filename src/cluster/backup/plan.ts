@@ -1,38 +1,14 @@
 /** When the next backup is due, and since when one is missing. Pure; all times are wall times in milliseconds. */
 import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type BackupKey, backedUpMs, wantsBackup } from '../../machinery/volumes/backups.ts';
+import { backedUpMs, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import type { BackupNews, LastBackup, Maker } from './book.ts';
+import type { BackupNews, BackupStatus, LastBackup, Maker, OverdueVolume } from '../../rpc/messages/backup.ts';
 
 const patienceMsMax = 3_600_000;
 
 export function dueInMs(last: LastBackup | undefined, everyMs: number, nowMs: number): number {
   return last ? periodLeftMs(last.savedMs, everyMs, nowMs) : 0;
-}
-
-/** A volume that should long have been saved. */
-export interface OverdueVolume {
-  /** NAMESPACE/CLAIM. */
-  claim: string;
-  nodeName: string;
-  /** Missing before the first backup. */
-  savedMs?: number;
-  /** Nobody has said where its machine makes backups. */
-  isUnconfigured: boolean;
-}
-
-export interface BackupStatus {
-  /** Missing where nobody has looked. */
-  overdueVolumes?: OverdueVolume[];
-  makers: Maker[];
-  last?: LastBackup;
-  /** The key for which backups are encrypted; missing until somebody has decided. */
-  key?: BackupKey;
-  /** When the next one should be made; missing when nobody makes any. */
-  nextMs?: number;
-  /** Set when it should long have been made. */
-  isOverdue: boolean;
 }
 
 export function backupStatus({ makers, last, key }: BackupNews, nowMs: number): BackupStatus {

@@ -5,9 +5,10 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { clusterSettings, persistentVolumes } from '../../machinery/resources.ts';
 import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
+import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { backupNews } from './book.ts';
-import { type BackupStatus, backupStatus, overdueVolumes } from './plan.ts';
+import { backupStatus, overdueVolumes } from './plan.ts';
 import { backupSettings } from './settings.ts';
 
 /** Makes the report on a machine that holds the state. Without a quorum it tells what this machine knows. */

@@ -2,7 +2,7 @@
 import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder, type EventRecorderOptions } from '../../machinery/client/events.ts';
 import { nodes } from '../../machinery/resources.ts';
-import type { Maker } from './book.ts';
+import type { Maker } from '../../rpc/messages/backup.ts';
 
 export function backupTroubles(options: Omit<EventRecorderOptions, 'component'> & { client: Client }): (maker: Maker) => void {
   const recorder = new EventRecorder({ ...options, component: 'backup' });

@@ -4,7 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import type { BackupBook, Turn } from './book.ts';
+import type { Turn } from '../../rpc/messages/backup.ts';
+import type { BackupBook } from './book.ts';
 
 const renewEveryMs = 10_000;
 /** The work is given up after this long without a renewal. */

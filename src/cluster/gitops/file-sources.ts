@@ -1,5 +1,6 @@
 /** Which of the files that machines have count. Pure. */
-import type { Pause, SavedFile } from './saved-files.ts';
+import type { Pause } from '../../rpc/messages/gitops.ts';
+import type { SavedFile } from './saved-files.ts';
 
 export interface FileSource {
   name: string;

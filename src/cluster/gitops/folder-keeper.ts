@@ -6,6 +6,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
+import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { appliedSources, fileId } from './applied-sources.ts';
 import { type FoundFile, foldersTo, isRemoved, isRenamed, type Look, lookAt } from './folder.ts';
@@ -13,7 +14,6 @@ import { bundled, findKustomizations, hasLeftFiles, isKustomization, joinKustomi
 import {
   forgetting,
   hashOf,
-  type Pause,
   packed,
   type SavedDirectory,
   type SavedFile,

@@ -1,43 +1,13 @@
 /** What `kontiki status` tells of manifests that the cluster follows. */
+
+import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { appliedSources, fileId, isRepository, nameOf, sourceName } from './applied-sources.ts';
 import { fileSources } from './file-sources.ts';
 import { reasonText } from './pruning/reasons.ts';
-import { type PendingObject, pruneReport } from './pruning/records.ts';
-import { type Pause, savedDirectories, savedFiles } from './saved-files.ts';
+import { pruneReport } from './pruning/records.ts';
+import { savedDirectories, savedFiles } from './saved-files.ts';
 import { controlPlane } from './survey.ts';
-
-export interface ManifestStatus {
-  /** The name of the file in the folder, or of the repository. */
-  name: string;
-  /** `directory`: a node's manifests directory as a whole. It is listed only while it is not read in full. */
-  kind: 'file' | 'git' | 'directory';
-  /** What was applied last, such as a commit. */
-  title?: string;
-  /** The machines that have the file. */
-  on?: string[];
-  /** Those with another file of that name, which does not count. */
-  differing?: string[];
-  /** Why nothing is applied or removed now. */
-  pause?: Pause;
-  isDone: boolean;
-  objects: number;
-  problems: string[];
-  /** Why a repository cannot be read now. */
-  trouble?: string;
-  /** Objects that somebody has changed, and which fields; `deleted` for those that are gone. */
-  changed: { object: string; fields: string[] | 'deleted' }[];
-  /** Entries of a repository or directory that may hold manifests and were not read. */
-  unread?: string[];
-  /** The YAML and JSON files that are skipped because they are no manifests. */
-  skipped?: string[];
-  /** The file or repository is gone, and only dropped objects are left. */
-  isRemoved?: true;
-  /** The objects that the source has dropped and that are not pruned. `why` is `reason` as text. */
-  pending?: (Pick<PendingObject, 'object' | 'action' | 'reason'> & { why: string })[];
-  /** The errors, of any source, that keep them from being pruned. */
-  pruneErrors?: string[];
-}
 
 /** `store` shows these records decrypted. */
 export function manifestStatus(store: StoreReader): ManifestStatus[] {

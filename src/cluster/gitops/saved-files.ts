@@ -5,16 +5,11 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
+import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { Operation, StoreReader, StoreRecord } from '../../store/types.ts';
 
 export const filesPrefix = `${manifestsPrefix}files/`;
 export const directoriesPrefix = `${manifestsPrefix}directories/`;
-
-/**
- * Why a file is not followed now: somebody wants it so (`NAME.skip`), it cannot be read, it is too large, anybody on its machine could write it, or
- * the folder that had it is missing or another one.
- */
-export type Pause = 'skip' | 'unreadable' | 'large' | 'open' | 'missing';
 
 export interface SavedFile {
   nodeName: string;

@@ -7,6 +7,7 @@ import { filesOf } from '../../machinery/manifests/files.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import { holdsState, type SettingsRecord, settingsKey } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
+import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
 import {
   appliedSources,
@@ -20,7 +21,7 @@ import {
 import { madeOf, type Summary, type WantedSource } from './applying.ts';
 import { type FileSource, fileSources } from './file-sources.ts';
 import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
-import { type Pause, savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
+import { savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
 
 export interface RepositoryState {
   id: string;

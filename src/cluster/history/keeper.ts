@@ -12,7 +12,7 @@ import { NodeError } from '../../lib/node-error.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import { SettledClock } from '../../lib/settled-clock.ts';
-import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { Handlers } from '../../rpc/table.ts';
 import type { Archive, PastFile } from '../../store/past/archive.ts';
 import type { PastChange } from '../../store/past/changes.ts';
 import { PastReader } from '../../store/past/reader.ts';
@@ -111,15 +111,15 @@ export class PastKeeper {
   }
 
   /** What other machines ask. */
-  get routes(): ControlRoutes {
+  get routes(): Handlers<'GET /past/files' | 'POST /past/file'> {
     const { archive } = this.#options;
     return {
       'GET /past/files': async () => {
         await this.#recorder.flush();
         return { files: archive.files };
       },
-      'POST /past/file': async (body) => {
-        const file = archive.files.find(({ name }) => name === (body as { name?: string } | undefined)?.name);
+      'POST /past/file': async ({ name }) => {
+        const file = archive.files.find((one) => one.name === name);
         if (!file) throw new NodeError('NoHistory', 'history file not found on this node');
         const bytes = await archive.read(file);
         return (async function* () {

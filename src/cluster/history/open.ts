@@ -4,7 +4,7 @@ import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { readOfflineLog } from '../../consensus/offline-log.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { periodMs } from '../../machinery/settings/schema-check.ts';
-import { Archive, type PastFile, parseName } from '../../store/past/archive.ts';
+import { Archive, parseName } from '../../store/past/archive.ts';
 import type { PastChange } from '../../store/past/changes.ts';
 import { DiskFolder } from '../../store/past/folder.ts';
 import { changesFromLog } from '../../store/past/from-log.ts';
@@ -63,9 +63,9 @@ async function missedChanges(
 function otherPast(relay: ClusterRelay): OtherPast {
   return {
     async files(signal) {
-      const { files } = await relay.call<{ files: PastFile[] }>('GET', '/past/files', undefined, signal);
+      const { files } = await relay.call('GET /past/files', undefined, signal);
       return files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []);
     },
-    read: (name, signal) => relay.stream('POST', '/past/file', { name }, signal),
+    read: (name, signal) => relay.stream('POST /past/file', { name }, signal),
   };
 }

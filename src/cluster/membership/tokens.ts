@@ -3,21 +3,13 @@ import { decodeJson } from '../../lib/bytes.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { type TokenRecord, tokenKey, tokenPrefix } from '../../records/cluster-records.ts';
+import type { TokenView } from '../../rpc/messages/membership.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
 /** The clock of the member that checks a token decides. The leader's clock may be ahead of it by no more than this. */
 const expiredKeptMs = 3_600_000;
 /** Expired tokens that one transaction deletes. The next round deletes the others. */
 const deletedAtOnceMax = 128;
-
-export interface TokenView {
-  id: string;
-  expiresMs: number;
-  /** It has expired by this member's clock. */
-  expired: boolean;
-  /** Missing: any number. */
-  machinesLeft?: number;
-}
 
 /** True also for a token that began in the future: a wrong clock made it, and it would last too long. Clocks may differ by `skewMs` besides. */
 export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number, skewMs = 0): boolean {

@@ -5,6 +5,7 @@ import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
 import { commonPeerOptions } from '../../peer/peer-options.ts';
 import { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
+import type { MemberUpdate } from '../../rpc/messages/membership.ts';
 import type { PartContext } from '../part.ts';
 import { clientsLeft } from './api-service.ts';
 import { leaveOpenly } from './away.ts';
@@ -14,7 +15,6 @@ import { noteMembership } from './membership-note.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import { announceTimeoutMs } from './part.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
-import type { MemberUpdate } from './workers/cluster-routes.ts';
 import { MemberFeed } from './workers/feed.ts';
 import { KnownMembers } from './workers/known-members.ts';
 

@@ -7,9 +7,9 @@ import { backupOfFiles, type ClusterSection, clusterSections } from '../../machi
 import type { ClusterSettings } from '../../machinery/types.ts';
 import { followRecords } from '../../records/followed-records.ts';
 import { settingsObjectKey } from '../../records/settings-object.ts';
+import type { ClusterPart, SettingsNews, SettingsReport } from '../../rpc/messages/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import type { SettingsNews } from '../membership/workers/cluster-routes.ts';
-import { type ClusterPart, heededSections, heldSections, inForce, type SettingsReport, unheeded } from './in-force.ts';
+import { heededSections, heldSections, inForce, unheeded } from './in-force.ts';
 import type { PlaceNote } from './place-note.ts';
 
 export interface FollowedSettingsOptions {

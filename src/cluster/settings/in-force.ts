@@ -14,20 +14,9 @@ import {
 } from '../../machinery/settings/cluster-settings.ts';
 import type { Problem } from '../../machinery/settings/schema-check.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
-import type { SettingsNews } from '../membership/workers/cluster-routes.ts';
+import type { ClusterPart, SettingsNews, SettingsReport } from '../../rpc/messages/settings.ts';
 
-export type ClusterPart = Pick<NodeConfig, ClusterSection>;
 type Spec = ClusterSettings['spec'];
-
-/** What counts on a machine, and why. */
-export interface SettingsReport {
-  /** The settings, without sections that this machine is not told. */
-  now: Partial<ClusterPart>;
-  /** The sections that the cluster decides. */
-  held: readonly ClusterSection[];
-  /** Keys of this machine's file that have no effect. */
-  unheeded: readonly string[];
-}
 
 const defaults = checkSettings({}).value as ClusterPart;
 

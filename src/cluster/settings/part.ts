@@ -1,6 +1,7 @@
 /** The parts that provide the cluster's settings to a node. */
+
+import type { SettingsNews } from '../../rpc/messages/settings.ts';
 import type { Updates } from '../membership/worker-part.ts';
-import type { SettingsNews } from '../membership/workers/cluster-routes.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import { FollowedSettings } from './followed-settings.ts';

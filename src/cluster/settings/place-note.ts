@@ -7,7 +7,8 @@ import type { NodeConfig } from '../../config/config.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type ClusterPart, fileDecidesBackup } from './in-force.ts';
+import type { ClusterPart } from '../../rpc/messages/settings.ts';
+import { fileDecidesBackup } from './in-force.ts';
 
 export interface PlaceNote {
   /** Undefined: this machine is not told, as it is a worker. */

@@ -5,7 +5,7 @@ import { keysOf, type Setting, valueAt } from '../../config/reference.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
 import { type ClusterSection, settingsName, settingsSchema } from '../../machinery/settings/cluster-settings.ts';
 import { withoutSecrets } from '../../machinery/settings/hidden.ts';
-import type { SettingsReport } from './in-force.ts';
+import type { SettingsReport } from '../../rpc/messages/settings.ts';
 
 export interface ShownSetting extends Setting {
   /** What the machine's file says without effect. */

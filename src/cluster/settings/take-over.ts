@@ -7,8 +7,9 @@ import { clusterSettings } from '../../machinery/resources.ts';
 import { backupOfFiles, settingsName } from '../../machinery/settings/cluster-settings.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
+import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import type { FollowedSettings } from './followed-settings.ts';
-import { backupMark, type ClusterPart, missingSections } from './in-force.ts';
+import { backupMark, missingSections } from './in-force.ts';
 
 export interface TakeOver {
   client: Client;

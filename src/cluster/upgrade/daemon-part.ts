@@ -29,7 +29,7 @@ export function machineUpgrade(
     async read(holder, file, signal) {
       if (files && holder === identity.id) return files.read(file.sha256, file.from, signal);
       const bounded = AbortSignal.any([signal, AbortSignal.timeout(fetchMs)]);
-      return new ClusterRelay(paths.streamsSocket, holder).stream('POST', '/upgrade/file', file, bounded);
+      return new ClusterRelay(paths.streamsSocket, holder).stream('POST /upgrade/file', file, bounded);
     },
     program: new OwnProgram(),
     clock,

@@ -8,20 +8,13 @@ import { NodeError } from '../../lib/node-error.ts';
 import { sync } from '../../lib/sync.ts';
 import type { Architecture } from '../../records/cluster-records.ts';
 import type { ProgramFile } from '../../records/upgrade-record.ts';
+import type { Part } from '../../rpc/messages/upgrade.ts';
 
 const bytesMax = 400 * 2 ** 20;
 /** The pace is at most 20 MB a second: pods need the network, too. */
 const pace = { bytes: 2 ** 20, pauseMs: 50 };
 const headBytes = 8_192;
 const partial = '.part';
-
-/** A piece of a file, as somebody sends it. */
-export interface Part {
-  sha256: string;
-  from: number;
-  /** Base64. */
-  data: string;
-}
 
 export interface KeptFile extends ProgramFile {
   version: string;

@@ -6,20 +6,11 @@ import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { Architecture, MemberRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import { putUpgrade, type UpgradeRecord, upgradeIn, upgradeKey } from '../../records/upgrade-record.ts';
-import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
+import type { Handlers } from '../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
-import type { KeptFile, KeptFiles, Part } from './kept-files.ts';
+import type { KeptFile, KeptFiles } from './kept-files.ts';
 import { isAble, runsNew } from './plan.ts';
-
-/** What an order begins. All lists have names of machines. */
-export interface OrderedUpgrade {
-  version: string;
-  /** Get it now, one after the other. */
-  machines: string[];
-  /** Their programs have another owner, so nothing happens there. */
-  apt: string[];
-  others: string[];
-}
 
 export interface UpgradeOrdersOptions {
   ownId: string;
@@ -29,21 +20,20 @@ export interface UpgradeOrdersOptions {
 
 const refusal = (message: string) => new NodeError('UpgradeRefused', message);
 
-export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): ControlRoutes {
+export type UpgradeHandlers = Handlers<'GET /upgrade' | `POST /upgrade${'' | '/part' | '/file' | '/change'}`>;
+
+export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): UpgradeHandlers {
   return {
     'GET /upgrade': async () => ({ upgrade: upgradeReport(store) ?? null }),
-    'POST /upgrade/part': async (body) => ({ has: await files.add(body as Part) }),
-    'POST /upgrade/file': async (body, signal) => {
-      const { sha256, from } = body as { sha256: string; from: number };
-      return files.read(sha256, from, signal);
-    },
-    'POST /upgrade': async (body, signal): Promise<OrderedUpgrade> => {
+    'POST /upgrade/part': async (part) => ({ has: await files.add(part) }),
+    'POST /upgrade/file': async ({ sha256, from }, signal) => files.read(sha256, from, signal),
+    'POST /upgrade': async (request, signal) => {
       await store.barrier(signal);
       const present = upgradeIn(store);
       if (present && present.record.endedMs === undefined)
         throw refusal(`an upgrade to ${present.record.version} is in progress; to cancel it: kontiki upgrade rollback`);
       const kept: KeptFile[] = [];
-      for (const name of (body as { files: string[] }).files) kept.push(await files.finish(name));
+      for (const name of request.files) kept.push(await files.finish(name));
       const record: UpgradeRecord = {
         id: randomBytes(8).toString('hex'),
         version: versionOf(kept),
@@ -60,12 +50,12 @@ export function upgradeRoutes({ ownId, store, files }: UpgradeOrdersOptions): Co
       await files.keepOnly(kept.map(({ sha256 }) => sha256));
       return ordered;
     },
-    'POST /upgrade/change': async (body, signal) => {
+    'POST /upgrade/change': async (change, signal) => {
       for (;;) {
         await store.barrier(signal);
         const present = upgradeIn(store);
         if (!present) throw refusal('no upgrade has been started yet');
-        const operations = [putUpgrade(changed(present.record, body as { undo?: boolean; paused?: boolean }))];
+        const operations = [putUpgrade(changed(present.record, change))];
         const conditions = [{ key: upgradeKey, modRevision: present.modRevision }];
         if ((await store.write({ conditions, operations }, signal)).ok) return { upgrade: upgradeReport(store) ?? null };
       }

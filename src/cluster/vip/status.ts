@@ -2,16 +2,9 @@
 import { decodeJson } from '../../lib/bytes.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
 import { type MemberRecord, memberKey } from '../../records/cluster-records.ts';
+import type { SharedAddressStatus } from '../../rpc/messages/status.ts';
 import type { FollowedSettings } from '../settings/followed-settings.ts';
 import type { StateReplica } from '../state/state-replica.ts';
-
-export interface SharedAddressStatus {
-  address: string;
-  /** Missing while nobody leads. */
-  machine?: string;
-  /** Why this machine, which leads, does not answer for it. */
-  trouble?: AddressTrouble;
-}
 
 /** Undefined: the machines share none. */
 export function sharedAddressStatus(

@@ -13,16 +13,15 @@ import { clusterRoutes } from '../../cluster/membership/workers/cluster-routes.t
 import { KeyOrders } from '../../cluster/pki/rotation/orders.ts';
 import type { People } from '../../cluster/pki/users/people.ts';
 import type { FollowedSettings } from '../../cluster/settings/followed-settings.ts';
-import type { NodeConfig } from '../../config/config.ts';
+import type { UpgradeHandlers } from '../../cluster/upgrade/orders.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
-import { backupSettingsPath } from '../../machinery/volumes/backups.ts';
-import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { ControlPlaneHandlers } from '../../rpc/table.ts';
 import { accessRoutes, serverUrl } from './access-routes.ts';
 import { type MachineParts, machineRoutes } from './machine-routes.ts';
 import { memberRoutes } from './member-routes.ts';
 
 export interface ControlledParts extends MachineParts {
-  upgrade: ControlRoutes;
+  upgrade: UpgradeHandlers;
   membership: OwnMembership;
   opened: OpenedCluster;
   administration: MemberAdministration;
@@ -34,7 +33,7 @@ export interface ControlledParts extends MachineParts {
   addressTrouble: () => AddressTrouble | undefined;
 }
 
-export function controlRoutes(context: DaemonContext, controlled: ControlledParts): ControlRoutes {
+export function controlRoutes(context: DaemonContext, controlled: ControlledParts): ControlPlaneHandlers {
   const { config, clock } = context;
   const { state, membership, administration, opened, api, shared } = controlled;
   const { local } = state;
@@ -53,16 +52,15 @@ export function controlRoutes(context: DaemonContext, controlled: ControlledPart
     ...controlled.past?.routes,
     ...controlled.upgrade,
     'GET /settings': async () => shared.report(),
-    [`GET ${backupSettingsPath}`]: async () => ({ settings: backupSettings(shared.now) }),
-    'POST /cluster/backup-settings': async (body): Promise<{ backup?: NodeConfig['backup'] }> => {
-      const { nodeName } = body as { nodeName: string };
-      return shared.backup && (await savesVolumes(api.client(), nodeName)) ? { backup: shared.backup } : {};
-    },
+    'GET /backup-settings': async () => ({ settings: backupSettings(shared.now) }),
+    'POST /cluster/backup-settings': async ({ nodeName }) =>
+      shared.backup && nodeName && (await savesVolumes(api.client(), nodeName)) ? { backup: shared.backup } : {},
     'GET /cluster/backups': () => backupReport(local, api.client(), clock),
     ...clusterRoutes({
       store,
       applied: () => local.applied.index,
       asks: questions,
+      authority: opened.authority,
       settings: () => shared.news(),
       client: api.client,
       clock,

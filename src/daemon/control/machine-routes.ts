@@ -1,7 +1,6 @@
 /** The control socket's calls about this machine. */
 
 import type { Api, Explain } from '../../api/types.ts';
-import type { AlertBook } from '../../cluster/alerts/alert.ts';
 import { alertBook } from '../../cluster/alerts/book.ts';
 import { fillingText, fillingUp } from '../../cluster/alerts/filling-up.ts';
 import type { BackupKeeper } from '../../cluster/backup/keeper.ts';
@@ -25,7 +24,7 @@ import type { WatchedPart } from '../../lib/watchdog.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
 import { type AuthorityRecord, memberPrefix, type SettingsRecord } from '../../records/cluster-records.ts';
 import { shownAuthorities } from '../../records/pki.ts';
-import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { Handlers, ResponseOf } from '../../rpc/table.ts';
 import type { AgentHandle } from '../platform.ts';
 import { setAsideKeys } from '../watchdog/loop-stalls.ts';
 import { serverUrl, usableVip } from './access-routes.ts';
@@ -42,8 +41,8 @@ export interface MachineParts {
   snapshots: SnapshotSource;
   backups: BackupKeeper;
   agent: AgentHandle;
-  explain: Explain;
-  whatIf: Explain;
+  explain: Explain<ResponseOf<'POST /why'>>;
+  whatIf: Explain<ResponseOf<'POST /what-if'>>;
   shared: FollowedSettings;
   addressTrouble: () => AddressTrouble | undefined;
 }
@@ -57,7 +56,7 @@ interface MachineContext extends MachineParts {
   clock: Clock;
 }
 
-export function machineRoutes(context: MachineContext): ControlRoutes {
+export function machineRoutes(context: MachineContext) {
   const {
     api,
     state,
@@ -103,30 +102,21 @@ export function machineRoutes(context: MachineContext): ControlRoutes {
       consensus: await state.status(),
     }),
     'GET /authority': async () => ({ ca: shownAuthorities(authority) }),
-    'GET /alerts': async (): Promise<AlertBook> => alertBook(local),
-    'POST /snapshot': async (body) =>
-      snapshots.open({ mustBeEncrypted: (body as { encrypted?: boolean } | undefined)?.encrypted === true }),
+    'GET /alerts': async () => alertBook(local),
+    'POST /snapshot': ({ encrypted }) => snapshots.open({ mustBeEncrypted: encrypted === true }),
     'POST /backup': () => backups.now(),
     'POST /service-account-keys': async () => {
       await api.rotateServiceAccountKeys(AbortSignal.timeout(keyRotationMs));
       return { rotated: true };
     },
     'POST /sealing-keys': async () => ({ rotated: true, key: await encryption.rotate(AbortSignal.timeout(keyRotationMs)) }),
-    'POST /tokens': async (body) => {
-      const {
-        ttlMs = tokenTtlMs,
-        machines,
-        forWorkers,
-      } = (body ?? {}) as { ttlMs?: number; machines?: number; forWorkers?: boolean };
-      return { token: await joinService.issueToken(ttlMs, machines, forWorkers) };
-    },
-    'POST /why': (body, signal) =>
-      explain({ query: new URLSearchParams(body as Record<string, string>), client: api.client(), signal }),
-    'POST /what-if': (body, signal) =>
-      whatIf({ query: new URLSearchParams(body as Record<string, string>), client: api.client(), signal }),
-    'POST /usage': (body, signal) => api.usage(new URLSearchParams(body as Record<string, string>), signal),
-    'POST /kubeconfig': async (body, signal) => {
-      const named = (body as { server?: string } | undefined)?.server;
+    'POST /tokens': async ({ ttlMs = tokenTtlMs, machines, forWorkers }) => ({
+      token: await joinService.issueToken(ttlMs, machines, forWorkers),
+    }),
+    'POST /why': (query, signal) => explain({ query: new URLSearchParams(query), client: api.client(), signal }),
+    'POST /what-if': (query, signal) => whatIf({ query: new URLSearchParams(query), client: api.client(), signal }),
+    'POST /usage': (query, signal) => api.usage(new URLSearchParams(query), signal),
+    'POST /kubeconfig': async ({ server: named }, signal) => {
       const vip = addressTrouble() ? undefined : usableVip(shared.sharedAddress);
       const server = named ?? serverUrl(config, vip);
       const kubeconfig = await issuer.administrator(server, 'kubeconfig', signal);
@@ -135,5 +125,5 @@ export function machineRoutes(context: MachineContext): ControlRoutes {
       const unusedVip = named === undefined && vip === undefined ? shared.sharedAddress : undefined;
       return { kubeconfig, unusedVip, ...(isOneOfMany && { only: config.nodeName }) };
     },
-  };
+  } satisfies Partial<Handlers>;
 }

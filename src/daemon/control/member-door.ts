@@ -6,28 +6,23 @@ import { rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { PassedClient } from '../../api/http/connections.ts';
 import type { Api } from '../../api/types.ts';
-import { witnessCalls } from '../../cluster/membership/workers/worker-calls.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { RelayedService } from '../../peer/voter-relay.ts';
-import { holdsState, isWitness, type MemberRecord, memberKey } from '../../records/cluster-records.ts';
-import type { ControlRoutes, ControlServer } from '../../rpc/control-server.ts';
+import { type MemberRecord, memberKey } from '../../records/cluster-records.ts';
+import { roleOf } from '../../rpc/authorize.ts';
+import type { ControlServer } from '../../rpc/control-server.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { agentUser } from '../serving.ts';
 
 const lineBytesMax = 8_192;
 const lineMs = 5_000;
-const membersCall = 'GET /cluster/members';
 
 export interface MemberDoorOptions {
   store: StoreReader;
   api: Pick<Api, 'takeMember' | 'takeClient'>;
   control: Pick<ControlServer, 'take'>;
-  /** All calls, for machines that hold the state, too. */
-  routes: ControlRoutes;
-  /** What a worker may call. */
-  workerRoutes: (worker: MemberRecord) => ControlRoutes;
   logger: Logger;
 }
 
@@ -61,27 +56,16 @@ export class MemberDoor {
   }
 
   async #open(socket: Socket): Promise<void> {
-    const { store, api, control, routes, workerRoutes } = this.#options;
+    const { store, api, control } = this.#options;
     const [service, peer = ''] = (await readLine(socket)).split(' ') as [RelayedService, string?];
     const found = store.get(memberKey(peer));
     const member = found && decodeJson<MemberRecord>(found.value);
     if (!member) throw new Error(`${peer} is not a cluster member`);
-    if (isWitness(member)) {
-      if (service !== 'door-control') throw new Error(`${member.nodeName} is a witness and may not use the API`);
-      return control.take(socket, witnessCalls(member, routes));
-    }
-    // Others have the keys with which they could do all of it anyway, or cannot work without.
-    const isRestricted = member.ownKeysOnly === true && !holdsState(member);
-    if (service === 'door-control') control.take(socket, isRestricted ? workerRoutes(member) : this.#allRoutes(member));
-    else if (service === 'door-api') api.takeMember(socket, { user: agentUser(member), namesUsers: !isRestricted });
+    if (service === 'door-control') return control.take(socket, member);
+    const role = roleOf(member);
+    if (role === 'witness') throw new Error(`${member.nodeName} is a witness and may not use the API`);
+    if (service === 'door-api') api.takeMember(socket, { user: agentUser(member), namesUsers: role === 'peer' });
     else await api.takeClient(socket, passedClient(await readLine(socket)));
-  }
-
-  /** A machine that is dismissed asks for the members once, and goes on to read when it is a worker: then it gets what a worker gets. */
-  #allRoutes(member: MemberRecord): ControlRoutes {
-    const { routes, workerRoutes } = this.#options;
-    const own = workerRoutes(member);
-    return { ...own, ...routes, ...(member.ownKeysOnly && { [membersCall]: own[membersCall]! }) };
   }
 }
 

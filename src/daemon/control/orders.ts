@@ -16,10 +16,10 @@ import { upgradePath } from '../../machinery/upgrade-report.ts';
 import { backupKeyPath } from '../../machinery/volumes/backups.ts';
 import { imageNodes } from '../../records/image-nodes.ts';
 import { keptTag } from '../../records/tag-record.ts';
-import type { ControlRoutes } from '../../rpc/control-server.ts';
+import { authorize } from '../../rpc/authorize.ts';
+import type { ControlPlaneHandlers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { accessRoutes } from './access-routes.ts';
-import { administratorCalls, readingCalls } from './administrator-calls.ts';
 import { joinOffer } from './member-routes.ts';
 
 const retryAfterSeconds = 10;
@@ -36,7 +36,7 @@ export interface OwnPathsContext {
   server: () => string;
   whatIf: OwnPath;
   /** All calls of the control socket. */
-  routes: () => ControlRoutes;
+  routes: () => ControlPlaneHandlers;
 }
 
 export function ownPathsOf(context: OwnPathsContext): OwnPaths {
@@ -61,23 +61,24 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     [keptTagPath, { get: async (_user, query) => keptTag(store, query.get('image') ?? '') }],
     [imageNodesPath, { get: async (_user, query) => imageNodes(store, query.get('image') ?? '') }],
   ]);
-  for (const [name, route] of Object.entries(accessRoutes(people, server))) {
-    const [method, path] = name.split(' ');
-    if (method === 'POST') own.set(`/kontiki${path}`, { post: (body, signal) => explained(route(body, signal)) });
+  const access = accessRoutes(people, server);
+  for (const path of ['/access/add', '/access/renew', '/access/revoke']) {
+    const route = authorize(access, `POST ${path}`, 'admin');
+    if (route) own.set(`/kontiki${path}`, { post: (body, signal) => explained(route.handle(body, signal) as Promise<object>) });
   }
   return own;
 }
 
 async function administered(
-  routes: ControlRoutes,
+  routes: ControlPlaneHandlers,
   asked: unknown,
   signal: AbortSignal,
 ): Promise<object | AsyncIterable<Uint8Array>> {
   const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
-  const route = [...administratorCalls, ...readingCalls].includes(String(call)) ? routes[String(call)] : undefined;
+  const route = authorize(routes, String(call), 'admin');
   if (!route) throw badRequest(`unknown call ${String(call)}`);
   try {
-    return ((await route(body, signal)) ?? {}) as object;
+    return ((await route.handle(body, signal)) ?? {}) as object;
   } catch (error) {
     throw error instanceof NodeError ? badRequest(errorMessage(error)) : error;
   }

@@ -3,31 +3,27 @@
  * may know. Whoever has a worker is no administrator, so for everything else commands need a kubeconfig or another machine.
  */
 
-import type { AlertBook } from '../../cluster/alerts/alert.ts';
 import type { BackupKeeper } from '../../cluster/backup/keeper.ts';
-import type { BackupStatus } from '../../cluster/backup/plan.ts';
 import { backupSettings } from '../../cluster/backup/settings.ts';
 import { lookAt } from '../../cluster/gitops/folder.ts';
 import { rangeProblems } from '../../cluster/membership/start-checks.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
-import type { SettingsNews } from '../../cluster/membership/workers/cluster-routes.ts';
 import { workerReport } from '../../cluster/settings/in-force.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { ownNetworks } from '../../host/linux/network.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
-import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
-import { backupSettingsPath } from '../../machinery/volumes/backups.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import { holdsState, type SettingsRecord } from '../../records/cluster-records.ts';
-import type { ControlRoutes } from '../../rpc/control-server.ts';
+import type { SettingsNews } from '../../rpc/messages/settings.ts';
+import { type CallName, calls, type Handlers, type JsonCall } from '../../rpc/table.ts';
 import type { AgentHandle } from '../platform.ts';
-import { administratorCalls, readingCalls } from './administrator-calls.ts';
 
 /** The status comes without what another machine does not tell within this time. */
 const newsMsMax = 2_000;
-const refused = [...administratorCalls, 'POST /why', 'POST /what-if', 'POST /usage'];
+const onWorker = (what: 'relay' | 'refuse') =>
+  (Object.keys(calls) as CallName[]).filter((name) => calls[name].workerRoot === what);
 
 export interface WorkerRoutesOptions {
   config: NodeConfig;
@@ -53,11 +49,7 @@ export function workerRoutes({
   settings,
   shared,
   backups,
-}: WorkerRoutesOptions): ControlRoutes {
-  const passOn = (name: string): ControlRoutes[string] => {
-    const [method = '', path = ''] = name.split(' ');
-    return (body, signal) => relay.call(method, path, body, signal);
-  };
+}: WorkerRoutesOptions): Partial<Handlers> {
   const nameOf = (id: string | undefined) => members().find((member) => member.id === id)?.nodeName ?? null;
   const refuse = async () => {
     const able = members().filter(holdsState);
@@ -66,17 +58,22 @@ export function workerRoutes({
     });
   };
   return {
-    ...Object.fromEntries(readingCalls.map((name) => [name, passOn(name)])),
-    ...Object.fromEntries(refused.map((name) => [name, refuse])),
+    ...Object.fromEntries(
+      onWorker('relay').map((name) => [
+        name,
+        (_: unknown, signal: AbortSignal) => relay.call(name as JsonCall, undefined, signal),
+      ]),
+    ),
+    ...Object.fromEntries(onWorker('refuse').map((name) => [name, refuse])),
     'GET /status': async () => {
       const { by, term, leader } = await peer.call('served', null);
       const known = settings();
-      const news = <T>(path: string) =>
-        relay.call<T>('GET', path, undefined, AbortSignal.timeout(newsMsMax)).catch(() => undefined);
+      const news = <Name extends 'GET /cluster/backups' | 'GET /alerts' | 'GET /upgrade'>(name: Name) =>
+        relay.call(name, undefined, AbortSignal.timeout(newsMsMax)).catch(() => undefined);
       const [told, alerts, ordered, manifests] = await Promise.all([
-        news<BackupStatus>('/cluster/backups'),
-        news<AlertBook>('/alerts'),
-        news<{ upgrade: UpgradeReport | null }>('/upgrade'),
+        news('GET /cluster/backups'),
+        news('GET /alerts'),
+        news('GET /upgrade'),
         lookAt(config.manifestsPath),
       ]);
       const upgrade = ordered?.upgrade;
@@ -97,9 +94,9 @@ export function workerRoutes({
       };
     },
     'GET /settings': async () => workerReport(config, shared()),
-    [`GET ${backupSettingsPath}`]: async (_body, signal) => {
+    'GET /backup-settings': async (_body, signal) => {
       const known = workerReport(config, shared()).now;
-      const told = known.backup ? known : await relay.call<typeof known>('POST', '/cluster/backup-settings', undefined, signal);
+      const told = known.backup ? known : await relay.call('POST /cluster/backup-settings', undefined, signal);
       return { settings: told.backup && backupSettings({ backup: told.backup }) };
     },
     'GET /authority': async (_body, signal) => ({ ca: (await relay.facts(signal)).ca }),

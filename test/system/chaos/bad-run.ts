@@ -4,11 +4,11 @@
  * every few minutes, as the check takes longer the more there is.
  */
 import { statusOf } from '../../../src/cli/lab/peers.ts';
-import type { AlertBook } from '../../../src/cluster/alerts/alert.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { deployments, pods } from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
+import type { AlertBook } from '../../../src/rpc/messages/alerts.ts';
 import { create } from '../../support/by-request.ts';
 import { Lab } from '../../support/lab.ts';
 import { readLog } from '../../support/log-lines.ts';

@@ -8,9 +8,9 @@ import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { statusOf } from '../../../src/cli/lab/peers.ts';
-import type { ManifestStatus } from '../../../src/cluster/gitops/report.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { ifFound } from '../../../src/machinery/status.ts';
+import type { ManifestStatus } from '../../../src/rpc/messages/gitops.ts';
 import { Lab } from '../../support/lab.ts';
 
 const lab = new Lab();

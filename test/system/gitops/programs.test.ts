@@ -5,11 +5,11 @@ import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { onPeer, statusOf } from '../../../src/cli/lab/peers.ts';
-import type { ManifestStatus } from '../../../src/cluster/gitops/report.ts';
 import { newRecoveryKey } from '../../../src/lib/places/encryption.ts';
 import { helmCharts } from '../../../src/machinery/helm-charts.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { ifFound } from '../../../src/machinery/status.ts';
+import type { ManifestStatus } from '../../../src/rpc/messages/gitops.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { chartFiles, configMap, encrypted, installPrograms, registryTls, type Tree, writeTree } from './programs.ts';
 

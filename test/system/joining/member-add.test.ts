@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MemberView } from '../../../src/cluster/membership/voting/administration.ts';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import { until } from '../agent/support/lab.ts';
 import { type Host, Hosts, password } from './hosts.ts';
 

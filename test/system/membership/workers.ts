@@ -8,13 +8,14 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
-import type { MemberView } from '../../../src/cluster/membership/voting/administration.ts';
 import { ClusterRelay } from '../../../src/cluster/membership/workers/cluster-relay.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { readIdentity } from '../../../src/data-dir/identity.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { askedCertificate } from '../../../src/records/machine-certificate.ts';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
+import type { JsonCall } from '../../../src/rpc/table.ts';
 import { podsReady } from '../../support/by-request.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { identityOf } from '../chaos/http.ts';
@@ -173,7 +174,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       ['POST', '/why', { kind: 'Secret', name: 'any' }],
       ['POST', '/access/add', { name: 'thief', role: 'cluster-admin' }],
     ] as const) {
-      await refused(relay.call(method, path, body, signal), /does not serve/);
+      await refused(relay.call(`${method} ${path}` as JsonCall, body as never, signal), /does not serve/);
     }
     const other = (await members(worker)).find(({ name, role }) => name !== `peer-${worker}` && votes({ role } as MemberView))!;
     const record = {
@@ -183,8 +184,8 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       apiAddress: '127.0.0.1',
       apiPort: 1,
     };
-    await refused(relay.call('POST', '/snapshot', undefined, signal), /may only make requests about itself/);
-    await refused(relay.call('POST', '/snapshot', { encrypted: true }, signal), /no recovery key/);
+    await refused(relay.stream('POST /snapshot', undefined, signal), /may only make requests about itself/);
+    await refused(relay.stream('POST /snapshot', { encrypted: true }, signal), /no recovery key/);
     await refused(relay.putRecord(record, signal), /may only make requests about itself/);
     await refused(relay.setLogPlace(id, 'none', 'held', signal), /may only make requests about itself/);
     await refused(
@@ -192,7 +193,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       /may only make requests about itself/,
     );
     await refused(
-      relay.call('POST', '/cluster/certificate', await asked([other.addresses[0]!.split('/')[2]!]), signal),
+      relay.call('POST /cluster/certificate', await asked([other.addresses[0]!.split('/')[2]!]), signal),
       /the address does not belong to that node/,
     );
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
-import type { MemberView } from '../../../src/cluster/membership/voting/administration.ts';
 import { pathsOf } from '../../../src/config/config.ts';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { Lab } from '../../support/lab.ts';
 
 export function addCorruptionTests(test: Test, lab: Lab): void {

@@ -129,8 +129,8 @@ test('over the control socket bytes come as they are made, and a break is an err
     const control = new ControlServer(
       {
         'POST /snapshot': () => snapshots.open(),
-        'POST /broken': async () => broken(),
-        'POST /refused': async () => {
+        'POST /upgrade/file': async () => broken(),
+        'POST /past/file': async () => {
           throw new Error('not now');
         },
       },
@@ -141,9 +141,9 @@ test('over the control socket bytes come as they are made, and a break is an err
     try {
       const saved = await saveOpenly(join(folder, 'file'), () => streamFromDaemon(socket, 'POST', '/snapshot'));
       assert.is(saved.records, 7);
-      const breaks = saveOpenly(join(folder, 'other'), () => streamFromDaemon(socket, 'POST', '/broken'));
+      const breaks = saveOpenly(join(folder, 'other'), () => streamFromDaemon(socket, 'POST', '/upgrade/file'));
       assert.is(await codeOf(breaks), 'CommandFailed');
-      assert.is(await codeOf(streamFromDaemon(socket, 'POST', '/refused')), 'CommandFailed');
+      assert.is(await codeOf(streamFromDaemon(socket, 'POST', '/past/file')), 'CommandFailed');
       assert.is(await codeOf(streamFromDaemon(join(folder, 'none'), 'POST', '/snapshot')), 'DaemonNotRunning');
       const given = request({ socketPath: socket, method: 'POST', path: '/snapshot' });
       given.on('error', () => undefined);

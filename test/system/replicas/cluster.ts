@@ -4,10 +4,10 @@ import { join, resolve } from 'node:path';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { peerOf, peerPort } from '../../../src/cli/lab-state/state.ts';
-import type { AlertBook } from '../../../src/cluster/alerts/alert.ts';
 import { loadConfig, pathsOf } from '../../../src/config/config.ts';
 import { readiness } from '../../../src/controllers/node-lifecycle/plan.ts';
 import * as r from '../../../src/machinery/resources.ts';
+import type { AlertBook } from '../../../src/rpc/messages/alerts.ts';
 import { execute, Lab, type Outcome } from '../../support/lab.ts';
 import { Machine } from '../../support/lab-machine.ts';
 

@@ -1,4 +1,4 @@
-import type { MemberView } from '../../../src/cluster/membership/voting/administration.ts';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { Sites } from '../../support/sites.ts';
 
 /** Resolves when `asked` shows the paths of `from` as `wanted`: `direct`, `none`, or the relays, by node. */

@@ -2,8 +2,8 @@
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
 import type { ListedVolume } from '../../../src/cli/volumes/left-volumes.ts';
-import type { MemberView } from '../../../src/cluster/membership/voting/administration.ts';
 import { pathsOf } from '../../../src/config/config.ts';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { type LabRegistry, startRegistry } from '../../support/registry.ts';
 import type { Application, Book, Ledger } from '../applications/application.ts';

@@ -1,7 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MemberView } from '../../../src/cluster/membership/voting/administration.ts';
 import { examinePeer, isAtOtherSite } from '../../../src/doctor/peers.ts';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import { freePort } from '../../support/free-port.ts';
 
 test('a closed port is a problem in the own subnet, or without any path', () => {

@@ -8,16 +8,13 @@ import { text } from 'node:stream/consumers';
 import { isDeepStrictEqual } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { PastKeeper } from '../../../src/cluster/history/keeper.ts';
-import { workerCalls } from '../../../src/cluster/membership/workers/worker-calls.ts';
-import { upgradeRoutes } from '../../../src/cluster/upgrade/orders.ts';
-import { controlRoutes } from '../../../src/daemon/control/control-routes.ts';
 import { MemberDoor } from '../../../src/daemon/control/member-door.ts';
 import { ownPathsOf } from '../../../src/daemon/control/orders.ts';
 import { workerRoutes } from '../../../src/daemon/control/worker-routes.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../src/records/cluster-records.ts';
 import { ControlServer } from '../../../src/rpc/control-server.ts';
+import { calls } from '../../../src/rpc/table.ts';
 import { storeOfOne } from '../cluster/state/store-of-one.ts';
 
 /**
@@ -135,29 +132,12 @@ test('each caller may make exactly these calls', async () => {
   for (const [id, role] of Object.entries(members))
     await put(memberKey(id), encodeRecord({ id, nodeName: id, addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...role }));
 
-  const past = new PastKeeper({
-    store: store.local,
-    archive: { files: [] },
-    clock: { wallMs: () => 0, monotonicMs: () => 0 },
-    logger: silentLogger,
-  } as never);
-  const parts = {
-    state: {},
-    membership: {},
-    api: {},
-    opened: { encryption: { store } },
-    upgrade: upgradeRoutes({} as never),
-    past,
-  };
-  const names = Object.keys(controlRoutes({} as never, parts as never));
+  const names = Object.keys(calls);
   const routes = Object.fromEntries(names.map((name) => [name, async (received: unknown) => ({ received })]));
-  const control = new ControlServer(routes, silentLogger);
+  const control = new ControlServer(routes as never, silentLogger);
   cleanup.defer(() => control.close());
   await control.listen(join(directory, 'control'));
-  const door = new MemberDoor({
-    ...{ store, api: {} as never, control, routes, logger: silentLogger },
-    workerRoutes: (worker) => workerCalls(worker, routes, { store } as never),
-  });
+  const door = new MemberDoor({ store, api: {} as never, control, logger: silentLogger });
   cleanup.defer(() => door.close());
   await door.listen(join(directory, 'peers'));
   const relay = { call: async () => ({ relayed: true }) };

@@ -4,6 +4,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { inOrder } from '../../../machinery/manifests/order.ts';
 import { listed } from '../../../machinery/words.ts';
+import type { PruneReport } from '../../../rpc/messages/gitops.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { type Inventory, nameOf, noteApplied, sourceName } from '../applied-sources.ts';
 import type { Cluster } from '../applying.ts';
@@ -16,7 +17,6 @@ import {
   confirmationIn,
   confirmationKey,
   emptyReport,
-  type PruneReport,
   pruneReport,
   reportKey,
   writeRecord,

@@ -1,7 +1,7 @@
 /** Explains why a dropped object is still there, for status, alerts, Events and `kontiki manifests prune`. Pure. */
 import { listed } from '../../../machinery/words.ts';
+import type { PendingObject, PruneReport } from '../../../rpc/messages/gitops.ts';
 import { sourceName } from '../applied-sources.ts';
-import type { PendingObject, PruneReport } from './records.ts';
 
 const reasons: Record<Exclude<PendingObject['reason'], 'empty' | 'needed'>, string> = {
   annotation: 'its annotation requires confirmation',

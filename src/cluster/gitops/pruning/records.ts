@@ -1,47 +1,13 @@
 /** The leader's report on pruning and an administrator's confirmation, in the replicated state, so that any node can show and confirm it. */
 
 import { manifestsPrefix } from '../../../records/cluster-records.ts';
+import type { PruneReport, PruneResult } from '../../../rpc/messages/gitops.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
-import type { Hold } from './plan.ts';
 
 export const reportKey = `${manifestsPrefix}prune-report`;
 export const confirmationKey = `${manifestsPrefix}prune-confirmation`;
 
-/** An object that a source has dropped and that is still there. */
-export interface PendingObject {
-  /** The id of its source. */
-  source: string;
-  /** Kind and name, such as `Deployment shop/web`. */
-  object: string;
-  /** What a confirmation does to it. `release` removes only the source's fields. */
-  action: 'delete' | 'release' | 'stay';
-  reason: Hold | 'incomplete' | 'skipped' | 'needed' | 'refused';
-  /** The kept or wanted object because of which it stays. */
-  needed?: string;
-  /** The first objects that are deleted along with it, volumes first, and the number of all. */
-  cascade?: { objects: string[]; count: number };
-}
-
-export interface PruneReport {
-  /** Identifies exactly what a confirmation would remove. Empty: nothing can be confirmed. */
-  id: string;
-  /** Why nothing is pruned at all. */
-  blockers: string[];
-  /** The objects that the API refused to prune, each with its error. */
-  failures: string[];
-  /** The leader has not decided yet: a change is only seconds old, or is being applied. */
-  isSettling: boolean;
-  /** The sources that yield no objects. */
-  emptySources: string[];
-  pending: PendingObject[];
-}
-
 export const emptyReport: PruneReport = { id: '', blockers: [], failures: [], isSettling: false, emptySources: [], pending: [] };
-
-export interface PruneResult {
-  pruned: number;
-  failures: string[];
-}
 
 /** `outdated`: the leader's plan was no longer the confirmed one, and nothing was pruned. */
 export type Confirmation = { id: string } & ({ state: 'requested' | 'running' | 'outdated' } | ({ state: 'done' } & PruneResult));

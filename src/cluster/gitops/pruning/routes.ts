@@ -1,9 +1,9 @@
 /** The control calls of `kontiki manifests prune`. Any control-plane node answers them; the leader does the pruning. */
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import type { ControlRoutes } from '../../../rpc/control-server.ts';
+import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore } from '../../../store/types.ts';
-import { confirmationIn, confirmationKey, type PruneReport, type PruneResult, pruneReport, writeRecord } from './records.ts';
+import { confirmationIn, confirmationKey, pruneReport, writeRecord } from './records.ts';
 
 /** A confirmation that the leader has not taken in this time is withdrawn. It is below the API's timeout for a request. */
 export const confirmationTimeoutMs = 45_000;
@@ -13,14 +13,13 @@ const refused = (why: string) => new NodeError('PruneRefused', why);
 const outdated = () => refused('nothing was pruned: the list has changed since it was shown. Run the command again');
 
 /** `store` encrypts and decrypts the records. */
-export function pruneRoutes(store: ClusterStore, clock: Clock): ControlRoutes {
+export function pruneRoutes(store: ClusterStore, clock: Clock): Handlers<'GET /manifests/prune' | 'POST /manifests/prune'> {
   return {
-    'GET /manifests/prune': async (_body, signal): Promise<PruneReport> => {
+    'GET /manifests/prune': async (_request, signal) => {
       await store.barrier(signal);
       return pruneReport(store);
     },
-    'POST /manifests/prune': async (body, signal): Promise<PruneResult> => {
-      const { id } = (body ?? {}) as { id?: unknown };
+    'POST /manifests/prune': async ({ id }, signal) => {
       if (typeof id !== 'string' || id === '') throw refused('the ID of the prune list is required');
       await store.barrier(signal);
       if (pruneReport(store).id !== id) throw outdated();

@@ -1,7 +1,8 @@
 /** Decides when the sources are known to be current, so that a dropped object cannot be on its way to another one. */
+
+import type { PruneReport } from '../../../rpc/messages/gitops.ts';
 import { keyOf } from '../applied-sources.ts';
 import type { Survey } from '../survey.ts';
-import type { PruneReport } from './records.ts';
 
 /** The time for a dropped object to show up in another file or repository. */
 const settleMs = 10_000;

@@ -15,11 +15,12 @@ import { nodes } from '../../../machinery/resources.ts';
 import { StatusError } from '../../../machinery/status.ts';
 import { encodeRecord, isWitness, type MemberRecord, memberKey, type Wanted } from '../../../records/cluster-records.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
+import type { MemberView } from '../../../rpc/messages/membership.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { guardRemoval } from '../leaving/removal-guard.ts';
 import { decodeAnswer, encodeQuestion, type ProgressAnswer } from '../questions.ts';
 import { votersMax } from './control-plane-size.ts';
-import { type MemberPaths, memberPaths } from './member-paths.ts';
+import { memberPaths } from './member-paths.ts';
 import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './membership-keeper.ts';
 import { recordedMembers } from './membership-task.ts';
 import type { MembershipView } from './membership-view.ts';
@@ -30,25 +31,6 @@ import type { MembershipView } from './membership-view.ts';
  */
 const patienceMs = 80_000;
 const pollMs = 100;
-
-export interface MemberView extends MemberPaths {
-  name: string;
-  id: string;
-  /** 'client': a worker, which holds no log; earlier releases answer with this word, too. 'joining': will hold the log, but is not in Raft's membership yet. */
-  role: 'leader' | 'voter' | 'learner' | 'client' | 'joining';
-  /** It only votes: no pods, no state, no API. */
-  witness?: true;
-  verdict: 'alive' | 'suspect' | 'dead';
-  wanted: Wanted;
-  addresses: string[];
-  /** Missing when a machine of an earlier version has answered. */
-  apiPort?: number;
-  /** Entries behind the leader; null when no leader has answered. */
-  lag: number | null;
-  incarnation: number | null;
-  /** What it runs, by its Node or its heartbeats; null while that is not known. */
-  version: string | null;
-}
 
 export interface MemberAdministrationOptions {
   ownId: string;

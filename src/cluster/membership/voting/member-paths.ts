@@ -1,25 +1,10 @@
 /** How each member reaches the others, for `kontiki member list`. Pure. */
-import { type PodPath, podPath, podPathsOf } from '../../../machinery/network/pod-paths.ts';
+import { podPath, podPathsOf } from '../../../machinery/network/pod-paths.ts';
 import type { NodeHealth } from '../../../machinery/node-health.ts';
 import type { Node } from '../../../machinery/types.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
 import { reportedPaths } from '../../../records/links.ts';
-
-export interface MemberPath {
-  to: string;
-  path: 'direct' | 'relayed' | 'none';
-  /** The relays of a relayed path, in order. */
-  via?: string[];
-  /** The path of pod traffic. Missing if unknown, or if one of the two is a witness. */
-  pods?: PodPath;
-}
-
-export interface MemberPaths {
-  /** Missing while the member is not heard, or runs an earlier release. In a large cluster, only the paths to control-plane nodes. */
-  paths?: MemberPath[];
-  /** Why the node cannot send pod traffic to other sites, with the fix. */
-  podNetworkProblem?: string;
-}
+import type { MemberPath, MemberPaths } from '../../../rpc/messages/membership.ts';
 
 export function memberPaths(
   records: readonly MemberRecord[],

@@ -9,12 +9,13 @@ import { json } from 'node:stream/consumers';
 import { NodeError } from '../../../lib/node-error.ts';
 import { type RelayedService, takenByte } from '../../../peer/voter-relay.ts';
 import type { LogPlace, MemberRecord } from '../../../records/cluster-records.ts';
-import type { WorkerFacts } from './worker-calls.ts';
+import type { WorkerFacts } from '../../../rpc/messages/membership.ts';
+import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf, RpcClient, StreamCall } from '../../../rpc/table.ts';
 
 /** Longer than any administrator's command takes. */
 const callMs = 100_000;
 
-export class ClusterRelay {
+export class ClusterRelay implements RpcClient {
   readonly #streamsSocket: string;
   readonly #peer: string;
 
@@ -25,12 +26,12 @@ export class ClusterRelay {
   }
 
   /** Resolves when the other machine's daemon has accepted the stream. Rejects with NodeError 'NoVoter' when nothing was sent. */
-  async connect(service: RelayedService, signal: AbortSignal, except = ''): Promise<Socket> {
+  async connect(service: RelayedService, signal: AbortSignal): Promise<Socket> {
     signal.throwIfAborted();
     const socket = connect({ path: this.#streamsSocket });
     try {
       await once(socket, 'connect', { signal });
-      socket.write(`${this.#peer} ${service} ${except}`.trimEnd().concat('\n'));
+      socket.write(`${this.#peer} ${service}\n`);
       await takenByte(socket, signal);
       return socket;
     } catch (error) {
@@ -41,46 +42,49 @@ export class ClusterRelay {
   }
 
   facts(signal: AbortSignal): Promise<WorkerFacts> {
-    return this.call('GET', '/cluster/facts', undefined, signal);
+    return this.call('GET /cluster/facts', undefined, signal);
   }
 
   /** Returns false when this machine has no record any more. */
   async putRecord(record: MemberRecord, signal: AbortSignal): Promise<boolean> {
-    return (await this.call<{ known: boolean }>('POST', '/cluster/record', { record }, signal)).known;
+    return (await this.call('POST /cluster/record', { record }, signal)).known;
   }
 
   /** Returns false when the record has changed meanwhile. */
   async setLogPlace(id: string, from: LogPlace, to: LogPlace, signal: AbortSignal): Promise<boolean> {
-    return (await this.call<{ done: boolean }>('POST', '/cluster/log', { id, from, to }, signal)).done;
+    return (await this.call('POST /cluster/log', { id, from, to }, signal)).done;
   }
 
   /** See away.ts; `incarnation` is the start of the daemon that ends. Resolves with the revision of leaveService. */
   async announceAway(nodeName: string, incarnation: number, signal: AbortSignal): Promise<number | undefined> {
     const body = { nodeName, incarnation, away: true };
-    return (await this.call<{ left?: number }>('POST', '/cluster/away', body, signal)).left;
+    return (await this.call('POST /cluster/away', body, signal)).left;
   }
 
   /** Says that this machine passes clients on to the API. */
   async serves(nodeName: string, signal: AbortSignal): Promise<void> {
-    await this.call('POST', '/cluster/serves', { nodeName }, signal);
+    await this.call('POST /cluster/serves', { nodeName }, signal);
   }
 
   /** Answers a question that another peer asked this machine. */
   async answer(asked: string, from: string, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const body = { asked, from, request: Buffer.from(bytes).toString('base64') };
-    const { answer } = await this.call<{ answer: string }>('POST', '/cluster/ask', body, signal);
+    const { answer } = await this.call('POST /cluster/ask', body, signal);
     return Buffer.from(answer, 'base64');
   }
 
   /** Calls the other machine's control socket. Throws the other machine's error message, or NodeError 'NoVoter'. */
-  async call<T>(method: string, path: string, body: unknown, signal: AbortSignal, except?: string): Promise<T> {
-    const answer = await this.stream(method, path, body, AbortSignal.any([signal, AbortSignal.timeout(callMs)]), except);
-    return (await json(answer)) as T;
+  async call<Name extends JsonCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ResponseOf<Name>> {
+    return (await json(await this.#send(name, body, AbortSignal.any([signal, AbortSignal.timeout(callMs)])))) as ResponseOf<Name>;
   }
 
-  /** Works like `call`, but returns the answer as a stream of bytes. */
-  async stream(method: string, path: string, body: unknown, signal: AbortSignal, except?: string): Promise<IncomingMessage> {
-    const socket = await this.connect('door-control', signal, except);
+  stream<Name extends StreamCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ByteStream> {
+    return this.#send(name, body, signal);
+  }
+
+  async #send(name: CallName, body: unknown, signal: AbortSignal): Promise<IncomingMessage> {
+    const [method, path] = name.split(' ');
+    const socket = await this.connect('door-control', signal);
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const call = request({ createConnection: () => socket, method, path, signal }, resolve);
       call.once('error', reject);

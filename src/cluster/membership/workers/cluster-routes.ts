@@ -4,33 +4,25 @@
  */
 
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
-import type { NodeConfig } from '../../../config/config.ts';
 import { decodeJson, lastingBytes } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { deferred } from '../../../lib/deferred.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Client } from '../../../machinery/client/client.ts';
-import type { ClusterSection } from '../../../machinery/settings/cluster-settings.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import {
-  type AuthorityRecord,
-  authorityKey,
-  isWitness,
-  type LogPlace,
-  type MemberRecord,
-  memberPrefix,
-  type ProgramFacts,
-  type SettingsRecord,
-  settingsKey,
-} from '../../../records/cluster-records.ts';
+import { type AuthorityRecord, authorityKey, isWitness, memberPrefix, settingsKey } from '../../../records/cluster-records.ts';
 import { followRecords } from '../../../records/followed-records.ts';
 import { knownAmong, servingApi } from '../../../records/links.ts';
+import { signMachineCertificate } from '../../../records/machine-certificate.ts';
 import { putOwnFacts, setLogPlace, setProgram } from '../../../records/member-record.ts';
-import { authorityMark } from '../../../records/pki.ts';
+import { acceptedAuthorities, authorityMark } from '../../../records/pki.ts';
 import { memberNamed, membersIn } from '../../../records/recorded-members.ts';
 import { settingsObjectKey } from '../../../records/settings-object.ts';
-import { orderIn, type UpgradeOrder, upgradeKey } from '../../../records/upgrade-record.ts';
-import type { ControlRoutes } from '../../../rpc/control-server.ts';
+import { orderIn, upgradeKey } from '../../../records/upgrade-record.ts';
+import { required } from '../../../rpc/authorize.ts';
+import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
+import type { SettingsNews } from '../../../rpc/messages/settings.ts';
+import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { announceAway, forgetAway } from '../away.ts';
@@ -39,84 +31,54 @@ import type { AnswersQuestions } from '../questions.ts';
 /** Changes within this time are reported together. */
 const newsEveryMs = 250;
 
-export interface ClusterFacts {
-  settings: SettingsRecord;
-  authority: AuthorityRecord;
-}
-
-/** The current members. `index` is a committed log entry that is at least as new as this list. */
-export interface MemberUpdate {
-  index: number;
-  members: Member[];
-  /** Changes when this machine needs a new certificate: see authorityMark. This and the next are missing in news of earlier releases. */
-  authority?: string;
-  /** The id of the key that signs service account tokens, for the agent. */
-  tokenKey?: string;
-  /** Missing in news of releases that do not know the object ClusterSettings. */
-  settings?: SettingsNews;
-  /** Missing when there was no upgrade yet. */
-  upgrade?: UpgradeOrder;
-}
-
-/** Asks for the members with which this worker has links. */
-export interface MembersQuestion {
-  worker: string;
-}
-
-/** What a worker needs of the settings of the cluster. The rest has secrets. */
-export interface SettingsNews {
-  /** The sections that the cluster decides. */
-  held: readonly ClusterSection[];
-  loadBalancer: { addresses: string[] };
-  /** Missing while it has a secret: then the worker asks when it has volumes to save. */
-  backup?: NodeConfig['backup'];
-  /** See fileDecidesBackup in src/cluster/settings/in-force.ts. */
-  backupOfFiles?: string;
-}
-
 export interface ClusterRoutesOptions {
   store: ClusterStore;
   /** The last log entry that the store has applied. */
   applied: () => number;
   asks: AnswersQuestions;
+  /** Shared by all parts, and updated in place when the CA changes. */
+  authority: AuthorityRecord;
   settings: () => SettingsNews;
   client: () => Client;
   clock: Clock;
 }
 
-export function clusterRoutes({ store, applied, asks, settings, client, clock }: ClusterRoutesOptions): ControlRoutes {
+export function clusterRoutes({ store, applied, asks, authority, settings, client, clock }: ClusterRoutesOptions) {
   const members = latestMembers(store);
   const common = latestNews(store);
+  const read = <T>(key: string): T => {
+    const found = store.get(key);
+    if (!found) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
+    return decodeJson(found.value);
+  };
   return {
-    'GET /cluster': async (): Promise<ClusterFacts> => {
-      const [settings, authority] = [store.get(settingsKey), store.get(authorityKey)];
-      if (!settings || !authority) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
-      return { settings: decodeJson(settings.value), authority: decodeJson(authority.value) };
+    'GET /cluster': async () => ({ settings: read(settingsKey), authority: read(authorityKey) }),
+    'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedAuthorities(authority) }),
+    'POST /cluster/certificate': async (request, _signal, caller) => {
+      if (!caller) throw new NodeError('MemberRefused', 'only a node may request a node certificate');
+      const cert = await signMachineCertificate(authority, request, caller, membersIn(store), clock);
+      return { cert, ca: acceptedAuthorities(authority) };
     },
-    'GET /cluster/members': async (body, signal) => {
+    'GET /cluster/members': async ({ worker }, signal) => {
       // Without the barrier a machine could be told to start a log that it was told to drop.
       await store.barrier(signal);
-      const { worker } = (body ?? {}) as Partial<MembersQuestion>;
       return memberUpdates(store, { applied, settings, common, members: () => members(worker) }, clock, signal);
     },
-    'POST /cluster/record': async (body, signal) => {
+    'POST /cluster/record': async ({ record }, signal) => {
       await store.barrier(signal);
-      return { known: await putOwnFacts(store, (body as { record: MemberRecord }).record, signal) };
+      return { known: await putOwnFacts(store, record, signal) };
     },
-    'POST /cluster/program': async (body, signal): Promise<{ order?: UpgradeOrder }> => {
-      const { id, program } = body as { id: string; program: ProgramFacts };
+    'POST /cluster/program': async ({ id, program }, signal) => {
       await store.barrier(signal);
-      await setProgram(store, id, program, signal);
+      await setProgram(store, required(id, 'id'), program, signal);
       const order = orderIn(store);
       return order ? { order } : {};
     },
-    'POST /cluster/log': async (body, signal) => {
-      const { id, from, to } = body as { id: string; from: LogPlace; to: LogPlace };
+    'POST /cluster/log': async ({ id, from, to }, signal) => {
       await store.barrier(signal);
       return { done: await setLogPlace(store, id, [from], to, signal) };
     },
-    'POST /cluster/away': async (body, signal) => {
-      const { nodeName, incarnation, away } = body as { nodeName: string; incarnation?: number; away: boolean };
+    'POST /cluster/away': async ({ nodeName, incarnation, away }, signal) => {
       if (!away) {
         await forgetAway(store, nodeName, signal);
         return {};
@@ -127,18 +89,15 @@ export function clusterRoutes({ store, applied, asks, settings, client, clock }:
       const left = member && (await leaveService(client(), member.apiAddress, signal).catch(() => undefined));
       return left === undefined ? {} : { left };
     },
-    'POST /cluster/serves': async (body, signal) => {
-      const { nodeName } = body as { nodeName: string };
+    'POST /cluster/serves': async ({ nodeName }, signal) => {
       const member = servingApi(membersIn(store)).find((one) => one.nodeName === nodeName);
       if (member) await returnToService(client(), member.apiAddress, member.apiPort, signal);
-      return {};
     },
-    'POST /cluster/ask': async (body) => {
-      const { asked, from, request } = body as { asked: string; from: string; request: string };
+    'POST /cluster/ask': async ({ asked, from, request }) => {
       const answer = await asks.answerFor(asked, from, Buffer.from(request, 'base64'));
       return { answer: Buffer.from(answer).toString('base64') };
     },
-  };
+  } satisfies Partial<Handlers>;
 }
 
 export function membersOf(store: StoreReader): Member[] {

@@ -5,8 +5,8 @@
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
-import type { MemberUpdate } from './cluster-routes.ts';
 
 const retryMs = 500;
 /** Four times the length of a list with a thousand members. A longer line ends the connection, and another one is opened. */
@@ -45,8 +45,8 @@ export class MemberFeed {
     const { relay, onUpdate, clock, logger } = this.#options;
     while (!signal.aborted) {
       try {
-        const answer = await relay.stream('GET', '/cluster/members', undefined, signal);
-        for await (const line of lines(answer as AsyncIterable<Buffer>)) await onUpdate(JSON.parse(line) as MemberUpdate);
+        const answer = await relay.stream('GET /cluster/members', undefined, signal);
+        for await (const line of lines(answer)) await onUpdate(JSON.parse(line) as MemberUpdate);
       } catch (error) {
         if (!signal.aborted) logger.debug({ error: errorMessage(error) }, 'failed to watch the member list');
       }
@@ -56,7 +56,7 @@ export class MemberFeed {
   }
 }
 
-async function* lines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+async function* lines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
     rest = Buffer.concat([rest, chunk]);

@@ -5,7 +5,6 @@ import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { TlsFiles } from '../../../machinery/access/credentials.ts';
 import { askedCertificate } from '../../../records/machine-certificate.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
-import type { SignedCertificate } from './worker-calls.ts';
 
 const lookMs = { without: 1_000, with: 60_000 };
 const renewalAgeMs = 90 * 86_400_000;
@@ -30,7 +29,7 @@ export function keepOwnCertificate({ relay, nodeName, addresses, onTls, clock, l
       // With a clock that was set back, it may not be good yet.
       if (held?.ca === ca && ageMs >= 0 && ageMs < renewalAgeMs) return;
       const { key, question } = await askedCertificate(nodeName, addresses);
-      const signed = await relay.call<SignedCertificate>('POST', '/cluster/certificate', question, signal);
+      const signed = await relay.call('POST /cluster/certificate', question, signal);
       onTls({ ...signed, key });
       held = { ca: signed.ca, sinceMs: clock.wallMs() };
       logger.info({}, 'obtained a new kubelet serving certificate');

@@ -10,6 +10,7 @@ import { referencesOf } from '../../../machinery/pods/pod-references.ts';
 import * as r from '../../../machinery/resources.ts';
 import { isWitness, type MemberRecord } from '../../../records/cluster-records.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
+import type { TakenBack } from '../../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { authorityOf } from '../../membership/authority.ts';
 import type { MemberAdministration } from '../../membership/voting/administration.ts';
@@ -20,19 +21,6 @@ const patienceMs = 25_000;
 const pollMs = 200;
 /** Made anew by the cluster itself. */
 const ownSecretTypes = ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token'];
-
-/** What somebody must do after a machine was stolen. */
-export interface TakenBack {
-  message: string;
-  /** The keys are new already; otherwise the leader goes on. */
-  isReplaced: boolean;
-  /** Users whose certificates have ended, because they came from that machine, or nobody knows whether a thief has made them. */
-  ended: string[];
-  /** The Secrets, as NAMESPACE/NAME. What is in them cannot be taken back here. */
-  secrets: string[];
-  /** The machine held the state, so all Secrets count. */
-  heldState: boolean;
-}
 
 export interface KeyOrdersOptions {
   /** Shows values decrypted. */

@@ -4,21 +4,14 @@ import { signingKeyOf, tokenKeyAnnotation } from '../../../machinery/client/acco
 import type { Client } from '../../../machinery/client/client.ts';
 import { nodes, pods, secrets } from '../../../machinery/resources.ts';
 import type { FormerAuthority } from '../../../records/cluster-records.ts';
+import type { RotationProgress } from '../../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { authorityOf } from '../../membership/authority.ts';
 import { type Users, usersOf } from './former-authorities.ts';
-import { type RotationRecord, rotationIn } from './record.ts';
+import { rotationIn } from './record.ts';
 
 /** Names that are told. */
 const namedMax = 10;
-
-export interface RotationProgress {
-  /** Missing when only people and programs have something left to do. */
-  step?: RotationRecord['step'];
-  /** Users with a certificate of a former authority, and pods that know only such a one. The first ones are named. */
-  certificates: { count: number; names: string[] };
-  pods: { count: number; names: string[] };
-}
 
 /** Undefined when all have the present keys. */
 export async function rotationProgress(

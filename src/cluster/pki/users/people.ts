@@ -8,6 +8,7 @@ import type { Api } from '../../../api/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { type AccessView, meantBy, type Revocation } from '../../../machinery/access/people.ts';
 import { administrator } from '../../../records/pki.ts';
+import type { AccessRequest } from '../../../rpc/messages/pki.ts';
 import type { KubeconfigIssuer } from './issuer.ts';
 import { GivenRoles, refusal, rightsOf } from './roles.ts';
 
@@ -18,19 +19,6 @@ const lifeMsMax = administrator.days * day;
 const nameForm = /^[a-z0-9][\w.@+-]{0,63}$/i;
 /** A certificate that is over is listed this long. */
 const shownMs = 30 * day;
-
-export interface AccessRequest {
-  name: string;
-  /** Left out: only what the groups may do. */
-  role?: string | undefined;
-  /** Left out: the role counts in the whole cluster. */
-  namespace?: string | undefined;
-  groups?: readonly string[] | undefined;
-  /** How long the certificate is good. Left out: a year. */
-  forMs?: number | undefined;
-  /** URL at which the person reaches the API. */
-  server: string;
-}
 
 export class People {
   readonly #certificates: CertificateRegistry;

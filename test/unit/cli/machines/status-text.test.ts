@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { neededOfTwo } from '../../../../src/cli/machines/machine-commands.ts';
 import { type MachineStatus, statusText } from '../../../../src/cli/machines/status-text.ts';
-import type { MemberView } from '../../../../src/cluster/membership/voting/administration.ts';
+import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 
 const consensus = { role: 'leader', term: 3 };
 const part = (name: string, ageMs = 0, at?: string) => ({ name, ageMs, ageMsMax: 30_000, ...(at === undefined ? {} : { at }) });

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { alertsText } from '../../../../src/cli/monitoring/alerts-command.ts';
-import type { Alert, Trouble } from '../../../../src/cluster/alerts/alert.ts';
 import { alertBook } from '../../../../src/cluster/alerts/book.ts';
 import { AlertKeeper } from '../../../../src/cluster/alerts/keeper.ts';
 import { Ledger, type Look } from '../../../../src/cluster/alerts/ledger.ts';
@@ -17,6 +16,7 @@ import { type NamedReceiver, receiversOf } from '../../../../src/cluster/alerts/
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { receiverProblems } from '../../../../src/machinery/settings/alert-receivers.ts';
 import { problemText } from '../../../../src/machinery/settings/schema-check.ts';
+import type { Alert, Trouble } from '../../../../src/rpc/messages/alerts.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 

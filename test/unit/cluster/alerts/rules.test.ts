@@ -6,8 +6,8 @@ import type { Filling } from '../../../../src/cluster/alerts/filling-up.ts';
 import { failingManifests } from '../../../../src/cluster/alerts/manifest-rules.ts';
 import * as rules from '../../../../src/cluster/alerts/rules.ts';
 import { loneCopies } from '../../../../src/cluster/alerts/volume-rules.ts';
-import type { ManifestStatus } from '../../../../src/cluster/gitops/report.ts';
-import type { MemberView } from '../../../../src/cluster/membership/voting/administration.ts';
+import type { ManifestStatus } from '../../../../src/rpc/messages/gitops.ts';
+import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 
 const test = suite('rules of alerts');
 const hour = 3_600_000;

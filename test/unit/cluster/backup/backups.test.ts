@@ -5,7 +5,7 @@ import { currentBackupKey, setBackupKey } from '../../../../src/api/backup-key.t
 import { statusText } from '../../../../src/cli/machines/status-text.ts';
 import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
 import { openBackups } from '../../../../src/cluster/alerts/rules.ts';
-import { type BackupBook, type BackupNews, backupNews, StoredBackupBook } from '../../../../src/cluster/backup/book.ts';
+import { type BackupBook, backupNews, StoredBackupBook } from '../../../../src/cluster/backup/book.ts';
 import { BackupKeeper, type BackupKeeperOptions } from '../../../../src/cluster/backup/keeper.ts';
 import { backupName, backupOf, oldBackups } from '../../../../src/cluster/backup/names.ts';
 import { backupStatus, overdueVolumes } from '../../../../src/cluster/backup/plan.ts';
@@ -19,6 +19,7 @@ import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { backedUp, backupWanted } from '../../../../src/machinery/volumes/backups.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { memberKey } from '../../../../src/records/cluster-records.ts';
+import type { BackupNews } from '../../../../src/rpc/messages/backup.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { storeOfOne } from '../state/store-of-one.ts';
 
@@ -167,7 +168,7 @@ test('a person can have one made at any time, through a worker as well', async (
 
   const routes = bookRoutes({ read: news } as never);
   const relay = {
-    call: (method: string, path: string, body: unknown, signal: AbortSignal) => routes[`${method} ${path}`]!(body, signal),
+    call: (name: keyof typeof routes, body: never, signal: AbortSignal) => routes[name](body, signal),
   };
   const book = relayedBook(relay as never);
   assert.equal(await book.read(new AbortController().signal), await news());

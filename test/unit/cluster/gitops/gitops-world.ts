@@ -8,7 +8,7 @@ import { FolderKeeper } from '../../../../src/cluster/gitops/folder-keeper.ts';
 import type { Commit } from '../../../../src/cluster/gitops/git/commit.ts';
 import { wantedCommit } from '../../../../src/cluster/gitops/git/repositories.ts';
 import { ManifestsKeeper } from '../../../../src/cluster/gitops/keeper.ts';
-import { type PruneResult, pruneReport } from '../../../../src/cluster/gitops/pruning/records.ts';
+import { pruneReport } from '../../../../src/cluster/gitops/pruning/records.ts';
 import { pruneRoutes } from '../../../../src/cluster/gitops/pruning/routes.ts';
 import { manifestStatus } from '../../../../src/cluster/gitops/report.ts';
 import { hashOf } from '../../../../src/cluster/gitops/saved-files.ts';
@@ -24,6 +24,7 @@ import type { ManifestsConfig, RepositoryConfig } from '../../../../src/machiner
 import { ifFound } from '../../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { memberKey } from '../../../../src/records/cluster-records.ts';
+import type { PruneResult } from '../../../../src/rpc/messages/gitops.ts';
 import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
 
 const { signal } = new AbortController();
@@ -182,7 +183,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
       keeper = lead();
     },
     async confirm(id = pruneReport(store).id) {
-      const answer = pruneRoutes(store, clock)['POST /manifests/prune']!({ id }, signal) as Promise<PruneResult>;
+      const answer = pruneRoutes(store, clock)['POST /manifests/prune']({ id }, signal);
       let isAnswered = false;
       const end = () => {
         isAnswered = true;

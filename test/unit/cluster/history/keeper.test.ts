@@ -35,13 +35,10 @@ test('a machine that joined later gets the history from before', async () => {
   for (let n = 1; n <= 20; n++) write(a.store, [put(`k${n % 3}`, `${n}`)]);
   const other: OtherPast = {
     async files() {
-      const { files } = (await a.keeper.routes['GET /past/files']!(undefined, AbortSignal.timeout(240_000))) as {
-        files: typeof a.archive.files;
-      };
+      const { files } = await a.keeper.routes['GET /past/files']({}, AbortSignal.timeout(240_000));
       return files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []);
     },
-    read: async (name) =>
-      (await a.keeper.routes['POST /past/file']!({ name }, AbortSignal.timeout(240_000))) as AsyncIterable<Uint8Array>,
+    read: (name) => a.keeper.routes['POST /past/file']({ name }, AbortSignal.timeout(240_000)),
   };
   const b = await machine('b', () => other);
   const { index, term, chunks } = a.store.snapshot();

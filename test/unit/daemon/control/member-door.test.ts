@@ -5,32 +5,31 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { workerCalls } from '../../../../src/cluster/membership/workers/worker-calls.ts';
 import { MemberDoor } from '../../../../src/daemon/control/member-door.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
-import type { ControlRoutes } from '../../../../src/rpc/control-server.ts';
+import type { AuthorizedCall } from '../../../../src/rpc/authorize.ts';
+import { authorize } from '../../../../src/rpc/authorize.ts';
+import type { CallingNode, CallName } from '../../../../src/rpc/table.ts';
 import { storeOfOne } from '../../cluster/state/store-of-one.ts';
 
-const all: ControlRoutes = { 'GET /cluster/members': async (body) => body, 'POST /tokens': async () => 'a token' };
+const all = { 'GET /cluster/members': async (body: unknown) => body, 'POST /tokens': async () => 'a token' } as never;
 
-async function callsOf(record: Partial<MemberRecord>): Promise<ControlRoutes> {
+async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) => AuthorizedCall | undefined> {
   const { store, put } = await storeOfOne();
   const member = { id: 'b', nodeName: 'node-b', addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...record };
   await put(memberKey('b'), encodeRecord(member));
   const folder = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
-  const given = Promise.withResolvers<ControlRoutes>();
+  const given = Promise.withResolvers<CallingNode>();
   const door = new MemberDoor({
     store,
     api: {} as never,
     control: {
-      take(socket, routes) {
+      take(socket, caller) {
         socket.destroy();
-        given.resolve(routes);
+        given.resolve(caller);
       },
     },
-    routes: all,
-    workerRoutes: (worker) => workerCalls(worker, all, {} as never),
     logger: silentLogger,
   });
   try {
@@ -38,7 +37,8 @@ async function callsOf(record: Partial<MemberRecord>): Promise<ControlRoutes> {
     const socket = connect(join(folder, 'door'));
     socket.on('error', () => undefined);
     socket.write('door-control b\n');
-    return await given.promise;
+    const caller = await given.promise;
+    return (name) => authorize(all, name, caller);
   } finally {
     door.close();
     rmSync(folder, { recursive: true });
@@ -47,15 +47,16 @@ async function callsOf(record: Partial<MemberRecord>): Promise<ControlRoutes> {
 
 test('who is told of members is known, so that one that becomes a worker hears of its links only', async () => {
   const { signal } = new AbortController();
-  const asker = async (record: Partial<MemberRecord>) => (await callsOf(record))['GET /cluster/members']?.(undefined, signal);
+  const asker = async (record: Partial<MemberRecord>) =>
+    (await callsOf(record))('GET /cluster/members')?.handle(undefined, signal);
   assert.equal(await asker({ log: 'none', ownKeysOnly: true }), { worker: 'b' });
   assert.equal(await asker({ log: 'dismissed', ownKeysOnly: true }), { worker: 'b' });
-  assert.is(await asker({ log: 'none' }), undefined, 'a worker of an earlier release has links to all');
+  assert.equal(await asker({ log: 'none' }), {}, 'a worker of an earlier release has links to all');
 });
 
 test('only a machine with the state may make tokens', async () => {
-  assert.ok('POST /tokens' in (await callsOf({ log: 'held', ownKeysOnly: true })));
-  assert.not.ok('POST /tokens' in (await callsOf({ log: 'none', ownKeysOnly: true })));
+  assert.ok((await callsOf({ log: 'held', ownKeysOnly: true }))('POST /tokens'));
+  assert.not.ok((await callsOf({ log: 'none', ownKeysOnly: true }))('POST /tokens'));
 });
 
 test.run();

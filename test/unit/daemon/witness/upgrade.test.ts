@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { clusterRoutes } from '../../../../src/cluster/membership/workers/cluster-routes.ts';
-import { witnessCalls } from '../../../../src/cluster/membership/workers/worker-calls.ts';
 import { KeptFiles } from '../../../../src/cluster/upgrade/kept-files.ts';
 import { upgradeRoutes } from '../../../../src/cluster/upgrade/orders.ts';
 import { callOver, jsonOf } from '../../../../src/daemon/witness/calls.ts';
@@ -57,10 +56,17 @@ async function other() {
     throw new Error('not for a witness');
   };
   const asks = { answerFor: unused };
-  const cluster = clusterRoutes({ store, applied: () => 1, asks, settings: unused, client: unused, clock: systemClock });
-  const control = new ControlServer({}, logger);
-  const routes = witnessCalls(witness, { ...cluster, ...upgradeRoutes({ ownId: 'h', store, files }) });
-  const door = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, routes));
+  const cluster = clusterRoutes({
+    store,
+    applied: () => 1,
+    asks,
+    authority: {} as never,
+    settings: unused,
+    client: unused,
+    clock: systemClock,
+  });
+  const control = new ControlServer({ ...cluster, ...upgradeRoutes({ ownId: 'h', store, files }) }, logger);
+  const door = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));
   const path = join(mkdtempSync(join(folder, 'door-')), 'socket');
   await new Promise<void>((resolve) => door.listen(path, resolve));
   closing.push(async () => {

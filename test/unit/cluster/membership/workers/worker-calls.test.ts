@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { savesVolumes } from '../../../../../src/cluster/backup/settings.ts';
-import { type SignedCertificate, workerCalls } from '../../../../../src/cluster/membership/workers/worker-calls.ts';
+import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../../src/machinery/kind-types.ts';
@@ -12,6 +12,8 @@ import { localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
 import { askedCertificate } from '../../../../../src/records/machine-certificate.ts';
 import { createAuthority } from '../../../../../src/records/pki.ts';
+import { authorize } from '../../../../../src/rpc/authorize.ts';
+import type { SignedCertificate } from '../../../../../src/rpc/messages/pki.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryClient } from '../../../machinery/client/memory-client.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
@@ -42,11 +44,12 @@ async function calls() {
   );
   const asked: unknown[] = [];
   routes['POST /cluster/backup-settings'] = async (body?: unknown) => asked.push(body);
-  const offered = workerCalls(record('w', '10.0.0.9'), routes, { store, authority, clock: systemClock });
+  const signing = clusterRoutes({ store, authority, clock: systemClock } as never)['POST /cluster/certificate'];
+  const worker = { ...record('w', '10.0.0.9'), log: 'none', ownKeysOnly: true } as const;
   const call = (name: string, body?: unknown) => {
-    const route = offered[name];
+    const route = authorize({ ...routes, 'POST /cluster/certificate': signing }, name, worker);
     if (!route) throw new Error(`not offered: ${name}`);
-    return route(body, AbortSignal.timeout(240_000));
+    return route.handle(body, AbortSignal.timeout(240_000));
   };
   return { call, made, asked, authority };
 }

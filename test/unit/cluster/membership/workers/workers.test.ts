@@ -10,7 +10,7 @@ import { placeOfNewcomer } from '../../../../../src/cluster/membership/entering/
 import type { MemberQuestions } from '../../../../../src/cluster/membership/entering/member-questions.ts';
 import { DismissalWatch } from '../../../../../src/cluster/membership/leaving/dismissal-watch.ts';
 import { controlPlaneSize } from '../../../../../src/cluster/membership/voting/control-plane-size.ts';
-import { clusterRoutes, type MemberUpdate } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
+import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
 import { MemberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
 import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
 import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
@@ -33,6 +33,7 @@ import {
 } from '../../../../../src/records/cluster-records.ts';
 import { meshMax } from '../../../../../src/records/links.ts';
 import { putOwnFacts, setLogPlace } from '../../../../../src/records/member-record.ts';
+import type { MemberUpdate } from '../../../../../src/rpc/messages/membership.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryClient } from '../../../machinery/client/memory-client.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
@@ -56,7 +57,7 @@ test('a worker tells its status while the machines that it asks fail one after t
   process.on('unhandledRejection', note);
   const routes = workerRoutes({
     config: { nodeName: 'w', api: { port: 6443 }, manifestsPath: '/nonexistent' },
-    relay: { call: (_method: string, path: string) => new Promise((_, reject) => calls.push({ path, reject })) },
+    relay: { call: (path: string) => new Promise((_, reject) => calls.push({ path, reject })) },
     peer: { call: async () => ({ by: undefined, term: 1, leader: undefined }) },
     agent: {},
     parts: () => [],
@@ -235,7 +236,15 @@ test('members are followed line by line, from a read that is up to date, and aga
   let index = 5;
   const settings = () => ({ held: [], loadBalancer: { addresses: [] } });
   const client = () => new MemoryClient({ clock: systemClock, random });
-  const given = { store, applied: () => index, asks: {} as MemberQuestions, settings, client, clock: systemClock };
+  const given = {
+    store,
+    applied: () => index,
+    asks: {} as MemberQuestions,
+    authority: {} as never,
+    settings,
+    client,
+    clock: systemClock,
+  };
   const routes = clusterRoutes(given);
   const seen: MemberUpdate[] = [];
   const waiting: { count: number; resolve: () => void }[] = [];
@@ -243,8 +252,8 @@ test('members are followed line by line, from a read that is up to date, and aga
   let answer: Readable | undefined;
   const feed = new MemberFeed({
     relay: {
-      stream: async (_method, _path, _body, signal) => {
-        const bytes = await routes['GET /cluster/members']?.(undefined, signal);
+      stream: async (_name, _body, signal) => {
+        const bytes = await routes['GET /cluster/members']({}, signal);
         answer = Readable.from(bytes as AsyncIterable<Uint8Array>, { objectMode: false });
         return answer as never;
       },
@@ -274,13 +283,13 @@ test('members can be followed while a wrong state is replaced, and again afterwa
   const { store, local, put } = await storeOfOne();
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   const routes = clusterRoutes({
-    ...{ store, applied: () => 1, asks: {} as MemberQuestions, clock: systemClock },
+    ...{ store, applied: () => 1, asks: {} as MemberQuestions, authority: {} as never, clock: systemClock },
     settings: () => ({ held: [], loadBalancer: { addresses: [] } }),
     client: () => new MemoryClient({ clock: systemClock, random: seededRandom(1) }),
   });
   const { signal } = new AbortController();
   const first = async () => {
-    const news = (await routes['GET /cluster/members']?.(undefined, signal)) as AsyncGenerator<Uint8Array>;
+    const news = (await routes['GET /cluster/members']({}, signal)) as AsyncGenerator<Uint8Array>;
     const { value } = await news.next();
     return { news, members: decodeJson<MemberUpdate>(value as Uint8Array).members };
   };
@@ -303,7 +312,7 @@ test('a worker that serves again is taken into the service of the API, but not i
   const serves = async (number: number) => {
     const worker = record(`w${number}`, { log: 'none', apiAddress: `10.0.0.${number}`, apiPort: 6443 });
     await put(memberKey(worker.id), encodeRecord(worker));
-    await routes['POST /cluster/serves']?.({ nodeName: worker.nodeName }, new AbortController().signal);
+    await routes['POST /cluster/serves']({ nodeName: worker.nodeName }, new AbortController().signal);
     return (await client.get(endpointSlices, 'kubernetes', { namespace: 'default' })).endpoints?.length;
   };
   for (let number = 1; number <= meshMax; number++) assert.is(await serves(number), number);

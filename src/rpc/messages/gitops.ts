@@ -1,0 +1,79 @@
+/** Messages about manifests and pruning. */
+
+/** Why an object is not pruned. src/cluster/gitops explains each. */
+export type PendingReason =
+  | ('annotation' | 'bulk' | 'cascade' | 'data' | 'differs' | 'emptied-file' | 'empty' | 'incomplete' | 'needed')
+  | ('not-manifest' | 'older-file' | 'other-origin' | 'rebuilt' | 'refused' | 'renamed' | 'restored' | 'skipped')
+  | ('source-removed' | 'truncated' | 'unknown' | 'unknown-skipped');
+
+/**
+ * Why a file is not followed now: somebody wants it so (`NAME.skip`), it cannot be read, it is too large, anybody on its machine could write it, or
+ * the folder that had it is missing or another one.
+ */
+export type Pause = 'skip' | 'unreadable' | 'large' | 'open' | 'missing';
+
+/** An object that a source has dropped and that is still there. */
+export interface PendingObject {
+  /** The id of its source. */
+  source: string;
+  /** Kind and name, such as `Deployment shop/web`. */
+  object: string;
+  /** What a confirmation does to it. `release` removes only the source's fields. */
+  action: 'delete' | 'release' | 'stay';
+  reason: PendingReason;
+  /** The kept or wanted object because of which it stays. */
+  needed?: string;
+  /** The first objects that are deleted along with it, volumes first, and the number of all. */
+  cascade?: { objects: string[]; count: number };
+}
+
+export interface PruneReport {
+  /** Identifies exactly what a confirmation would remove. Empty: nothing can be confirmed. */
+  id: string;
+  /** Why nothing is pruned at all. */
+  blockers: string[];
+  /** The objects that the API refused to prune, each with its error. */
+  failures: string[];
+  /** The leader has not decided yet: a change is only seconds old, or is being applied. */
+  isSettling: boolean;
+  /** The sources that yield no objects. */
+  emptySources: string[];
+  pending: PendingObject[];
+}
+
+export interface PruneResult {
+  pruned: number;
+  failures: string[];
+}
+
+export interface ManifestStatus {
+  /** The name of the file in the folder, or of the repository. */
+  name: string;
+  /** `directory`: a node's manifests directory as a whole. It is listed only while it is not read in full. */
+  kind: 'file' | 'git' | 'directory';
+  /** What was applied last, such as a commit. */
+  title?: string;
+  /** The machines that have the file. */
+  on?: string[];
+  /** Those with another file of that name, which does not count. */
+  differing?: string[];
+  /** Why nothing is applied or removed now. */
+  pause?: Pause;
+  isDone: boolean;
+  objects: number;
+  problems: string[];
+  /** Why a repository cannot be read now. */
+  trouble?: string;
+  /** Objects that somebody has changed, and which fields; `deleted` for those that are gone. */
+  changed: { object: string; fields: string[] | 'deleted' }[];
+  /** Entries of a repository or directory that may hold manifests and were not read. */
+  unread?: string[];
+  /** The YAML and JSON files that are skipped because they are no manifests. */
+  skipped?: string[];
+  /** The file or repository is gone, and only dropped objects are left. */
+  isRemoved?: true;
+  /** The objects that the source has dropped and that are not pruned. `why` is `reason` as text. */
+  pending?: (Pick<PendingObject, 'object' | 'action' | 'reason'> & { why: string })[];
+  /** The errors, of any source, that keep them from being pruned. */
+  pruneErrors?: string[];
+}

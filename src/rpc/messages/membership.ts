@@ -1,0 +1,106 @@
+/** Messages about members, join tokens, and what a worker learns of its cluster. */
+import type { PodPath } from '../../machinery/network/pod-paths.ts';
+import type { AuthorityRecord, MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
+import type { UpgradeOrder } from '../../records/upgrade-record.ts';
+import type { SettingsNews } from './settings.ts';
+
+export interface TokenRequest {
+  /** How many nodes may join with the token. */
+  machines?: number;
+  forWorkers?: boolean;
+}
+
+export interface RemovalRequest {
+  name: string;
+  force?: boolean;
+  /** Even if it has the last in-sync replica of a volume. */
+  abandonReplicas?: boolean;
+  /** Also rotates the keys that the node had. `sinceMs` is the wall time of the theft. */
+  stolen?: boolean;
+  sinceMs?: number;
+}
+
+/** What another node needs to join. */
+export interface JoinOffer {
+  address: string;
+  token: string;
+}
+
+/** A peer's question that a worker or a witness forwards, because it has no state to answer from. */
+export interface ForwardedQuestion {
+  /** The peer IDs of the node that was asked, and of the asker. */
+  asked: string;
+  from: string;
+  /** Base64. */
+  request: string;
+}
+
+export interface MemberPath {
+  to: string;
+  path: 'direct' | 'relayed' | 'none';
+  /** The relays of a relayed path, in order. */
+  via?: string[];
+  /** The path of pod traffic. Missing if unknown, or if one of the two is a witness. */
+  pods?: PodPath;
+}
+
+export interface MemberPaths {
+  /** Missing while the member is not heard, or runs an earlier release. In a large cluster, only the paths to control-plane nodes. */
+  paths?: MemberPath[];
+  /** Why the node cannot send pod traffic to other sites, with the fix. */
+  podNetworkProblem?: string;
+}
+
+export interface MemberView extends MemberPaths {
+  name: string;
+  id: string;
+  /** 'client': a worker, which holds no log; earlier releases answer with this word, too. 'joining': will hold the log, but is not in Raft's membership yet. */
+  role: 'leader' | 'voter' | 'learner' | 'client' | 'joining';
+  /** It only votes: no pods, no state, no API. */
+  witness?: true;
+  verdict: 'alive' | 'suspect' | 'dead';
+  wanted: Wanted;
+  addresses: string[];
+  /** Missing when a machine of an earlier version has answered. */
+  apiPort?: number;
+  /** Entries behind the leader; null when no leader has answered. */
+  lag: number | null;
+  incarnation: number | null;
+  /** What it runs, by its Node or its heartbeats; null while that is not known. */
+  version: string | null;
+}
+
+export interface TokenView {
+  id: string;
+  expiresMs: number;
+  /** It has expired by this member's clock. */
+  expired: boolean;
+  /** Missing: any number. */
+  machinesLeft?: number;
+}
+
+export interface ClusterFacts {
+  settings: SettingsRecord;
+  authority: AuthorityRecord;
+}
+
+/** The current members. `index` is a committed log entry that is at least as new as this list. */
+export interface MemberUpdate {
+  index: number;
+  members: Pick<MemberRecord, 'id' | 'addresses' | 'nodeName' | 'log'>[];
+  /** Changes when this machine needs a new certificate: see authorityMark. This and the next are missing in news of earlier releases. */
+  authority?: string;
+  /** The id of the key that signs service account tokens, for the agent. */
+  tokenKey?: string;
+  /** Missing in news of releases that do not know the object ClusterSettings. */
+  settings?: SettingsNews;
+  /** Missing when there was no upgrade yet. */
+  upgrade?: UpgradeOrder;
+}
+
+/** What a worker knows of its cluster. */
+export interface WorkerFacts {
+  settings: SettingsRecord;
+  /** The certificates of the authorities that it trusts, PEM. */
+  ca: string;
+}

@@ -1,0 +1,54 @@
+/** What a daemon reports about itself. */
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { DiskState } from '../../data-dir/disk-space.ts';
+import type { WatchedPart } from '../../lib/watchdog.ts';
+import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
+import type { AlertBook } from './alerts.ts';
+import type { BackupStatus } from './backup.ts';
+import type { ManifestStatus } from './gitops.ts';
+import type { RotationProgress } from './pki.ts';
+
+/** Which fields are set depends on the node's role and release. */
+export interface DaemonStatus {
+  nodeName: string;
+  pid: number;
+  agentPid?: number;
+  apiPort?: number;
+  witness?: true;
+  /** A worker ('client') takes no part in Raft, and reports what it has heard. */
+  consensus: ConsensusStatus | { role: 'client'; term: number; leader: string | null };
+  revision?: number;
+  stateHash?: { index: number; hash: string };
+  disk?: DiskState & { state: 'ok' | 'low' };
+  /** Why this node does not serve its copy of the state. */
+  notServing?: string;
+  /** The control-plane node that a worker is connected to. */
+  servedBy?: string | null;
+  /** Overlaps between the cluster's CIDRs and this node's networks. */
+  overlaps?: string[];
+  sealingKeys?: { newest: string | undefined; older: number };
+  /** Set until a key rotation has reached every user and pod. */
+  newKeys?: RotationProgress;
+  parts?: WatchedPart[];
+  /** Keys that a controller skips because they blocked its thread. */
+  setAside?: { loop: string; key: string; untilMs: number }[];
+  backups?: BackupStatus;
+  /** Disks and volumes that will be full soon. */
+  fillingUp?: string[];
+  alerts?: AlertBook;
+  manifests?: ManifestStatus[];
+  /** The number of files in a worker's manifests directory, which are ignored. */
+  idleManifests?: number;
+  /** The latest upgrade. */
+  upgrade?: UpgradeReport;
+  sharedAddress?: SharedAddressStatus;
+}
+
+export interface SharedAddressStatus {
+  address: string;
+  /** Missing while nobody leads. */
+  machine?: string;
+  /** Why this machine, which leads, does not answer for it. */
+  trouble?: AddressTrouble;
+}

@@ -1,0 +1,236 @@
+/**
+ * Every call that a daemon serves: its name on the wire, its request and response, and who may make it. Names and fields are shared with
+ * earlier releases. The types bind our own code only: a handler still validates what another node sends.
+ */
+import type { NodeConfig } from '../config/config.ts';
+import type { BackupSettings } from '../lib/places/index.ts';
+import type { AccessView, Revocation } from '../machinery/access/people.ts';
+import type { UpgradeReport } from '../machinery/upgrade-report.ts';
+import type { UsageAnswer } from '../machinery/usage.ts';
+import type { LogPlace, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
+import type { CertificateQuestion } from '../records/machine-certificate.ts';
+import type { UpgradeOrder } from '../records/upgrade-record.ts';
+import type { PastFile } from '../store/past/archive.ts';
+import type { Answer, FailuresAnswer } from '../why/index.ts';
+import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
+import type { AlertBook } from './messages/alerts.ts';
+import type { BackupNews, BackupRecordRequest, BackupStatus, LastBackup } from './messages/backup.ts';
+import type { PruneReport, PruneResult } from './messages/gitops.ts';
+import type {
+  ClusterFacts,
+  ForwardedQuestion,
+  JoinOffer,
+  MemberView,
+  RemovalRequest,
+  TokenRequest,
+  TokenView,
+  WorkerFacts,
+} from './messages/membership.ts';
+import type { AccessRequest, AdminKubeconfig, RotationStep, SignedCertificate, TakenBack } from './messages/pki.ts';
+import type { SettingsReport } from './messages/settings.ts';
+import type { DaemonStatus } from './messages/status.ts';
+import type { OrderedUpgrade, Part } from './messages/upgrade.ts';
+
+/** The node that makes a call, as the transport has authenticated it. */
+export type CallingNode = Pick<MemberRecord, 'id' | 'nodeName' | 'log' | 'ownKeysOnly'>;
+
+/** A function returns the request that the handler gets, or false to refuse it. */
+export type Rule<Request> = boolean | ((request: Request, caller: CallingNode) => Request | false);
+
+/** Who may make a call. A control-plane node serves all but `workerRoot`. */
+export interface Access<Request> {
+  /** Root on this node, through the control socket. */
+  root: boolean;
+  /** A user whose role allows posting to /kontiki/control of the API (cluster-admin). */
+  admin: boolean;
+  /** Another control-plane node, or a worker of a release without `ownKeysOnly`. Both have the cluster's keys anyway. */
+  peer: Rule<Request>;
+  /** Any other worker. Whoever steals one must get no further with its calls. */
+  worker: Rule<Request>;
+  /** A witness. It forwards the calls of its own root, except `GET /status`. */
+  witness: Rule<Request>;
+  /** What a worker does when its own root calls: serve it, call as `worker`, or send the CLI to the API. */
+  workerRoot: 'local' | 'relay' | 'refuse' | false;
+}
+
+export interface Call<Request, Response> extends Access<Request> {
+  /** A larger request is refused. */
+  bytesMax: number;
+  /** Never set: it carries the types. */
+  types?: { request: Request; response: Response };
+}
+
+export const call = <Request, Response>(access: Access<NoInfer<Request>>, bytesMax = 64 * 1024): Call<Request, Response> => ({
+  ...access,
+  bytesMax,
+});
+
+const controlPlane = { root: true, admin: false, peer: true, worker: false, witness: false, workerRoot: false } as const;
+const localRoot = { ...controlPlane, workerRoot: 'local' } as const;
+const admins = { ...controlPlane, admin: true, workerRoot: 'refuse' } as const;
+const allNodes = { ...controlPlane, worker: true, witness: true } as const;
+const everyone = { ...allNodes, admin: true, workerRoot: 'relay' } as const;
+const nodesOnly = { ...controlPlane, root: false, worker: true } as const;
+/** Users ask these through other paths of the API, with their own permissions. */
+const rootQueries = { ...controlPlane, workerRoot: 'refuse' } as const;
+
+/** A response that is not JSON. */
+export type ByteStream = AsyncIterable<Uint8Array>;
+/** `{}` on the wire. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a handler may return the promise of a function without a result
+type Empty = void | undefined;
+type Message = { message: string };
+type Query = Record<string, string>;
+type Upgrade = { upgrade: UpgradeReport | null };
+
+export const calls = {
+  // This node
+  'GET /status': call<undefined, DaemonStatus>(localRoot),
+  'POST /why': call<Query, Answer & Partial<FailuresAnswer>>(rootQueries),
+  'POST /what-if': call<Query, WhatIfAnswer>(rootQueries),
+  'POST /usage': call<Query, UsageAnswer>(rootQueries),
+
+  // Membership
+  'GET /members': call<undefined, MemberView[]>(everyone),
+  'POST /members/add': call<TokenRequest & { dial?: string | string[] }, JoinOffer>(admins),
+  'POST /members/auto': call<{ name: string }, Message>(admins),
+  'POST /members/promote': call<{ name: string; impatient?: boolean }, Message>(admins),
+  'POST /members/demote': call<{ name: string; force?: boolean }, Message>(admins),
+  'POST /members/remove': call<RemovalRequest, Message | TakenBack>(admins),
+  'GET /tokens': call<undefined, TokenView[]>(admins),
+  'POST /tokens': call<TokenRequest & { ttlMs?: number }, { token: string }>(admins),
+  'POST /tokens/revoke': call<{ id: string }, Empty>(admins),
+
+  // What nodes without the state need
+  /** It has the CA's private key. Only workers of earlier releases call it. */
+  'GET /cluster': call<undefined, ClusterFacts>(controlPlane),
+  'GET /cluster/facts': call<undefined, WorkerFacts>(nodesOnly),
+  'POST /cluster/certificate': call<CertificateQuestion, SignedCertificate>(nodesOnly),
+  /** One MemberUpdate per line, with the members that `worker` has links to. */
+  'GET /cluster/members': call<{ worker?: string } | undefined, ByteStream>({
+    ...allNodes,
+    // A demoted node keeps reading this stream as a worker.
+    peer: (request, { id, ownKeysOnly }) => (ownKeysOnly ? { worker: id } : request),
+    worker: (_request, { id }) => ({ worker: id }),
+  }),
+  'POST /cluster/record': call<{ record: MemberRecord }, { known: boolean }>({
+    ...controlPlane,
+    worker: (request, { id }) => request.record.id === id && request,
+  }),
+  'POST /cluster/log': call<{ id: string; from: LogPlace; to: LogPlace }, { done: boolean }>({
+    ...controlPlane,
+    worker: (request, { id }) => request.id === id && isOwnStep(request.from, request.to) && request,
+  }),
+  'POST /cluster/away': call<{ nodeName: string; incarnation?: number; away: boolean }, { left?: number }>({
+    ...controlPlane,
+    worker: aboutItself,
+  }),
+  'POST /cluster/serves': call<{ nodeName: string }, Empty>({ ...controlPlane, worker: aboutItself }),
+  'POST /cluster/ask': call<ForwardedQuestion, { answer: string }>({ ...controlPlane, worker: mayForward, witness: mayForward }),
+  'POST /cluster/program': call<{ id?: string; program: ProgramFacts }, { order?: UpgradeOrder }>({
+    ...controlPlane,
+    witness: (request, { id }) => ({ ...request, id }),
+  }),
+
+  // PKI
+  'GET /authority': call<undefined, { ca: string }>(localRoot),
+  'POST /kubeconfig': call<{ server?: string } | undefined, AdminKubeconfig>(admins),
+  'GET /access': call<undefined, AccessView[]>(admins),
+  'POST /access/add': call<Partial<AccessRequest>, { kubeconfig: string }>(admins),
+  'POST /access/renew': call<Partial<AccessRequest>, { kubeconfig: string }>(admins),
+  'POST /access/revoke': call<{ who: string }, Revocation>(admins),
+  'GET /rotation': call<undefined, { step: RotationStep | null }>(admins),
+  'POST /rotation': call<undefined, { isReplaced: boolean }>(admins),
+  'POST /service-account-keys': call<undefined, { rotated: true }>(admins),
+  'POST /sealing-keys': call<undefined, { rotated: true; key: string }>(admins),
+
+  // Settings
+  'GET /settings': call<undefined, SettingsReport>(localRoot),
+
+  // Upgrade
+  'GET /upgrade': call<undefined, Upgrade>(everyone),
+  'POST /upgrade': call<{ files: string[] }, OrderedUpgrade>(admins),
+  'POST /upgrade/part': call<Part, { has: number }>(admins, 2 * 1024 * 1024),
+  'POST /upgrade/change': call<{ undo?: boolean; paused?: boolean }, Upgrade>(admins),
+  'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
+
+  // Backup
+  'POST /backup': call<undefined, LastBackup>(localRoot),
+  /** The agent calls it. */
+  'GET /backup-settings': call<undefined, { settings?: BackupSettings }>(localRoot),
+  'POST /snapshot': call<{ encrypted?: boolean } | undefined, ByteStream>({
+    ...admins,
+    worker: (request) => request?.encrypted === true && request,
+  }),
+  'GET /cluster/backups': call<undefined, BackupStatus>(allNodes),
+  'POST /cluster/backups': call<BackupRecordRequest, { answer?: BackupNews | boolean }>({ ...controlPlane, worker: ownBackups }),
+  /** With the target's credentials, if that node has a volume to back up. */
+  'POST /cluster/backup-settings': call<{ nodeName?: string } | undefined, { backup?: NodeConfig['backup'] }>({
+    ...controlPlane,
+    worker: (_request, { nodeName }) => ({ nodeName }),
+  }),
+
+  // History
+  'GET /past/files': call<undefined, { files: readonly PastFile[] }>(controlPlane),
+  'POST /past/file': call<{ name: string }, ByteStream>(controlPlane),
+
+  // Alerts
+  'GET /alerts': call<undefined, AlertBook>(everyone),
+
+  // GitOps
+  'GET /manifests/prune': call<undefined, PruneReport>(admins),
+  'POST /manifests/prune': call<{ id: string }, PruneResult>(admins),
+};
+
+function aboutItself<Request extends { nodeName: string }>(request: Request, { nodeName }: CallingNode): Request | false {
+  return request.nodeName === nodeName && request;
+}
+
+/** All other changes of a node's role are the leader's. */
+function isOwnStep(from: LogPlace, to: LogPlace): boolean {
+  return (from === 'called' && to === 'held') || (from === 'dismissed' && to === 'none');
+}
+
+function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): BackupRecordRequest | false {
+  const argument: { nodeName?: string; to?: string | { nodeName: string } } | null = request.argument;
+  const holder = argument?.to as { nodeName?: string } | undefined;
+  return (argument?.nodeName ?? holder?.nodeName ?? nodeName) === nodeName && request;
+}
+
+/** Other questions must come directly, because only the transport proves who asks. */
+function mayForward(question: ForwardedQuestion, { id }: CallingNode): ForwardedQuestion | false {
+  return question.asked === id && ['standing', 'hello', 'join'].includes(typeOf(question.request)) && question;
+}
+
+function typeOf(question: string): string {
+  try {
+    return String((JSON.parse(Buffer.from(question, 'base64').toString()) as { type?: unknown } | null)?.type);
+  } catch {
+    // The join service answers that it cannot be parsed.
+    return 'join';
+  }
+}
+
+export type CallName = keyof typeof calls;
+export type RequestOf<Name extends CallName> = NonNullable<(typeof calls)[Name]['types']>['request'];
+export type ResponseOf<Name extends CallName> = NonNullable<(typeof calls)[Name]['types']>['response'];
+export type StreamCall = { [Name in CallName]: ResponseOf<Name> extends ByteStream ? Name : never }[CallName];
+export type JsonCall = Exclude<CallName, StreamCall>;
+
+/** A missing request arrives as `{}`. `signal` aborts when the caller disconnects. `caller` is set if it is another node. */
+export type Handlers<Names extends CallName = CallName> = {
+  [Name in Names]: (
+    request: [RequestOf<Name>] extends [undefined] ? unknown : NonNullable<RequestOf<Name>>,
+    signal: AbortSignal,
+    caller?: CallingNode,
+  ) => Promise<ResponseOf<Name>>;
+};
+
+/** A node whose history directory is unusable does not serve the history. */
+export type ControlPlaneHandlers = Handlers<Exclude<CallName, `${string} /past/${string}`>> & Partial<Handlers>;
+
+/** Makes calls to a control-plane node. */
+export interface RpcClient {
+  call<Name extends JsonCall>(name: Name, request: RequestOf<Name>, signal: AbortSignal): Promise<ResponseOf<Name>>;
+  stream<Name extends StreamCall>(name: Name, request: RequestOf<Name>, signal: AbortSignal): Promise<ByteStream>;
+}
