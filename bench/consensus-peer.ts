@@ -9,6 +9,7 @@ import type { MembershipChange } from '../src/consensus/types.ts';
 import { systemClock } from '../src/lib/clock.ts';
 import { errorCode, errorMessage } from '../src/lib/errors.ts';
 import { systemRandom } from '../src/lib/random.ts';
+import { threadRunner } from '../src/peer/linux/thread-runner.ts';
 import type { Member } from '../src/peer/peer-protocol.ts';
 import { PeerThread } from '../src/peer/peer-thread-handle.ts';
 import { Store } from '../src/store/index.ts';
@@ -59,6 +60,8 @@ const peer = new PeerThread(
     onFatal: fatal,
     onAsk: async () => new Uint8Array(),
   },
+  systemClock,
+  threadRunner(),
 );
 const cluster = new ConsensusStore({
   store,

@@ -4,7 +4,11 @@
  */
 import { dirname, join } from 'node:path';
 
-const directories: string[] = [];
+const directories: string[] = [
+  // One per line.
+  'gossip/',
+  'peer/',
+];
 
 const systemModules =
   /^node:(fs|fs\/promises|net|dgram|dns|dns\/promises|child_process|worker_threads|os|timers|timers\/promises|v8)$/;

@@ -8,14 +8,14 @@ import type { Host } from '../host/host.ts';
 import type { knock } from '../lib/knock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
-import type { LoadingThread } from '../peer/linux/loading-thread.ts';
+import type { PeerRunner } from '../peer/peer-protocol.ts';
 import type { ProgramFacts } from '../records/cluster-records.ts';
 import type { StateNeeds } from './state-parts.ts';
 
 export interface Platform extends Pick<StateNeeds, 'openStore'> {
   host: Host;
   /** Starts loading a peer, which waits for its options. */
-  loadPeer(): LoadingThread;
+  loadPeer(): PeerRunner;
   createAgent(options: AgentOptions, logger: Logger): AgentHandle;
   openAudit: typeof openAudit;
   listenApi(api: Api, options: Parameters<Api['listen']>[0]): Promise<unknown>;

@@ -13,7 +13,7 @@ type Node<Needs = unknown> = PartContext & Platform & Needs;
 /** The peer thread loads while this thread reads the state. */
 export function loadPeerPart({ loadPeer, defer }: Node) {
   const thread = loadPeer();
-  defer(() => thread.worker.terminate());
+  defer(() => thread.terminate());
   return { thread };
 }
 

@@ -9,13 +9,13 @@ import { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { watchDiskSpace } from '../cluster/state/disk-pressure.ts';
 import { StateReplica } from '../cluster/state/state-replica.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
-import type { LoadingThread } from '../peer/linux/loading-thread.ts';
 import { commonPeerOptions } from '../peer/peer-options.ts';
+import type { PeerRunner } from '../peer/peer-protocol.ts';
 import type { Store, StoreOptions } from '../store/index.ts';
 
 export interface StateNeeds {
   openStore(context: DaemonContext, options: StoreOptions): Promise<Store>;
-  thread: LoadingThread;
+  thread: PeerRunner;
   local: Store;
   health: HealthTable;
   state: StateReplica;

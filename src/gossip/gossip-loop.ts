@@ -57,11 +57,11 @@ export interface GossipLoopOptions {
   logger: Logger;
   own: () => OwnState;
   /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
-  askAgent?: () => Promise<Summary | undefined>;
+  askAgent?: (() => Promise<Summary | undefined>) | undefined;
   /** The monotonic time from which a dead machine is surely fenced; undefined when this peer does not lead. */
   fencedAtMs: (peer: string) => number | undefined;
   /** What the kernel counts about connections, by their other end. */
-  counts: () => Promise<ReadonlyMap<string, Counted>>;
+  counts?: (() => Promise<ReadonlyMap<string, Counted>>) | undefined;
   /** Called with each round: what goes to other members may go with the heartbeats. */
   onRound?: () => void;
   /** Called with each heartbeat, for what goes to the same members; `to` is the worker that it answers. */
@@ -69,7 +69,7 @@ export interface GossipLoopOptions {
   /** See HeartbeatRouterOptions. */
   prepareAnswers?: () => Promise<void>;
   /** Called when the comparison of this peer's state with the others' has a new result. */
-  onStateJudged: (judgement: StateJudgement) => void;
+  onStateJudged?: ((judgement: StateJudgement) => void) | undefined;
   /** Called with the complete table at least every second, and at once after a verdict changes. */
   onHealth(views: NodeHealthView[]): void;
   /** Called when a machine no longer counts as dead. */
@@ -362,11 +362,13 @@ export class GossipLoop {
     const { transport, counts, logger } = this.#context;
     // To ask the kernel takes a process, and a start has no time for it.
     const isLinked = transport.connections().size > 0;
-    const counted = await (isLinked ? counts() : Promise.resolve(new Map<string, Counted>())).catch((error: unknown) => {
-      // Whether there is a connection is known all the same.
-      logger.debug({ error }, 'failed to read TCP statistics from the kernel');
-      return new Map<string, Counted>();
-    });
+    const counted = await (isLinked && counts ? counts() : Promise.resolve(new Map<string, Counted>())).catch(
+      (error: unknown) => {
+        // Whether there is a connection is known all the same.
+        logger.debug({ error }, 'failed to read TCP statistics from the kernel');
+        return new Map<string, Counted>();
+      },
+    );
     const connections = transport.connections();
     const living = this.#detector.members().filter(({ verdict }) => verdict === 'alive');
     const measured = living.map(({ heartbeat }) => {
@@ -406,7 +408,7 @@ export class GossipLoop {
     const text = JSON.stringify(judgement);
     if (text === this.#judged) return;
     this.#judged = text;
-    onStateJudged(judgement);
+    onStateJudged?.(judgement);
   }
 
   #tell(changes: VerdictChange[]): void {

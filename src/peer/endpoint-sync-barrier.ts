@@ -1,17 +1,18 @@
 /**
- * Finds out when all living machines lead clients of services by what the cluster's state says at a revision. A pod that is deleted goes on
- * until then. Each machine is asked by a frame, and answers when its agent has done it. Machines of earlier releases do not answer.
+ * Waits until every live node has programmed its Service rules up to a revision. A deleted pod keeps serving until then. Each node
+ * gets a request frame, and responds when its agent has synced. Nodes of earlier releases do not respond.
  */
 import { request } from 'node:http';
 import { frameTypes } from '../gossip/frame-types.ts';
-import type { Clock, Timer } from '../lib/clock.ts';
+import type { Sockets } from '../host/host.ts';
+import { type Clock, type Timer, timeoutSignal } from '../lib/clock.ts';
 import { abortable } from '../lib/deferred.ts';
 
 /** A question or answer that got lost is repeated. */
-const againMs = 250;
-const lookMs = 10;
+const resendMs = 250;
+const pollIntervalMs = 10;
 /** Nobody asks longer. */
-const agentPatienceMs = 5_000;
+const agentTimeoutMs = 5_000;
 /** Questions of others that wait for this machine's agent. Further ones are asked again. */
 const answeringMax = 2_000;
 
@@ -25,7 +26,7 @@ export interface EndpointSyncBarrierOptions {
   answersFor: () => readonly string[];
   send: (to: string, frame: Uint8Array) => boolean;
   /** Resolves when this machine leads clients by what the state says at the revision; rejects when it cannot say. */
-  ownAgent: (revision: number) => Promise<void>;
+  ownAgent: (revision: number, signal: AbortSignal) => Promise<void>;
   clock: Clock;
 }
 
@@ -36,7 +37,7 @@ interface Wait {
 }
 
 /** What is known of one machine: by which revision it surely leads, and what it was asked last. */
-interface Told {
+interface Progress {
   revision: number;
   asked: { number: number; revision: number; atMs: number };
 }
@@ -44,7 +45,7 @@ interface Told {
 export class EndpointSyncBarrier {
   readonly #options: EndpointSyncBarrierOptions;
   readonly #waits = new Set<Wait>();
-  readonly #told = new Map<string, Told>();
+  readonly #progress = new Map<string, Progress>();
   /** Questions of others. */
   readonly #answering = new Set<string>();
   #lastNumber = 0;
@@ -56,7 +57,7 @@ export class EndpointSyncBarrier {
 
   /** Resolves when each living machine has answered. Rejects with the signal's reason. */
   everywhere(revision: number, signal: AbortSignal): Promise<void> {
-    return this.#led(revision, this.#options.living, signal);
+    return this.#wait(revision, this.#options.living, signal);
   }
 
   receive(from: string, bytes: Uint8Array): void {
@@ -64,17 +65,17 @@ export class EndpointSyncBarrier {
     if (frame[0] === frameTypes.syncRequest && frame.length === questionBytes) {
       void this.#answer(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
     } else if (frame[0] === frameTypes.syncResponse && frame.length === answerBytes) {
-      const told = this.#told.get(from);
+      const told = this.#progress.get(from);
       if (told?.asked.number === frame.readUInt32BE(1)) told.revision = Math.max(told.revision, told.asked.revision);
     }
   }
 
-  async #led(revision: number, peers: () => readonly string[], signal: AbortSignal): Promise<void> {
+  async #wait(revision: number, peers: () => readonly string[], signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const wait: Wait = { revision, peers, done: Promise.withResolvers() };
     this.#waits.add(wait);
     try {
-      if (!this.#timer) this.#look();
+      if (!this.#timer) this.#poll();
       await abortable(wait.done.promise, signal);
     } finally {
       this.#waits.delete(wait);
@@ -82,7 +83,7 @@ export class EndpointSyncBarrier {
   }
 
   /** Asks whoever is behind. However many wait, each machine is asked one question at a time, for the latest revision. */
-  #look(): void {
+  #poll(): void {
     this.#timer = undefined;
     const latest = Math.max(...[...this.#waits].map(({ revision }) => revision));
     for (const [peers, waits] of Map.groupBy(this.#waits, (wait) => wait.peers)) {
@@ -90,19 +91,19 @@ export class EndpointSyncBarrier {
       for (const peer of peers()) reached = Math.min(reached, this.#reached(peer, latest));
       for (const { revision, done } of waits) if (revision <= reached) done.resolve();
     }
-    if (this.#waits.size > 0) this.#timer = this.#options.clock.setTimer(lookMs, () => this.#look());
-    else this.#told.clear();
+    if (this.#waits.size > 0) this.#timer = this.#options.clock.setTimer(pollIntervalMs, () => this.#poll());
+    else this.#progress.clear();
   }
 
   #reached(peer: string, revision: number): number {
     const { clock, send } = this.#options;
-    const told = this.#told.get(peer);
+    const told = this.#progress.get(peer);
     if (told && told.revision >= revision) return told.revision;
     const nowMs = clock.monotonicMs();
     const isAnswered = told !== undefined && told.revision >= told.asked.revision;
-    if (told && !isAnswered && nowMs - told.asked.atMs < againMs) return told.revision;
+    if (told && !isAnswered && nowMs - told.asked.atMs < resendMs) return told.revision;
     const number = told?.asked.revision === revision ? told.asked.number : this.#nextNumber();
-    this.#told.set(peer, { revision: told?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
+    this.#progress.set(peer, { revision: told?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
     send(peer, question(number, revision));
     return told?.revision ?? -1;
   }
@@ -117,9 +118,10 @@ export class EndpointSyncBarrier {
     if (this.#answering.has(key) || this.#answering.size >= answeringMax) return;
     this.#answering.add(key);
     try {
-      const { ownAgent, answersFor } = this.#options;
-      const others = answersFor().length > 0 && this.#led(revision, answersFor, AbortSignal.timeout(agentPatienceMs));
-      await Promise.all([ownAgent(revision), others]);
+      const { ownAgent, answersFor, clock } = this.#options;
+      const signal = timeoutSignal(clock, agentTimeoutMs);
+      const others = answersFor().length > 0 && this.#wait(revision, answersFor, signal);
+      await Promise.all([ownAgent(revision, signal), others]);
       const frame = Buffer.alloc(answerBytes);
       frame[0] = frameTypes.syncResponse;
       frame.writeUInt32BE(number, 1);
@@ -140,14 +142,15 @@ function question(number: number, revision: number): Uint8Array {
   return frame;
 }
 
-export function askAgent(socketPath: string, revision: number, signal?: AbortSignal): Promise<void> {
+/** Resolves when this node's agent has synced the revision. */
+export async function agentSynced(sockets: Sockets, path: string, revision: number, signal: AbortSignal): Promise<void> {
+  const socket = await sockets.dial(path, signal);
   return new Promise((resolve, reject) => {
-    const call = request({ socketPath, path: `/led/${revision}`, timeout: agentPatienceMs, signal }, (response) => {
+    const call = request({ createConnection: () => socket, path: `/led/${revision}`, signal }, (response) => {
       response.resume();
       if (response.statusCode === 200) resolve();
       else reject(new Error(`the agent returned status ${response.statusCode}`));
     });
-    call.on('timeout', () => call.destroy(new Error('the agent is not responding')));
     call.on('error', reject);
     call.end();
   });

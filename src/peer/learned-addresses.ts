@@ -3,6 +3,9 @@
  * updated before the peers have found each other. An address only says where to look: the peer there proves its identity with its
  * key. Pure.
  */
+import { isWitness } from '../records/cluster-records.ts';
+import { isWorker, meshMax } from '../records/links.ts';
+import type { TransportMember } from '../transport/types.ts';
 import type { Member } from './peer-protocol.ts';
 
 const usable = /^\/(ip4|ip6|dns4|dns6|dns)\/[^/\s]+\/tcp\/\d{1,5}$/;
@@ -39,4 +42,18 @@ export class LearnedAddresses {
       addresses: [...new Set([...(this.#learned.get(member.id) ?? hinted), ...member.addresses])],
     }));
   }
+}
+
+/**
+ * Adds what the transport needs to choose relays. A witness is often small and far away. The workers of a large cluster have a few links each, while a control-plane node that has lost hundreds
+ * of them would search for each.
+ */
+export function transportMembers(members: readonly Member[]): TransportMember[] {
+  const isLarge = members.length > meshMax;
+  return members.map(({ id, addresses, log }) => ({
+    id,
+    addresses,
+    isLastResort: isWitness({ log }),
+    findsOwnRelay: isLarge && isWorker({ log }),
+  }));
 }

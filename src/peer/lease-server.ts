@@ -1,27 +1,21 @@
-/**
- * Tells this machine's agent how long the fencing lease lasts, and when all machines lead clients elsewhere. It runs in the peer thread, so
- * that a stalled main thread does not look like a lost lease.
- */
-import { chmodSync, rmSync } from 'node:fs';
-import { createServer, type Server } from 'node:http';
+/** Serves the fencing lease and the endpoint sync barrier to the agent. It runs in the peer thread, so a stalled main thread costs no lease. */
+import { createServer } from 'node:http';
+import type { Listener, Sockets } from '../host/host.ts';
 import type { EndpointSyncBarrier } from './endpoint-sync-barrier.ts';
 
-/**
- * Serves `GET /lease` → `{ "remainingMs": number }`, and `GET /led/REVISION`, which answers when EndpointSyncBarrier knows it everywhere. Resolves when
- * it listens.
- */
-export async function serveLease(
+/** `GET /lease` returns `{ "remainingMs": number }`. `GET /led/REVISION` returns when all live nodes have synced that revision. */
+export function serveLease(
+  sockets: Sockets,
   path: string,
   lease: { remainingMs(): number },
-  led: Pick<EndpointSyncBarrier, 'everywhere'>,
-): Promise<Server> {
-  rmSync(path, { force: true });
+  barrier: Pick<EndpointSyncBarrier, 'everywhere'>,
+): Promise<Listener> {
   const server = createServer((request, response) => {
     const [, revision] = /^\/led\/(\d+)$/.exec(request.url ?? '') ?? [];
     if (request.method === 'GET' && revision) {
       const gone = new AbortController();
       response.on('close', () => gone.abort(new Error('the agent canceled the request')));
-      led.everywhere(Number(revision), gone.signal).then(
+      barrier.everywhere(Number(revision), gone.signal).then(
         () => response.writeHead(200).end(),
         () => response.destroy(),
       );
@@ -35,10 +29,5 @@ export async function serveLease(
     // Without its length Node would send it in chunks, which takes both sides longer. There are two questions a second.
     response.writeHead(200, { 'content-type': 'application/json', 'content-length': answer.length }).end(answer);
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(path, resolve);
-  });
-  chmodSync(path, 0o600);
-  return server;
+  return sockets.listen(path, (connection) => server.emit('connection', connection));
 }

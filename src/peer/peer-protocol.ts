@@ -5,10 +5,11 @@ import type { ConsensusStatus, Forgotten, MembershipChange } from '../consensus/
 import type { StateJudgement } from '../gossip/state-hashes.ts';
 import type { Member } from '../gossip/types.ts';
 import type { LogLevel } from '../lib/logger.ts';
+import type { ThreadRpc } from '../lib/thread-rpc.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
 import type { StateHash } from '../store/types.ts';
 import type { EntryBatch } from './log/entry-batch.ts';
-import type { ReturnedLog } from './log/log-loan.ts';
+import type { OpenLoan, ReturnedLog } from './log/log-loan.ts';
 
 export type { Member };
 
@@ -35,7 +36,7 @@ export interface PeerThreadOptions {
   imagesSocket: string;
   /** Where this node's replication process takes streams. Left out: it takes none. */
   replicationSocket?: string;
-  /** See alone.ts. */
+  /** See markAlone. */
   aloneFile: string;
   /** The socket at which this machine's daemon serves other members when it holds the state: see MemberDoor. */
   doorSocket: string;
@@ -97,7 +98,7 @@ export interface MainCalls {
   /** Resolves when the new state is in place and durable. */
   restoreEnd(argument: { stream: number; complete: boolean }): Promise<void>;
   answerAsk(argument: { from: string; request: Uint8Array }): Promise<Uint8Array>;
-  /** Answers as long as the thread does. Called every second, by which the main thread knows that the peer thread runs. */
+  /** Answers as long as the thread does. The calls also show the main thread that the peer thread runs. */
   alive(argument: null): Promise<void>;
 }
 
@@ -119,4 +120,33 @@ export interface PeerNotices {
   members: Member[];
   /** Some member can be reached at this multiaddr; it is unknown which one. */
   hint: string;
+}
+
+export type MainCaller = <Method extends keyof MainCalls>(
+  method: Method,
+  argument: Parameters<MainCalls[Method]>[0],
+) => ReturnType<MainCalls[Method]>;
+
+export type Handlers<Calls, Notices> = Pick<Calls, keyof Calls> & {
+  [Name in keyof Notices]: (argument: Notices[Name]) => void;
+};
+
+/** One end of the connection between the main thread and its peer. Calls, answers and notices arrive in the order in which they were sent. */
+export type Port = Pick<ThreadRpc, 'call' | 'notify' | 'flush'>;
+
+/** Runs one peer (runNodePeer) in another thread, or in this one. */
+export interface PeerRunner {
+  /** `onExit` is called when the peer is gone. */
+  start(options: PeerThreadData, handlers: Handlers<MainCalls, MainNotices>, onExit: (error: Error) => void): RunningPeer;
+  /** Ends the peer at once, whether or not it has started. */
+  terminate(): Promise<unknown>;
+}
+
+export interface RunningPeer {
+  port: Port;
+  borrowLog: OpenLoan;
+  /** How long the peer has been unresponsive. */
+  silentMs(): number;
+  /** Calls `stop`, then ends the thread. */
+  stop(): Promise<void>;
 }

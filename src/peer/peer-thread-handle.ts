@@ -1,28 +1,27 @@
-/**
- * Runs the peer thread from the main thread: starts it, answers its calls from the store, and offers consensus to the rest of the
- * daemon.
- */
-
-import type { Worker } from 'node:worker_threads';
+/** The main thread's handle on its peer. It answers the peer's calls from the store, and offers consensus to the rest of the daemon. */
 import type { ConsensusStatus, Entry, MembershipChange } from '../consensus/types.ts';
 import type { StateJudgement } from '../gossip/state-hashes.ts';
-import { daemonClock } from '../lib/aligned-clock.ts';
 import { assert } from '../lib/assert.ts';
 import type { Clock } from '../lib/clock.ts';
-import { endThread } from '../lib/entry-points.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
-import { createLogger } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { ownBytes, ThreadRpc } from '../lib/thread-rpc.ts';
-import { workerStack } from '../lib/thread-stack.ts';
-import { silenceMsMax, Watchdog } from '../lib/watchdog.ts';
+import { ownBytes } from '../lib/thread-rpc.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
 import type { StateHash, Store } from '../store/index.ts';
-import { loadPeerThread } from './linux/loading-thread.ts';
 import { unpackEntries } from './log/entry-batch.ts';
 import { LogBorrower } from './log/log-loan.ts';
 import { StateStreams } from './log/thread-snapshots.ts';
-import type { MainCalls, MainNotices, Member, PeerCalls, PeerThreadOptions } from './peer-protocol.ts';
+import type {
+  Handlers,
+  MainCalls,
+  MainNotices,
+  Member,
+  PeerCalls,
+  PeerRunner,
+  PeerThreadOptions,
+  Port,
+  RunningPeer,
+} from './peer-protocol.ts';
 import { SolePeriod } from './sole-leader.ts';
 
 export interface PeerThreadEvents {
@@ -47,28 +46,19 @@ export interface PeerThreadEvents {
 }
 
 export class PeerThread {
-  readonly #worker: Worker;
-  readonly #rpc: ThreadRpc;
+  readonly #running: RunningPeer;
+  readonly #rpc: Port;
   /** Undefined on a worker. */
   readonly #heldStore: Store | undefined;
   readonly #streams = new StateStreams();
-  readonly #watch: Watchdog;
   readonly #borrower: LogBorrower;
   readonly #sole = new SolePeriod();
   #stopping = false;
   #changes = 0;
 
-  constructor(
-    options: PeerThreadOptions,
-    store: Store | undefined,
-    events: PeerThreadEvents,
-    clock: Clock = daemonClock(process.pid),
-    thread = loadPeerThread(),
-  ) {
+  constructor(options: PeerThreadOptions, store: Store | undefined, events: PeerThreadEvents, clock: Clock, runner: PeerRunner) {
     this.#heldStore = store;
-    this.#worker = thread.worker;
-    thread.begin({ ...options, sole: this.#sole.memory });
-    const calls: MainCalls = {
+    const handlers: Handlers<MainCalls, MainNotices> = {
       apply: (batch) => events.onEntries(unpackEntries(batch)),
       snapshotOpen: () => this.#snapshotOpen(events.distrusted()),
       snapshotNext: (stream) => this.#streams.nextOfSnapshot(stream),
@@ -89,8 +79,6 @@ export class PeerThread {
       },
       answerAsk: ({ from, request }) => events.onAsk(from, request),
       alive: async () => undefined,
-    };
-    const notices: { [Notice in keyof MainNotices]: (argument: MainNotices[Notice]) => void } = {
       changed: (status) => {
         this.#changes++;
         events.onChanged(status);
@@ -99,11 +87,14 @@ export class PeerThread {
       stateJudged: events.onStateJudged,
       fatal: ({ message, code }) => events.onFatal(message, code),
     };
-    const handlers = { ...calls, ...notices } as unknown as Record<string, (argument: never) => unknown>;
-    this.#rpc = new ThreadRpc(this.#worker, handlers, ['apply', 'durable']);
+    this.#running = runner.start({ ...options, sole: this.#sole.memory }, handlers, (error) => {
+      if (!this.#stopping) events.onFatal(error.message);
+    });
+    this.#rpc = this.#running.port;
     this.#borrower = new LogBorrower({
       propose: (data) => this.propose(data),
       proposeAndBorrow: (data) => this.#send('proposeAndLend', data),
+      open: this.#running.borrowLog,
       giveBack: (returned) => this.#rpc.notify('logReturned', returned),
       applied: () => this.#store.applied.index,
       // It is applied as if the peer thread had sent it: this machine must not go on without the entry.
@@ -111,20 +102,11 @@ export class PeerThread {
         events.onEntries([entry]).catch((error: unknown) => events.onFatal(errorMessage(error), errorCode(error))),
       clock,
     });
-    this.#worker.on('error', (error) => this.#end(error, events));
-    this.#worker.on('exit', (code) => this.#end(new Error(`the peer thread exited with code ${code}`), events));
-    this.#watch = new Watchdog({
-      clock,
-      // The peer thread asks every two seconds whether this thread answers.
-      ask: () => this.#rpc.heard(),
-      onSilent: () => this.#endSilent(options, clock),
-    });
-    this.#watch.start();
   }
 
   /** How long the thread has not answered. */
   get silentMs(): number {
-    return this.#watch.silentMs;
+    return this.#running.silentMs();
   }
 
   /** How often consensus has told of a new role, term, leader or membership. */
@@ -193,31 +175,10 @@ export class PeerThread {
   }
 
   /** Stops transport and consensus, then the thread. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
     this.#stopping = true;
-    this.#watch.stop();
-    try {
-      await this.call('stop', null, AbortSignal.timeout(10_000));
-    } finally {
-      await this.#worker.terminate();
-    }
-  }
-
-  /** Ends a thread that hangs. Its exit is then handled like any other. */
-  async #endSilent({ logLevel }: PeerThreadOptions, clock: Clock): Promise<void> {
-    const seen = await workerStack(this.#worker.threadId, clock);
-    // The thread may have answered meanwhile.
-    if (seen?.debugged || this.silentMs < silenceMsMax) return;
-    const where = seen ? { stack: seen.stack } : { state: 'blocked in a system call' };
-    createLogger('peer', logLevel).error(where, `stopping the peer thread: unresponsive for ${this.silentMs / 1000} s`);
-    // The process cannot exit while the thread runs.
-    if (!(await endThread(this.#worker, clock))) process.kill(process.pid, 'SIGKILL');
-  }
-
-  #end(error: Error, events: PeerThreadEvents): void {
-    this.#watch.stop();
-    this.#rpc.close(error);
-    if (!this.#stopping) events.onFatal(error.message);
+    this.#borrower.giveBack();
+    return this.#running.stop();
   }
 
   async #snapshotOpen(distrusted: string | undefined): Promise<{ stream: number; index: number; term: number }> {

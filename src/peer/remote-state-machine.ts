@@ -3,12 +3,7 @@ import type { Entry, StateMachine } from '../consensus/types.ts';
 import { type Deferred, deferred } from '../lib/deferred.ts';
 import { ownBytes } from '../lib/thread-rpc.ts';
 import { packEntries } from './log/entry-batch.ts';
-import type { MainCalls } from './peer-protocol.ts';
-
-type MainCaller = <Method extends keyof MainCalls>(
-  method: Method,
-  argument: Parameters<MainCalls[Method]>[0],
-) => ReturnType<MainCalls[Method]>;
+import type { MainCaller } from './peer-protocol.ts';
 
 /** How many batches of entries may be unconfirmed by the main thread. The peer thread waits for it then. */
 const unconfirmedMax = 64;

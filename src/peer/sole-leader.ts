@@ -1,11 +1,30 @@
-/**
- * While a machine leads and nobody else is a member of consensus, no other machine can confirm a write. So the main thread need not ask the
- * peer thread before each read whether it still leads: it looks at a number in memory that both threads share.
- */
-import type { ConsensusStatus } from '../consensus/types.ts';
-import { isAlone } from './alone.ts';
+/** Shortcuts for the only voter of a cluster: its pods need no fencing lease, and its reads no ReadIndex round. */
+import { dirname } from 'node:path';
+import type { ConsensusStatus, Membership } from '../consensus/types.ts';
+import type { Files } from '../host/host.ts';
 
-/** The peer thread's side. */
+export function isAlone({ voters, votersOutgoing }: Membership, id: string): boolean {
+  return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;
+}
+
+/**
+ * `file` exists while no other node can declare this one dead, so its pods keep running without a daemon. It must be removed before
+ * another node hears of a membership in which it votes. The change is durable, because the lease guard trusts the file after a power failure.
+ */
+export function markAlone(files: Files, file: string, alone: boolean): void {
+  if (files.exists(file) === alone) return;
+  if (alone) {
+    files.write(file, '');
+  } else {
+    files.remove(file);
+    files.sync(dirname(file));
+  }
+}
+
+/**
+ * The peer thread's side. While this node leads and Raft has no other member, no other node can confirm a write. So before a read the
+ * main thread checks a number in shared memory, and does not ask the peer thread.
+ */
 export class SoleLeader {
   readonly #shown: Int32Array;
   #period = 0;

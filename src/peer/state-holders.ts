@@ -3,6 +3,7 @@
  * others. A witness only takes part in consensus. A worker that somebody has stolen cannot claim to be one. This machine's list may be old, so
  * before it refuses a member it asks those that it knows to hold the state.
  */
+import { decodeJson } from '../lib/bytes.ts';
 import type { Clock } from '../lib/clock.ts';
 import { holdsState, isWitness } from '../records/cluster-records.ts';
 import type { Member } from './peer-protocol.ts';
@@ -73,4 +74,17 @@ export class StateHolders {
     const answers = await Promise.all(others.slice(0, askedMax).map((peer) => ask(peer, about).catch(() => undefined)));
     return answers.includes(true);
   }
+}
+
+export interface HoldsAnswer {
+  type: 'holds';
+  holds: boolean;
+}
+
+export const holdsQuestion = (peer: string): Uint8Array => Buffer.from(JSON.stringify({ type: 'holds', peer }));
+
+/** A machine of an earlier release does not know the question. It obeys every member itself, so its cluster does until all are upgraded. */
+export function holdsAnswer(bytes: Uint8Array): boolean {
+  const answer = decodeJson<Partial<HoldsAnswer>>(bytes);
+  return answer.type !== 'holds' || answer.holds === true;
 }

@@ -3,11 +3,11 @@
  * bytes pass through. The peer `*` stands for whichever machine serves this one, except the one named by a third word; it sends one byte before the
  * others. `?` asks which machines there are (machinesQuestion). `@NAME` names a peer by its node.
  */
-import { existsSync, rmSync } from 'node:fs';
-import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type Machines, machinesQuestion } from '../agent/images/sharing/messages.ts';
-import type { Logger } from '../lib/logger.ts';
+import type { Listener, Sockets } from '../host/host.ts';
+import { type Clock, timeoutSignal } from '../lib/clock.ts';
+import { join } from './joined.ts';
 import type { RelayedService } from './voter-relay.ts';
 
 /** The most bytes of the first line. */
@@ -15,28 +15,27 @@ const lineBytesMax = 2_048;
 const openMs = 5_000;
 
 export interface StreamsServerOptions {
-  socketPath: string;
   machines: (names: readonly string[], image: string | undefined) => Promise<Machines>;
   /** See VoterRelay. */
   openRelayed: (service: RelayedService, signal: AbortSignal, except: string | undefined) => Promise<Duplex>;
   openStream: (peer: string, service: string, signal: AbortSignal) => Promise<Duplex>;
-  join: (left: Duplex, right: Duplex) => void;
-  logger: Logger;
+  onBroken: (error: unknown) => void;
+  clock: Clock;
 }
 
-export function serveStreams(options: StreamsServerOptions): Server {
-  const { socketPath, logger } = options;
-  if (existsSync(socketPath)) rmSync(socketPath);
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
+export function serveStreams(sockets: Sockets, path: string, options: StreamsServerOptions): Promise<Listener> {
+  return sockets.listen(path, (socket) => {
     passThrough(socket, options).catch((error: unknown) => {
-      logger.debug({ error }, 'stream to another node failed');
+      options.onBroken(error);
       socket.destroy();
     });
   });
-  return server.listen(socketPath);
 }
 
-async function passThrough(socket: Duplex, { machines, openRelayed, openStream, join }: StreamsServerOptions): Promise<void> {
+async function passThrough(
+  socket: Duplex,
+  { machines, openRelayed, openStream, onBroken, clock }: StreamsServerOptions,
+): Promise<void> {
   const { line, rest } = await firstLine(socket);
   const [peer, second, third] = line.split(' ') as [string, string?, string?];
   if (peer === machinesQuestion) {
@@ -48,14 +47,14 @@ async function passThrough(socket: Duplex, { machines, openRelayed, openStream, 
     socket.once('close', () => gone.abort(new Error('the caller disconnected')));
     const stream = await openRelayed(second as RelayedService, gone.signal, third);
     socket.write('\n');
-    return join(socket, stream);
+    return join(socket, stream, onBroken);
   }
   const name = peer.startsWith('@') ? peer.slice(1) : undefined;
   const id = name === undefined ? peer : (await machines([name], undefined)).others.find(({ nodeName }) => nodeName === name)?.id;
   if (id === undefined) throw new Error(`no link to node ${name}`);
-  const stream = await openStream(id, second ?? 'agent', AbortSignal.timeout(openMs));
+  const stream = await openStream(id, second ?? 'agent', timeoutSignal(clock, openMs));
   if (rest.length > 0) stream.write(rest);
-  join(socket, stream);
+  join(socket, stream, onBroken);
 }
 
 /** Reads up to the first line feed. */

@@ -5,7 +5,7 @@
  */
 import type { Duplex } from 'node:stream';
 import type { HeardVoter } from '../gossip/types.ts';
-import { type Clock, delay } from '../lib/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
@@ -125,7 +125,7 @@ export class VoterRelay {
 
   /** The other daemon sends one byte when it has accepted the stream. */
   async #attempt(peer: string, service: RelayedService, signal: AbortSignal): Promise<Duplex> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(attemptMs)]);
+    const bounded = timeoutSignal(this.#options.clock, attemptMs, signal);
     const stream = await this.#options.openStream(peer, service, bounded);
     try {
       await takenByte(stream, bounded);

@@ -14,7 +14,7 @@ export const slowDiskMsMax = 60_000;
 
 /** The system's name for the threads of Node.js's pool, which do all work on files, including LevelDB's. */
 const poolThread = 'libuv-worker';
-/** Writes the log itself while its machine has no others (src/peer/linux/peer-thread.ts). */
+/** Writes the log itself while its machine has no others (src/peer/peer.ts). */
 const peerThread = 'peer-thread';
 const pollMs = 50;
 /** The limit for attaching to the daemon, and for letting go of it. */

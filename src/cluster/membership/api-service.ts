@@ -5,6 +5,7 @@
 
 import { askLed } from '../../agent/lease-watch.ts';
 import type { NodePaths } from '../../config/paths.ts';
+import { linuxSockets } from '../../host/linux/sockets.ts';
 import { canonical } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
@@ -12,7 +13,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { endpointSlices } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
-import { askAgent } from '../../peer/endpoint-sync-barrier.ts';
+import { agentSynced } from '../../peer/endpoint-sync-barrier.ts';
 import { leaveOpenly } from './away.ts';
 
 /** A machine that does not answer in time has trouble of its own. */
@@ -70,7 +71,9 @@ function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number): Prom
 /** Resolves when this machine does so, too. Its agent may have ended first, and the others must be waited for all the same. */
 export async function clientsLeft(paths: NodePaths, revision: number): Promise<void> {
   await Promise.all([
-    askAgent(paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)).catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET')),
+    agentSynced(linuxSockets, paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)).catch(
+      ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET'),
+    ),
     clientsOfOthersLeft(paths, revision),
   ]);
 }

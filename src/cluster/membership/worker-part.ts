@@ -1,8 +1,8 @@
 /** The membership parts of a worker. It holds no log and no state, and reaches the cluster through a control-plane node. */
 import { timeoutSignal } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
 import { commonPeerOptions } from '../../peer/peer-options.ts';
+import type { PeerRunner } from '../../peer/peer-protocol.ts';
 import { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
@@ -26,7 +26,7 @@ export type Updates = (listener: (update: MemberUpdate) => void) => void;
 
 /** Starts transport and gossip. */
 export async function workerPeerPart(
-  node: PartContext & { join?: Joining; loadPeer(): LoadingThread; programFacts(): ProgramFacts },
+  node: PartContext & { join?: Joining; loadPeer(): PeerRunner; programFacts(): ProgramFacts },
 ) {
   const { config, identity, paths, join, signal, host, clock, logger } = node;
   const { id, incarnation } = identity;

@@ -5,6 +5,7 @@
 
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
 import type { StateJudgement } from '../../gossip/state-hashes.ts';
+import { linuxSockets } from '../../host/linux/sockets.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
@@ -82,6 +83,6 @@ export class StateGuard {
     const ordered = [...others.filter((peer) => peer === leader), ...others.filter((peer) => peer !== leader)];
     const peer = ordered[this.#attempts++ % ordered.length];
     if (peer === undefined) throw new NodeError('StateDamaged', 'no other member has the state');
-    return fetchState(streamsSocket, peer, signal);
+    return fetchState(linuxSockets, streamsSocket, peer, signal);
   }
 }

@@ -12,9 +12,8 @@ import { deferred } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
-import { handOver } from '../../peer/leader-transfer/before-stop.ts';
-import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
-import type { PeerThreadOptions } from '../../peer/peer-protocol.ts';
+import { yieldLeadership } from '../../peer/leader-transfer/before-stop.ts';
+import type { PeerRunner, PeerThreadOptions } from '../../peer/peer-protocol.ts';
 import { PeerThread, type PeerThreadEvents } from '../../peer/peer-thread-handle.ts';
 import { isWitness, type MemberRecord, memberKey } from '../../records/cluster-records.ts';
 import type { Store } from '../../store/index.ts';
@@ -25,8 +24,7 @@ export interface StateReplicaOptions {
   /** This machine's copy. It is closed together with the rest. */
   local: Store;
   peer: PeerThreadOptions;
-  /** Left out: it starts now. */
-  thread?: LoadingThread;
+  thread: PeerRunner;
   onHealth: (views: NodeHealthView[]) => void;
   /** Called when something failed that only a restart can fix. */
   onFatal: PeerThreadEvents['onFatal'];
@@ -40,6 +38,7 @@ export class StateReplica {
   /** What the daemon reads and writes. Refuses everything while the copy is not trusted. */
   readonly cluster: ConsensusStore;
   readonly peer: PeerThread;
+  readonly #clock: Clock;
   readonly #guard: StateGuard;
   readonly #logger: Logger;
   readonly #questions = deferred<PeerThreadEvents['onAsk']>();
@@ -49,6 +48,7 @@ export class StateReplica {
 
   /** Consensus starts with the peer thread's call `start`; `check` must follow. */
   constructor({ local, peer, thread, onHealth, onFatal, clock, logger }: StateReplicaOptions) {
+    this.#clock = clock;
     this.local = local;
     this.#logger = logger;
     this.#toldHashes = local.stateHashes();
@@ -95,7 +95,7 @@ export class StateReplica {
         onHealth,
         onFatal,
       },
-      undefined,
+      clock,
       thread,
     );
   }
@@ -142,7 +142,7 @@ export class StateReplica {
 
   /** Hands leadership to another voter, if this machine leads and another can take it. Never rejects. */
   async handOver(): Promise<void> {
-    await handOver(
+    await yieldLeadership(
       {
         status: (signal) => this.status(signal),
         transferLeadership: (to, signal) => this.peer.call('transferLeadership', to, signal),
@@ -151,6 +151,7 @@ export class StateReplica {
           return record !== undefined && isWitness(decodeJson<MemberRecord>(record.value));
         },
       },
+      this.#clock,
       this.#logger,
     );
   }

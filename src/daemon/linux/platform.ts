@@ -7,6 +7,7 @@ import { linuxHost } from '../../host/linux/index.ts';
 import { knock } from '../../lib/knock.ts';
 import { heapGrowthKeeper } from '../../lib/v8-options.ts';
 import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
+import { threadRunner } from '../../peer/linux/thread-runner.ts';
 import { AgentProcess } from '../agent/agent-process.ts';
 import type { Platform } from '../platform.ts';
 
@@ -14,7 +15,7 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
   const host = linuxHost();
   return {
     host,
-    loadPeer,
+    loadPeer: () => threadRunner(loadPeer(), host.alignedClock),
     openStore: ({ paths, config, clock, logger }, options) => openState(paths, config.dataDir, options, clock, logger),
     createAgent: (agent, logger) => new AgentProcess({ agent, clock: host.alignedClock, logger }),
     openAudit,

@@ -1,8 +1,9 @@
-/** Leads questions about images from one machine's agent to another's. Each member may ask: what it gets is for the other agent to decide. */
-import { connect } from 'node:net';
-import type { Duplex } from 'node:stream';
+/** Finds the nodes that an agent may ask for images. */
+import { addAbortSignal } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { type Asker, imagesService, type Machines, type Question } from '../../agent/images/sharing/messages.ts';
+import type { Asker, Machines, Question } from '../../agent/images/sharing/messages.ts';
+import type { Host } from '../../host/host.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import type { Transport } from '../../transport/types.ts';
 import type { Member } from '../peer-protocol.ts';
 import type { Introductions } from './introductions.ts';
@@ -11,23 +12,10 @@ import type { Introductions } from './introductions.ts';
 const ownAnswerMs = 2_000;
 
 export interface ImageStreamsOptions {
-  transport: Pick<Transport, 'id' | 'connected' | 'handleStream'>;
-  /** Where this machine's agent answers. */
-  imagesSocket: string;
+  transport: Pick<Transport, 'id' | 'connected'>;
   members: () => readonly Member[];
   holdsState: (peer: string) => boolean;
   introductions: Pick<Introductions, 'guests' | 'hosts'>;
-  join: (left: Duplex, right: Duplex) => void;
-}
-
-export function serveImages({ transport, imagesSocket, holdsState, join }: ImageStreamsOptions): void {
-  const serve = (from: string, stream: Duplex) => {
-    const asker: Asker = { from, to: transport.id, speaksForCluster: holdsState(from) };
-    const socket = connect({ path: imagesSocket, allowHalfOpen: true });
-    socket.write(`${JSON.stringify(asker)}\n`);
-    join(stream, socket);
-  };
-  transport.handleStream(imagesService, serve, { forGuests: true });
 }
 
 /**
@@ -35,7 +23,7 @@ export function serveImages({ transport, imagesSocket, holdsState, join }: Image
  * are.
  */
 export async function machinesToAsk(
-  { transport, members, holdsState, introductions }: Omit<ImageStreamsOptions, 'join' | 'imagesSocket'>,
+  { transport, members, holdsState, introductions }: ImageStreamsOptions,
   names: readonly string[],
   image?: string,
 ): Promise<Machines> {
@@ -50,8 +38,14 @@ export async function machinesToAsk(
 }
 
 /** Whether this machine's agent has an image. It tells that to machines only that hold the state. */
-export async function hasImage(imagesSocket: string, asker: Asker, image: string): Promise<boolean> {
-  const socket = connect({ path: imagesSocket, allowHalfOpen: true, signal: AbortSignal.timeout(ownAnswerMs) });
+export async function hasImage(
+  { sockets, clock }: Pick<Host, 'sockets' | 'clock'>,
+  imagesSocket: string,
+  asker: Asker,
+  image: string,
+): Promise<boolean> {
+  const signal = timeoutSignal(clock, ownAnswerMs);
+  const socket = addAbortSignal(signal, await sockets.dial(imagesSocket, signal));
   const question: Question = { has: image };
   socket.end(`${JSON.stringify(asker)}\n${JSON.stringify(question)}\n`);
   return (await text(socket)) === 'true\n';

@@ -1,13 +1,11 @@
-/** Starts the peer thread before anything is known that it needs. This file loads nothing else of the daemon. */
-import { MessageChannel, type Worker } from 'node:worker_threads';
+/** Starts the peer thread before its options are known: loading it is the slowest step of a start. This file loads nothing else of the daemon. */
+import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { startThread } from '../../lib/entry-points.ts';
-import type { PeerThreadData } from '../peer-protocol.ts';
 
-/** A thread that loads its program, which takes longest of all that a start needs. */
 export interface LoadingThread {
   readonly worker: Worker;
-  /** It waits for this. */
-  begin(data: PeerThreadData): void;
+  /** The thread waits for its options on this port. */
+  readonly optionsPort: MessagePort;
 }
 
 export function loadPeerThread(): LoadingThread {
@@ -19,10 +17,10 @@ export function loadPeerThread(): LoadingThread {
     workerData: port2,
     transferList: [port2],
   });
-  return { worker, begin: (data) => port1.postMessage(data) };
+  return { worker, optionsPort: port1 };
 }
 
-/** Starts a thread now, while the caller loads its own program. Returns what gives that thread at first, and a new one each time after. */
+/** Starts a thread now, while the caller loads its own program. The result returns that thread first, and then a new one each time. */
 export function loadAhead(): () => LoadingThread {
   const ahead = [loadPeerThread()];
   return () => ahead.pop() ?? loadPeerThread();

@@ -5,9 +5,9 @@
  * The order of messages keeps the two threads apart. Before the main thread asks anything else of the peer thread, it gives the log back, also
  * if it has only asked for it so far. A loan that arrives after that is void.
  */
-import { setImmediate as round } from 'node:timers/promises';
-import { BorrowedLog, type ConsensusNode, type FileLogStorage, type LoanUse, type LogLoan } from '../../consensus/index.ts';
+import type { BorrowedLog, ConsensusNode, FileLogStorage, LoanUse, LogLoan, LogStorage } from '../../consensus/index.ts';
 import type { Entry } from '../../consensus/types.ts';
+import type { Host } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type EntryBatch, packEntries, unpackEntries } from './entry-batch.ts';
 
@@ -18,11 +18,15 @@ const rest = { factor: 50, msMax: 60_000 };
 /** Undefined: the loan was not used, or never arrived. */
 export type ReturnedLog = (Omit<LoanUse, 'entries'> & { entries: EntryBatch }) | undefined;
 
+export type LendableLog = LogStorage & Pick<FileLogStorage, 'lend' | 'takeBack' | 'close'>;
+export type OpenLoan = (loan: LogLoan) => Pick<BorrowedLog, 'lastIndex' | 'append' | 'close'>;
+
 export interface LogLenderOptions {
   node: Pick<ConsensusNode, 'lend' | 'takeBack'>;
-  storage: Pick<FileLogStorage, 'lend' | 'takeBack'>;
+  storage: LendableLog;
   /** Whether the disk is so fast that the main thread may wait for it. */
   isFast: () => boolean;
+  immediate: Host['immediate'];
 }
 
 /** The peer thread's side. */
@@ -37,11 +41,11 @@ export class LogLender {
 
   /** `proposed`: the write that came with the question. Undefined unless consensus is alone and at rest afterwards. */
   async lend(proposed: Promise<unknown>): Promise<LogLoan | undefined> {
-    const { node, storage, isFast } = this.#options;
+    const { node, storage, isFast, immediate } = this.#options;
     const returns = this.#returns;
     await proposed;
     // Its entry is still on the way to the state machine.
-    await round();
+    await new Promise<void>(immediate);
     if (returns !== this.#returns || !isFast() || !node.lend()) return undefined;
     const loan = storage.lend();
     if (loan) this.#isLent = true;
@@ -63,6 +67,7 @@ export interface LogBorrowerOptions {
   propose(data: Uint8Array): Promise<unknown>;
   /** The same, and asks for the log. */
   proposeAndBorrow(data: Uint8Array): Promise<LogLoan | undefined>;
+  open: OpenLoan;
   giveBack(returned: ReturnedLog): void;
   /** The last entry that the store has applied. */
   applied(): number;
@@ -75,7 +80,7 @@ export interface LogBorrowerOptions {
 export class LogBorrower {
   readonly #options: LogBorrowerOptions;
   /** The loan, from the question on. The log is there when the answer is. */
-  #loan: { log?: BorrowedLog } | undefined;
+  #loan: { log?: ReturnType<OpenLoan> } | undefined;
   #isApplying = false;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -85,15 +90,15 @@ export class LogBorrower {
 
   /** Commits `data`: by itself if it has the log, otherwise as any proposal, after which it may have it. */
   async propose(data: Uint8Array): Promise<void> {
-    const { propose, proposeAndBorrow, clock } = this.#options;
+    const { propose, proposeAndBorrow, open, clock } = this.#options;
     const entry = this.#append(data);
     if (entry) return this.#apply(entry);
     this.giveBack();
     if (clock.monotonicMs() < this.#restsUntilMs) return void (await propose(data));
-    const asked: { log?: BorrowedLog } = {};
+    const asked: { log?: ReturnType<OpenLoan> } = {};
     this.#loan = asked;
     const loan = await proposeAndBorrow(data);
-    if (loan && this.#loan === asked) asked.log = new BorrowedLog(loan);
+    if (loan && this.#loan === asked) asked.log = open(loan);
   }
 
   /** Must be called before anything else is asked of consensus. */

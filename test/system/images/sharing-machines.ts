@@ -8,6 +8,7 @@ import { createImageStore, type OwnImageStore } from '../../../src/agent/images/
 import { ImageDoor } from '../../../src/agent/images/sharing/image-door.ts';
 import type { Asker, Machine, Machines } from '../../../src/agent/images/sharing/messages.ts';
 import { OtherMachines } from '../../../src/agent/images/sharing/other-machines.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -84,7 +85,7 @@ export class SharingMachines {
     if (image === undefined) return others.filter(({ isFar, nodeName }) => !isFar || names.includes(nodeName));
     const asked = others.map(async (other) => {
       const asker: Asker = { from: 'id-holder', to: other.id, speaksForCluster: true };
-      return (await hasImage(join(other.folder, 'images.sock'), asker, image)) ? other : [];
+      return (await hasImage(linuxHost(), join(other.folder, 'images.sock'), asker, image)) ? other : [];
     });
     return (await Promise.all(asked)).flat();
   }

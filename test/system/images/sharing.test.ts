@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import type { PullCredentials } from '../../../src/agent/images/types.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { hasImage } from '../../../src/peer/images/image-streams.ts';
 import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
@@ -121,7 +122,7 @@ test('a worker to which there is no link gives what its Node lists, and while th
   cluster.listing = [];
   assert.equal(registry.requests, []);
   const isTold = (speaksForCluster: boolean) =>
-    hasImage(join(far.folder, 'images.sock'), { from: 'asker', to: far.id, speaksForCluster }, nameOf());
+    hasImage(linuxHost(), join(far.folder, 'images.sock'), { from: 'asker', to: far.id, speaksForCluster }, nameOf());
   assert.equal([await isTold(true), await isTold(false)], [true, false], 'a thief learns nothing');
   one.isFar = true;
   answersOnly(503);

@@ -6,6 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsensusStatus, Entry } from '../../../src/consensus/types.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
+import { threadRunner } from '../../../src/peer/linux/thread-runner.ts';
 import { PeerThread } from '../../../src/peer/peer-thread-handle.ts';
 import { encodeTransaction, Store } from '../../../src/store/index.ts';
 import { generateIdentity } from '../../../src/transport/index.ts';
@@ -72,6 +73,8 @@ async function startPeer(number: number): Promise<Peer> {
       onFatal: (message) => void peer.fatal.push(message),
       onAsk: async () => new Uint8Array(),
     },
+    systemClock,
+    threadRunner(),
   );
   return peer;
 }

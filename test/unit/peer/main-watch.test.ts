@@ -11,6 +11,7 @@ import { deferred } from '../../../src/lib/deferred.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { ThreadStack } from '../../../src/lib/thread-stack.ts';
 import { silenceMsMax } from '../../../src/lib/watchdog.ts';
+import { threadRunner } from '../../../src/peer/linux/thread-runner.ts';
 import { watchMainThread } from '../../../src/peer/main-watch.ts';
 import { PeerThread, type PeerThreadEvents } from '../../../src/peer/peer-thread-handle.ts';
 import { Store } from '../../../src/store/index.ts';
@@ -88,7 +89,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
     logLevel: 'error' as const,
   };
   const events = { onChanged: () => {}, onHealth: () => {}, onFatal: ended.resolve } as unknown as PeerThreadEvents;
-  const peer = new PeerThread(options, store, events, clock);
+  const peer = new PeerThread(options, store, events, clock, threadRunner(undefined, clock));
   try {
     await peer.call('addresses', null);
     await hang();

@@ -8,7 +8,7 @@ import { LinkPaths } from '../../../src/gossip/link-paths.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../../src/machinery/network/pod-paths.ts';
 import type { NodeHealthView } from '../../../src/machinery/node-health.ts';
 import type { Node } from '../../../src/machinery/types.ts';
-import { isInLan } from '../../../src/peer/replication-streams.ts';
+import { isInLan } from '../../../src/peer/node-services.ts';
 import type { LogPlace, MemberRecord } from '../../../src/records/cluster-records.ts';
 import { heartbeat } from '../gossip/cluster.ts';
 

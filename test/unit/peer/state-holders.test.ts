@@ -1,8 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { holdsAnswer, holdsQuestion } from '../../../src/peer/holds-question.ts';
 import type { Member } from '../../../src/peer/peer-protocol.ts';
-import { StateHolders } from '../../../src/peer/state-holders.ts';
+import { holdsAnswer, holdsQuestion, StateHolders } from '../../../src/peer/state-holders.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const member = (id: string, log: Member['log']): Member => ({ id, log, addresses: [], nodeName: id });

@@ -57,7 +57,7 @@ export function complaints(condition: BadConditionName, minutes: number, result:
   ];
 }
 
-/** The tick is as in src/peer/linux/peer-thread.ts. */
+/** The tick is as in src/peer/peer.ts. */
 const tickMs = 50;
 /** A cluster that has just started finds its leader first. */
 const startMs = 5_000;

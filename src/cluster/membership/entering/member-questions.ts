@@ -1,7 +1,7 @@
 /** Answers the questions of other peers, and of strangers, on a member that holds the state. */
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
-import type { HoldsAnswer } from '../../../peer/holds-question.ts';
+import type { HoldsAnswer } from '../../../peer/state-holders.ts';
 import { holdsState, type MemberRecord, memberKey } from '../../../records/cluster-records.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import {

@@ -2,7 +2,7 @@
 import { setImmediate as round } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ConsensusNode, type Entry, FileLogStorage } from '../../../../src/consensus/index.ts';
+import { BorrowedLog, ConsensusNode, type Entry, FileLogStorage } from '../../../../src/consensus/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
 import { LogBorrower, LogLender } from '../../../../src/peer/log/log-loan.ts';
@@ -52,7 +52,7 @@ async function loneMachine(random: Random, folder = newFolder(), applied: Entry[
   });
   await node.start();
   await clock.until(() => node.status().role === 'leader', 'it leads');
-  const lender = new LogLender({ node, storage, isFast: () => world.isFast });
+  const lender = new LogLender({ node, storage, isFast: () => world.isFast, immediate: setImmediate });
   const call = async <T>(work: () => Promise<T>) => {
     const result = await toPeer(work);
     return toMain(() => result);
@@ -70,6 +70,7 @@ async function loneMachine(random: Random, folder = newFolder(), applied: Entry[
   const borrower: LogBorrower = new LogBorrower({
     propose: (data) => ask(() => node.propose(data)),
     proposeAndBorrow: (data) => call(() => lender.lend(node.propose(data))),
+    open: (loan) => new BorrowedLog(loan),
     giveBack: (returned) => void toPeer(() => lender.takeBack(structuredClone(returned))),
     applied: () => applied.length,
     apply: async (entry) => {

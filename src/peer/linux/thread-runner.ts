@@ -1,0 +1,54 @@
+/** Runs a peer in the peer thread, under a watchdog. */
+import { BorrowedLog } from '../../consensus/borrowed-log.ts';
+import { daemonClock } from '../../lib/aligned-clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { endThread } from '../../lib/entry-points.ts';
+import { createLogger } from '../../lib/logger.ts';
+import { ThreadRpc } from '../../lib/thread-rpc.ts';
+import { workerStack } from '../../lib/thread-stack.ts';
+import { silenceMsMax, Watchdog } from '../../lib/watchdog.ts';
+import type { PeerRunner } from '../peer-protocol.ts';
+import { loadPeerThread } from './loading-thread.ts';
+
+const stopTimeoutMs = 10_000;
+
+export function threadRunner({ worker, optionsPort } = loadPeerThread(), clock: Clock = daemonClock(process.pid)): PeerRunner {
+  const start: PeerRunner['start'] = (options, handlers, onExit) => {
+    optionsPort.postMessage(options);
+    const port = new ThreadRpc(worker, handlers, ['apply', 'durable']);
+    const onSilent = async () => {
+      const seen = await workerStack(worker.threadId, clock);
+      // The thread may have answered meanwhile.
+      if (seen?.debugged || watchdog.silentMs < silenceMsMax) return;
+      const where = seen ? { stack: seen.stack } : { state: 'blocked in a system call' };
+      const message = `stopping the peer thread: unresponsive for ${watchdog.silentMs / 1000} s`;
+      createLogger('peer', options.logLevel).error(where, message);
+      // The process cannot exit while the thread runs.
+      if (!(await endThread(worker, clock))) process.kill(process.pid, 'SIGKILL');
+    };
+    // The peer thread calls `alive` every two seconds.
+    const watchdog = new Watchdog({ clock, ask: () => port.heard(), onSilent });
+    const exited = (error: Error) => {
+      watchdog.stop();
+      port.close(error);
+      onExit(error);
+    };
+    worker.on('error', exited);
+    worker.on('exit', (code) => exited(new Error(`the peer thread exited with code ${code}`)));
+    watchdog.start();
+    return {
+      port,
+      borrowLog: (loan) => new BorrowedLog(loan),
+      silentMs: () => watchdog.silentMs,
+      async stop() {
+        watchdog.stop();
+        try {
+          await port.call('stop', null, AbortSignal.timeout(stopTimeoutMs));
+        } finally {
+          await worker.terminate();
+        }
+      },
+    };
+  };
+  return { start, terminate: () => worker.terminate() };
+}

@@ -1,0 +1,130 @@
+/** The peer of a node: createPeer, the node's services, and the port over which the daemon's main thread calls it. */
+import type { GossipLoopOptions } from '../gossip/gossip-loop.ts';
+import type { Host } from '../host/host.ts';
+import { timeoutSignal } from '../lib/clock.ts';
+import { errorCode, errorMessage } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { StateHash } from '../store/types.ts';
+import type { Transport } from '../transport/types.ts';
+import { type LendableLog, LogLender } from './log/log-loan.ts';
+import { startServices } from './node-services.ts';
+import { askMemberTimeoutMs, createPeer, type Peer } from './peer.ts';
+import type { Handlers, MainCaller, MainNotices, PeerCalls, PeerNotices, PeerThreadData, Port } from './peer-protocol.ts';
+import { RemoteStateMachine } from './remote-state-machine.ts';
+import { SoleLeader } from './sole-leader.ts';
+
+/** The log is lent to the main thread only while the median write is faster than this, because its clients wait meanwhile. */
+const lendingWriteMs = 1;
+const askTimeoutMs = 10_000;
+
+/** What a peer needs besides the Host. linux/peer-thread.ts passes the real ones. */
+export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts'> {
+  transport: Transport;
+  openLog(directory: string, mayBlock: () => boolean): Promise<LendableLog>;
+  /** Called once, when the peer can take calls. Answers to the calls in `unhurried` may wait for another message. */
+  connect(handlers: Handlers<PeerCalls, PeerNotices>, unhurried: string[]): Port;
+  onStarted?(): void;
+  onStopping?(): void;
+  logger: Logger;
+}
+
+export async function runNodePeer(host: Host, options: PeerThreadData, system: PeerSystem): Promise<{ peer: Peer; port: Port }> {
+  const { raftDir, nodeName, incarnation, forgotten, aloneFile, agentExpectedUntilMs } = options;
+  const { transport, askAgent, counts, logger } = system;
+  const state = { stateHashes: [] as readonly StateHash[], diskLow: false };
+  let log: LendableLog | undefined;
+  let lender: LogLender | undefined;
+
+  const notify = <Name extends keyof MainNotices>(name: Name, argument: MainNotices[Name]) => port.notify(name, argument);
+  const callMain: MainCaller = (method, argument) => {
+    const answer = port.call(method, argument);
+    port.flush();
+    return answer as never;
+  };
+  const sole = new SoleLeader(options.sole);
+  const onFatal = (error: unknown) => {
+    sole.end();
+    logger.error({ code: 'ConsensusStopped', error }, 'consensus stopped: this node no longer participates in Raft');
+    notify('fatal', { message: errorMessage(error), code: errorCode(error) });
+  };
+  const stateMachine = new RemoteStateMachine(callMain, options.durable, onFatal);
+  const openLog = (directory: string) => async (mayBlock: () => boolean) => {
+    log = await system.openLog(directory, mayBlock);
+    return log;
+  };
+  const peer = createPeer(host, {
+    nodeName,
+    incarnation,
+    transport,
+    raft: raftDir === undefined ? undefined : { openLog: openLog(raftDir), stateMachine, forgotten },
+    node: {
+      agentExpectedUntilMs,
+      aloneFile,
+      sole,
+      askAgent,
+      counts,
+      state: () => state,
+      onHealth: (views) => notify('health', views),
+      onStateJudged: (judgement) => notify('stateJudged', judgement),
+    },
+    onChanged: (status) => notify('changed', status),
+    onFatal,
+    logger,
+  });
+  const { consensus, gossip } = peer;
+  const services = await startServices(host, peer, options, stateMachine, logger);
+
+  const port: Port = system.connect(
+    {
+      async start(start) {
+        await peer.start(start);
+        const isFast = () => peer.isDiskFaster(lendingWriteMs);
+        lender = log && new LogLender({ node: consensus(), storage: log, isFast, immediate: host.immediate });
+        system.onStarted?.();
+      },
+      addresses: async () => transport.addresses(),
+      propose: (data) => consensus().propose(data),
+      async proposeAndLend(data) {
+        const proposed = consensus().propose(data);
+        const loan = await lender?.lend(proposed);
+        // Only a loan is worth waking the main thread.
+        if (loan) host.immediate(() => port.flush());
+        return loan;
+      },
+      logReturned: (returned) => lender?.takeBack(returned),
+      readIndex: () => consensus().readIndex(),
+      changeMembership: (change) => consensus().changeMembership(change),
+      transferLeadership: (to) => consensus().transferLeadership(to),
+      status: async () => consensus().status(),
+      served: async () => ({ by: peer.relay.present, ...gossip.leader() }),
+      ask: ({ address, request, peer }) => transport.ask(address, request, timeoutSignal(host.clock, askTimeoutMs), peer),
+      askMember: ({ peer, request }) => transport.askMember(peer, request, timeoutSignal(host.clock, askMemberTimeoutMs)),
+      loggedBy: async (member) => gossip.loggedBy(member),
+      refusedBy: async () => transport.refusedBy(),
+      stop() {
+        system.onStopping?.();
+        services.close();
+        return peer.stop();
+      },
+      durable: (position) => stateMachine.setDurable(position),
+      diskLow(low) {
+        state.diskLow = low;
+      },
+      stateHashes(hashes) {
+        state.stateHashes = hashes;
+      },
+      members(members) {
+        const present = new Set(members.map(({ id }) => id));
+        const removed = peer.members().flatMap(({ id }) => (present.has(id) ? [] : id));
+        peer.setMembers(members);
+        // A worker's list shrinks for other reasons, too.
+        if (raftDir !== undefined) services.introductions.removed(removed);
+      },
+      hint: peer.hint,
+    },
+    // The proposer sees in its own store that the entry was committed.
+    ['propose', 'proposeAndLend'],
+  );
+  transport.onAsk((from, request) => callMain('answerAsk', { from, request }));
+  return { peer, port };
+}
