@@ -45,6 +45,7 @@ import { restartOnChangeController } from './restart-on-change/index.ts';
 import { rootCaPublisher } from './root-ca-publisher/index.ts';
 import { trustBundlePublisher } from './root-ca-publisher/trust-bundle.ts';
 import { serviceAddressesController } from './service-addresses/index.ts';
+import { serviceCidrController } from './service-addresses/service-cidrs.ts';
 import { serviceLoadBalancerController } from './service-load-balancer/index.ts';
 import { serviceAccountController } from './serviceaccount/index.ts';
 import { serviceAccountTokenController } from './serviceaccount-token/index.ts';
@@ -94,6 +95,7 @@ const all = [
   endpointSliceMirroringController,
   kubernetesServiceController,
   serviceAddressesController,
+  serviceCidrController,
   serviceLoadBalancerController,
   ingressController,
   namespaceController,

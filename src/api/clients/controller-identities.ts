@@ -40,6 +40,7 @@ const serviceAccounts: Readonly<Record<string, string>> = {
   'resource-claims': 'resource-claim-controller',
   'resource-quota': 'resourcequota-controller',
   'root-ca-publisher': 'root-ca-cert-publisher',
+  'service-cidrs': 'service-cidrs-controller',
   'service-load-balancer': 'service-controller',
   serviceaccount: 'service-account-controller',
   'stale-disruption': 'disruption-controller',

@@ -39,6 +39,17 @@ test('an address that somebody keeps is given to no service', () =>
     assert.match(message, /provided IP is already allocated/);
   }));
 
+test('an added ServiceCIDR is Ready until it is being deleted', () =>
+  withControllers(async ({ client, make, look }) => {
+    const metadata = { name: 'more', finalizers: ['example.com/keep'] };
+    await make('ServiceCIDR', { metadata, spec: { cidrs: ['10.44.0.0/24'] } });
+    const conditions = async () =>
+      (await client.get(r.serviceCidrs, 'more')).status?.conditions?.map(({ type, status }) => `${type}=${status}`).join();
+    await look(async () => (await conditions()) === 'Ready=True', 'it is ready');
+    await client.delete(r.serviceCidrs, 'more');
+    await look(async () => (await conditions()) === 'Ready=False', 'it is no longer ready');
+  }));
+
 function withoutMetadata<T extends { metadata: unknown }>({ metadata: _, ...rest }: T): Omit<T, 'metadata'> {
   return rest;
 }
