@@ -64,7 +64,7 @@ const controllers = `
   deployment-controller device-taint-eviction-controller disruption-controller endpoint-controller endpointslice-controller endpointslicemirroring-controller
   ephemeral-volume-controller expand-controller generic-garbage-collector horizontal-pod-autoscaler job-controller
   legacy-service-account-token-cleaner namespace-controller node-controller persistent-volume-binder pod-garbage-collector
-  pv-protection-controller pvc-protection-controller replicaset-controller replication-controller resourceclaim-controller resourcequota-controller
+  pv-protection-controller pvc-protection-controller replicaset-controller replication-controller resource-claim-controller resourcequota-controller
   root-ca-cert-publisher route-controller selinux-warning-controller service-account-controller service-cidrs-controller
   service-controller statefulset-controller ttl-after-finished-controller ttl-controller validatingadmissionpolicy-status-controller
 `;

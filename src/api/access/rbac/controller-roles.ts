@@ -164,7 +164,7 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources('', ['replicationcontrollers'], [...reading, 'update']),
     ...runsPods('', 'replicationcontrollers'),
   ],
-  'resourceclaim-controller': [
+  'resource-claim-controller': [
     resources('', ['pods'], reading),
     resources('', ['pods/finalizers'], ['update']),
     resources('', ['pods/status'], ['patch', 'update']),
