@@ -5,6 +5,7 @@ import { countUsage } from '../../machinery/pods/quota.ts';
 import { countedResource, isNeverCounted } from '../../machinery/pods/quota-usage.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { GroupResource } from '../../machinery/status.ts';
+import { attributesClassesOf, storageClassOf } from '../../machinery/storage-classes.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
 /** How often the usage is counted even if nothing has changed. */
@@ -34,11 +35,12 @@ export function mayGiveBack(
   if (type === 'deleted') return true;
   if (!previous) return false;
   // Every pod gets a machine and runs, and every claim gets a volume. That changes no usage.
-  const state = ({ metadata, ...rest }: KubeObject) => {
-    const { spec, status } = rest as { spec?: object; status?: { phase?: string; allocatedResources?: object } };
+  const state = (each: KubeObject) => {
+    const { spec, status } = each as { spec?: object; status?: { phase?: string; allocatedResources?: object } };
     const { phase, allocatedResources } = status ?? {};
     const hasEnded = phase === 'Succeeded' || phase === 'Failed';
-    return [{ ...spec, nodeName: '', volumeName: '' }, hasEnded, allocatedResources, metadata.deletionTimestamp];
+    const classes = [storageClassOf(each), ...attributesClassesOf(each)];
+    return [{ ...spec, nodeName: '', volumeName: '' }, hasEnded, allocatedResources, classes, each.metadata.deletionTimestamp];
   };
   return !sameJson(state(object), state(previous));
 }

@@ -68,6 +68,26 @@ test('storage that a claim wished for in vain is given back when the storage say
     await look(async () => (await taken()) === '1500Mi 1500Mi', 'what the storage gave up is given back');
   }));
 
+test('a PVC leaves the quota of its old VolumeAttributesClass once the volume is modified', () =>
+  withControllers(async ({ client, clock, make, look }) => {
+    const spec = { ...claim('').spec, storageClassName: '', volumeAttributesClassName: 'silver' };
+    await make('PersistentVolumeClaim', { metadata: { name: 'a' }, spec });
+    const setCurrent = (currentVolumeAttributesClassName: string) => {
+      const status = { currentVolumeAttributesClassName };
+      return client.patch(r.persistentVolumeClaims, 'a', 'merge', { status }, { namespace, subresource: 'status' });
+    };
+    await setCurrent('gold');
+    const scopeSelector = { matchExpressions: [{ scopeName: 'VolumeAttributesClass', operator: 'In', values: ['gold'] }] };
+    await make('ResourceQuota', { metadata: { name: 'q' }, spec: { hard: { persistentvolumeclaims: '1' }, scopeSelector } });
+    const used = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'q', { namespace })).status?.used;
+    await look(async () => (await used())?.persistentvolumeclaims === '1', 'the old class counts');
+    await clock.advance(5_000);
+    await setCurrent('silver');
+    // Long before the periodic count.
+    await clock.advance(5_000);
+    assert.is((await used())?.persistentvolumeclaims, '0');
+  }));
+
 test('a changed quota and a wrong status are counted again', () =>
   withControllers(async ({ client, make, run, look }) => {
     await make('ResourceQuota', quota({ pods: '3' }));
