@@ -4,10 +4,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
+import { Archive } from '../src/history/archive.ts';
+import { DiskDirectory } from '../src/history/linux/directory.ts';
+import { Recorder } from '../src/history/recorder.ts';
 import { encodeTransaction, originCondition, Store } from '../src/store/index.ts';
-import { Archive } from '../src/store/past/archive.ts';
-import { DiskFolder } from '../src/store/past/folder.ts';
-import { Recorder } from '../src/store/past/recorder.ts';
 
 /** The first half is for V8. With fewer, one garbage collection more or less would decide. */
 const creates = 160_000;
@@ -17,7 +17,7 @@ const together = 8;
 const folder = process.argv[2];
 const store = await Store.open();
 if (folder) {
-  const archive = await Archive.open(new DiskFolder(folder));
+  const archive = await Archive.open(new DiskDirectory(folder));
   let writing = Promise.resolve();
   const onDue = () => {
     writing = writing.then(() => (recorder.isDue ? recorder.flush() : undefined));

@@ -12,14 +12,14 @@ import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { kinds } from '../src/api/kinds/index.ts';
-import { PastKeeper } from '../src/cluster/history/keeper.ts';
-import { pastSource } from '../src/cluster/history/source.ts';
+import { HistoryReconciler } from '../src/cluster/history/keeper.ts';
 import type { ConsensusStatus } from '../src/consensus/types.ts';
 import { oldEvents } from '../src/daemon/leader/old-events.ts';
+import { Archive } from '../src/history/archive.ts';
+import { DiskDirectory } from '../src/history/linux/directory.ts';
+import { historySource } from '../src/history/source.ts';
 import { silentLogger } from '../src/lib/logger.ts';
 import { originCondition } from '../src/store/origin.ts';
-import { Archive } from '../src/store/past/archive.ts';
-import { DiskFolder } from '../src/store/past/folder.ts';
 import { ManualClock, settle } from '../test/support/manual-clock.ts';
 import { listeningApi } from '../test/unit/api/listening.ts';
 import { MemoryCluster } from '../test/unit/api/memory-cluster.ts';
@@ -62,14 +62,14 @@ function memory(): number {
 async function live(templates: { rollout: Template; run: Template }, folder: string, objects: number) {
   const before = memory();
   const store = await MemoryCluster.open();
-  const archive = await Archive.open(new DiskFolder(folder));
+  const archive = await Archive.open(new DiskDirectory(folder));
   // While there is more than a file's worth, the disk is at work.
   const settled = async () => {
     await settle();
     while (store.revision - (archive.last ?? 0) > 4_000) await turn();
   };
   const clock = new ManualClock(Date.now() - days * dayMs, settled);
-  const keeper = new PastKeeper({
+  const keeper = new HistoryReconciler({
     ...{ store: store.inner, archive, missed: [], clock, logger: silentLogger },
     settings: { keepMs: (days + 1) * dayMs, bytesMax: 2 ** 31 },
     disk: { state: { low: false, totalBytes: 2 ** 40, freeBytes: 2 ** 39, lowBytes: 0, reserveBytes: 0 } },
@@ -118,7 +118,7 @@ async function live(templates: { rollout: Template; run: Template }, folder: str
 async function answerTimes({ store, clock, reader }: Awaited<ReturnType<typeof live>>): Promise<string[]> {
   const endMs = clock.wallMs();
   const clusterKey = randomBytes(32);
-  const api = await listeningApi({ store, kinds, past: pastSource(reader, () => clusterKey) });
+  const api = await listeningApi({ store, kinds, history: historySource(reader, () => clusterKey) });
   const times: string[] = [];
   for (const day of [0.5, days / 2, days - 0.01]) {
     const [beganMs, used] = [performance.now(), process.cpuUsage()];

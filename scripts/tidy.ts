@@ -7,6 +7,7 @@ import { edges, linesReadingSentences } from './sentences.ts';
 
 const belowCluster = [
   ...['lib', 'host', 'machinery', 'protocols', 'store', 'consensus', 'gossip', 'transport', 'api', 'scheduler', 'controllers'],
+  ...['backup', 'history'],
   ...['agent', 'why', 'config', 'records', 'data-dir', 'peer', 'rpc'],
 ];
 
@@ -18,17 +19,19 @@ const rooms: Record<string, string[]> = {
   gossip: ['lib', 'machinery', 'consensus', 'transport', 'records'],
   transport: ['lib', 'host'],
   store: ['lib'],
+  backup: ['lib'],
+  history: ['lib', 'machinery', 'store'],
   machinery: ['lib'],
   protocols: ['lib', 'machinery'],
   routing: ['lib', 'machinery'],
   cel: ['lib', 'machinery'],
-  api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store'],
+  api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store', 'backup', 'history'],
   scheduler: ['lib', 'machinery', 'cel'],
   controllers: ['lib', 'machinery', 'protocols', 'routing'],
-  agent: ['lib', 'host', 'machinery', 'protocols', 'routing'],
+  agent: ['lib', 'backup', 'host', 'machinery', 'protocols', 'routing'],
   compose: ['lib', 'machinery'],
   why: ['lib', 'machinery', 'routing', 'scheduler', 'controllers', 'agent'],
-  config: ['lib', 'host', 'machinery', 'api', 'scheduler', 'agent'],
+  config: ['lib', 'backup', 'host', 'machinery', 'api', 'scheduler', 'agent'],
   records: ['lib', 'host', 'machinery', 'store'],
   'data-dir': ['lib', 'host', 'machinery', 'store', 'consensus', 'transport', 'agent', 'config', 'records'],
   peer: ['lib', 'host', 'machinery', 'store', 'consensus', 'gossip', 'transport', 'agent', 'config', 'records', 'data-dir'],
@@ -36,13 +39,28 @@ const rooms: Record<string, string[]> = {
   cluster: belowCluster,
   doctor: [...belowCluster, 'cluster'],
   daemon: [...belowCluster, 'cluster'],
-  cli: ['lib', 'host', 'machinery', 'compose', 'config', 'records', 'data-dir', 'peer', 'rpc', 'cluster', 'doctor', 'daemon'],
+  cli: [
+    'lib',
+    'backup',
+    'history',
+    'host',
+    'machinery',
+    'compose',
+    'config',
+    'records',
+    'data-dir',
+    'peer',
+    'rpc',
+    'cluster',
+    'doctor',
+    'daemon',
+  ],
   // Runs in browsers: only files that need neither Node nor the types of Kubernetes.
-  ui: ['machinery'],
+  ui: ['machinery', 'history'],
 };
 /** Calls carry these modules' types, and the CLI prints them. */
 const typeOnly: Record<string, string[]> = {
-  rpc: ['consensus', 'store', 'config', 'data-dir', 'why'],
+  rpc: ['consensus', 'backup', 'history', 'store', 'config', 'data-dir', 'why'],
   cli: ['consensus', 'why'],
 };
 

@@ -1,7 +1,7 @@
 /** Asks the API and the daemon for what the client does not know: other machines' agents, whom it can reach, where and for whom backups are made. */
 import { type IncomingMessage, request } from 'node:http';
+import type { BackupSettings } from '../backup/targets/index.ts';
 import { errorMessage } from '../lib/errors.ts';
-import type { BackupSettings } from '../lib/places/index.ts';
 import { type ImageNodes, imageNodesPath, type KeptTag, keptTagPath } from '../machinery/pods/tag-digests.ts';
 import { type Status, StatusError, serviceUnavailable } from '../machinery/status.ts';
 import { type BackupKey, backupKeyPath, backupSettingsPath } from '../machinery/volumes/backups.ts';

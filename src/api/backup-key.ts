@@ -1,6 +1,7 @@
 /** The key for which all machines encrypt backups. Only its public half is here; people keep the other one. */
+
+import { isRecipient } from '../backup/encryption.ts';
 import { decodeJson } from '../lib/bytes.ts';
-import { isRecipient } from '../lib/places/encryption.ts';
 import { badRequest, failure } from '../machinery/status.ts';
 import type { BackupKey } from '../machinery/volumes/backups.ts';
 import type { ClusterStore, StoreReader } from '../store/types.ts';

@@ -33,6 +33,11 @@ import { webhookConversion } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
 import { FlowControl } from './flow-control/flow-control.ts';
 import { helmChartAccess } from './helm-chart-access.ts';
+import { planning } from './history/planning.ts';
+import { PointInTimeRequests, pointInTimeRoot } from './history/point-in-time-requests.ts';
+import { Restorations } from './history/restore-runs.ts';
+import { historyRoutes } from './history/routes.ts';
+import { trashReader } from './history/trashed-volumes.ts';
 import { Discovery } from './http/discovery.ts';
 import { FixedPaths } from './http/fixed-paths.ts';
 import { RequestHandler } from './http/handler.ts';
@@ -44,11 +49,6 @@ import { namespaceKey } from './objects/stored-objects.ts';
 import { Page } from './page/page.ts';
 import { ProviderSignIn } from './page/provider-sign-in.ts';
 import { SignIn } from './page/sign-in.ts';
-import { pastAnswers } from './past/past-answers.ts';
-import { PastRequests, pastRoot } from './past/past-requests.ts';
-import { planning } from './past/planning.ts';
-import { Restorations } from './past/restorations.ts';
-import { trashReader } from './past/trashed-volumes.ts';
 import { Registry } from './registry.ts';
 import { explainPath, usagePath } from './requests/authorization.ts';
 import { Exchange } from './requests/exchange.ts';
@@ -142,7 +142,7 @@ export function createApi(options: ApiOptions): Api {
     parts: options.parts ?? (() => []),
   });
   const audit = options.audit && new Audit(options.audit);
-  const { past: source, kinds } = options;
+  const { history: source, kinds } = options;
   const present = {
     flowControl,
     kinds,
@@ -157,8 +157,9 @@ export function createApi(options: ApiOptions): Api {
     serviceCidr,
     nodePortRange,
   };
-  const past =
-    source && new PastRequests(source, { ...present, present: store.local, clock, random, logger, closing: closing.signal });
+  const pointInTime =
+    source &&
+    new PointInTimeRequests(source, { ...present, present: store.local, clock, random, logger, closing: closing.signal });
   const history = source && { source, table, store, authorizer, clock, readTrash: trashReader(upstreams) };
   const restorations =
     history &&
@@ -201,7 +202,7 @@ export function createApi(options: ApiOptions): Api {
         [backupKeyPath, { get: (_user, _query, signal) => currentBackupKey(store, signal) }],
         ...(explain ? [[explainPath, whyPath(explain)] as const] : []),
       ]),
-      history && pastAnswers(history),
+      history && historyRoutes(history),
       restorations?.own,
       options.own,
     ]),
@@ -223,7 +224,8 @@ export function createApi(options: ApiOptions): Api {
       inTurn: (begin, fromMember) => handler.inTurn(begin, fromMember),
       request(request, response, authenticate, fromMember) {
         if (fromMember && request.url === revisionPath) response.writeHead(204, { [revisionHeader]: store.revision }).end();
-        else if (past && request.url?.startsWith(pastRoot)) void past.handle(request, response, authenticate);
+        else if (pointInTime && request.url?.startsWith(pointInTimeRoot))
+          void pointInTime.handle(request, response, authenticate);
         else {
           const exchange = new Exchange(request, response);
           if (page.takes(exchange)) void handler.handlePage(exchange, () => page.serve(exchange, authenticate));
@@ -268,7 +270,7 @@ export function createApi(options: ApiOptions): Api {
       closing.abort(reason);
       await Promise.all([restorations?.close(), listeners.close()]);
       closed.abort(reason);
-      past?.close();
+      pointInTime?.close();
       roles.close();
       certificates.close();
       defined.close();

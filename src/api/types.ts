@@ -1,6 +1,7 @@
 /** The interfaces of the API endpoint: what it needs from the node that runs it, and what it offers. */
 import type { Socket } from 'node:net';
 import type { Worker } from 'node:worker_threads';
+import type { HistorySource } from '../history/source.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -22,7 +23,6 @@ import type { FrontProxyFiles } from './aggregation/extension-servers.ts';
 import type { AuditOptions } from './audit/audit.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
 import type { ListenOptions, MemberCaller, PassedClient } from './http/connections.ts';
-import type { PastSource } from './past/types.ts';
 import type { OwnPaths } from './requests/types.ts';
 import type { User } from './requests/user.ts';
 import type { AgentConnector } from './streams/agent-link.ts';
@@ -54,7 +54,7 @@ export interface ApiOptions {
   /** What people may ask of this machine, and read besides the objects. Left out: what the API itself knows. */
   own?: OwnPaths;
   /** The history of the state. Left out: it is not served. */
-  past?: PastSource | undefined;
+  history?: HistorySource | undefined;
   /** Parts of the daemon that the health checks include. Left out: none. */
   parts?: () => readonly WatchedPart[];
   clock: Clock;

@@ -3,8 +3,7 @@ import { createApi } from '../api/index.ts';
 import { kinds } from '../api/kinds/index.ts';
 import type { Api, ApiOptions } from '../api/types.ts';
 import type { SnapshotSource } from '../cluster/backup/recovery/backup.ts';
-import type { PastKeeper } from '../cluster/history/keeper.ts';
-import { pastSource } from '../cluster/history/source.ts';
+import type { HistoryReconciler } from '../cluster/history/keeper.ts';
 import { adoptAuthority, isAuthorityOld, youngAuthority } from '../cluster/membership/authority.ts';
 import type { OpenedCluster } from '../cluster/membership/entering/founding.ts';
 import type { OwnMembership } from '../cluster/membership/entering/own-membership.ts';
@@ -18,6 +17,7 @@ import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { diskPressure, voterDisks } from '../cluster/state/disk-pressure.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
+import { historySource } from '../history/source.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { nodeNameKey } from '../records/cluster-records.ts';
 import { acceptedAuthorities, authorityMark } from '../records/pki.ts';
@@ -55,7 +55,7 @@ interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPa
   membership: OwnMembership;
   journal: DecisionJournal;
   snapshots: SnapshotSource;
-  past: PastKeeper | undefined;
+  past: HistoryReconciler | undefined;
   checkAddress: ApiOptions['addressTrouble'];
   later: { people: People; routes: ControlPlaneHandlers };
 }
@@ -103,7 +103,7 @@ export async function apiPart(node: Node & ApiNeeds) {
       routes: () => later.routes,
     }),
     parts: node.parts,
-    past: past && pastSource(past.reader, encryption.clusterKeys),
+    history: past && historySource(past.reader, encryption.clusterKeys),
     clock,
     random: host.random,
     logger: logger.child({ part: 'api' }),

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
 import type { Api } from '../api/types.ts';
-import type { PastKeeper } from '../cluster/history/keeper.ts';
-import { pastSettings } from '../cluster/history/open.ts';
+import type { HistoryReconciler } from '../cluster/history/keeper.ts';
+import { historySettings } from '../cluster/history/open.ts';
 import type { FollowedSettings } from '../cluster/settings/followed-settings.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { openIdSettings } from '../config/open-id.ts';
@@ -26,7 +26,7 @@ export function applySettingsPart(node: {
   /** Already has the current provider. */
   api: Pick<Api, 'signInWith'>;
   agent: Pick<AgentHandle, 'balanceAt'>;
-  past: Pick<PastKeeper, 'limit'> | undefined;
+  past: Pick<HistoryReconciler, 'limit'> | undefined;
   logger: Logger;
 }): void {
   const { shared: settings, encryption, api, agent, past, logger } = node;
@@ -34,7 +34,7 @@ export function applySettingsPart(node: {
   const apply = () => {
     const { now } = settings;
     encryption.encrypt(now.encryption.resources);
-    past?.limit(pastSettings(now.history));
+    past?.limit(historySettings(now.history));
     agent.balanceAt(now.loadBalancer.addresses);
     // A provider that stays keeps its keys.
     if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(now, telling(logger)));

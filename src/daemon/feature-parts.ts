@@ -7,8 +7,8 @@ import { relayedBook } from '../cluster/backup/relayed-book.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
 import { manifestsParts } from '../cluster/gitops/daemon-part.ts';
 import { manifestStatus } from '../cluster/gitops/report.ts';
-import type { PastKeeper } from '../cluster/history/keeper.ts';
-import { openPast } from '../cluster/history/open.ts';
+import type { HistoryReconciler } from '../cluster/history/keeper.ts';
+import { openHistory } from '../cluster/history/open.ts';
 import type { HealthTable } from '../cluster/membership/health-table.ts';
 import type { MemberAdministration } from '../cluster/membership/voting/administration.ts';
 import type { Updates } from '../cluster/membership/worker-part.ts';
@@ -34,7 +34,7 @@ interface Needs {
   disk: DiskSpace;
   later: { state: StateReplica };
   state: StateReplica;
-  past: PastKeeper | undefined;
+  past: HistoryReconciler | undefined;
   encryption: Encryption;
   settings: SettingsRecord;
   shared: FollowedSettings;
@@ -56,7 +56,7 @@ type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 export async function openHistoryPart(node: Node<'local' | 'disk' | 'later'>) {
   const { local: store, disk, later, clock } = node;
   const isTrusted = () => later.state.distrusted === undefined;
-  return { past: await openPast(node, { store, disk, isTrusted, status: () => later.state.lastStatus, clock }) };
+  return { past: await openHistory(node, { store, disk, isTrusted, status: () => later.state.lastStatus, clock }) };
 }
 
 /** The history closes before the replica. */

@@ -1,27 +1,27 @@
 /** Looks whether backups can be made at the place in the configuration, and whether they are. */
 
+import { openTarget, TargetError } from '../backup/targets/index.ts';
 import { isKeyMissing } from '../cluster/backup/plan.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
 import { knownBackup } from '../cluster/settings/place-note.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
-import { openPlace, PlaceError } from '../lib/places/index.ts';
 import type { BackupStatus } from '../rpc/messages/backup.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 const about = 'backups';
 
-export async function examineBackupPlace(config: NodeConfig): Promise<Finding[]> {
+export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]> {
   const backup = knownBackup(config);
   const settings = backupSettings({ backup });
   if (!settings) return [];
   const { to } = settings.place;
   try {
-    const place = await openPlace(settings.place, systemClock);
+    const place = await openTarget(settings.place, systemClock);
     await place.checkWritable();
     return [good(about, `backup target ${to} is writable`)];
   } catch (error) {
-    if (!(error instanceof PlaceError)) throw error;
+    if (!(error instanceof TargetError)) throw error;
     const cure = 'fix this, then test it: kontiki backup create';
     // The cluster's place need not be there on all machines.
     return [backup === config.backup ? problem(about, error.message, cure) : warning(about, error.message, cure)];

@@ -8,7 +8,7 @@ import { type NodeConfig, pathsOf } from '../config/config.ts';
 import { readIdentity } from '../data-dir/identity.ts';
 import { runningDaemon } from '../data-dir/lock.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { examineBackupPlace } from './backups.ts';
+import { examineBackupTarget } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
 import { examineDevices } from './devices.ts';
 import { type Finding, good, problem } from './finding.ts';
@@ -38,7 +38,7 @@ export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
     ...(await examinePodNetwork(config.agent)),
     ...(await examineKubeletPort(config)),
-    ...(await examineBackupPlace(config)),
+    ...(await examineBackupTarget(config)),
     ...examineRegistries(config.agent),
     ...examineDevices(config.agent.devices),
     ...examineAppArmor(),

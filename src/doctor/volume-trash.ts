@@ -1,5 +1,5 @@
 /** Reports what the volume trash takes of this node's disk. */
-import type { TrashedVolume } from '../machinery/history/deleted-volumes.ts';
+import type { TrashedVolume } from '../machinery/volumes/deleted-volumes.ts';
 import { type Finding, good } from './finding.ts';
 
 export function examineTrash(trash: readonly TrashedVolume[]): Finding[] {

@@ -2,15 +2,16 @@
  * Every call that a daemon serves: its name on the wire, its request and response, and who may make it. Names and fields are shared with
  * earlier releases. The types bind our own code only: a handler still validates what another node sends.
  */
+
+import type { BackupSettings } from '../backup/targets/index.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { BackupSettings } from '../lib/places/index.ts';
+import type { HistoryFile } from '../history/archive.ts';
 import type { AccessView, Revocation } from '../machinery/access/people.ts';
 import type { UpgradeReport } from '../machinery/upgrade-report.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { LogPlace, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
 import type { CertificateQuestion } from '../records/machine-certificate.ts';
 import type { UpgradeOrder } from '../records/upgrade-record.ts';
-import type { PastFile } from '../store/past/archive.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
 import type { AlertBook } from './messages/alerts.ts';
@@ -171,7 +172,7 @@ export const calls = {
   }),
 
   // History
-  'GET /past/files': call<undefined, { files: readonly PastFile[] }>(controlPlane),
+  'GET /past/files': call<undefined, { files: readonly HistoryFile[] }>(controlPlane),
   'POST /past/file': call<{ name: string }, ByteStream>(controlPlane),
 
   // Alerts

@@ -1,7 +1,8 @@
 /** Lists an older revision: takes today's records and undoes the changes since then. */
-import type { History } from './history.ts';
+
 import { compareKeys, type OrderedRecords } from './ordered-records.ts';
 import type { ListResult, StoreRecord } from './types.ts';
+import type { WatchWindow } from './watch-window.ts';
 
 export interface ListAt {
   prefix: string;
@@ -11,8 +12,12 @@ export interface ListAt {
   limit: number;
 }
 
-export function listAt(current: OrderedRecords, history: History, { prefix, revision, startAfter, limit }: ListAt): ListResult {
-  const changed = history.recordsAt(revision, prefix);
+export function listAt(
+  current: OrderedRecords,
+  window: WatchWindow,
+  { prefix, revision, startAfter, limit }: ListAt,
+): ListResult {
+  const changed = window.recordsAt(revision, prefix);
   const restored: StoreRecord[] = [];
   let total = current.count(prefix, startAfter);
   for (const [key, record] of changed) {

@@ -6,9 +6,9 @@ export interface StoreOptions {
   /** The directory of the copy on disk. Without it, the store is in memory only, and `durable` stays at 0. */
   dir?: string;
   /** Limits of the event window. Defaults: 10,000 revisions, 64 MiB, 30 minutes. Age is checked when something is applied. */
-  historyRevisionsMax?: number;
-  historyBytesMax?: number;
-  historyAgeMsMax?: number;
+  windowRevisionsMax?: number;
+  windowBytesMax?: number;
+  windowAgeMsMax?: number;
   /** How many results are remembered. Default: 10,000. It is part of the state, so it must be the same on every peer. */
   requestIdsMax?: number;
   clock?: Clock;
@@ -31,8 +31,8 @@ export interface LogPosition {
 export interface StoreStats {
   keys: number;
   valueBytes: number;
-  historyRevisions: number;
-  historyBytes: number;
+  windowRevisions: number;
+  windowBytes: number;
   watchers: number;
   pendingBytes: number;
   /** Entries that could not be decoded, and had no effect. More than 0 means that some proposer has a bug. */
@@ -41,9 +41,9 @@ export interface StoreStats {
 
 export const defaults = {
   /** The event window has at most this many revisions, this size and this age. Watches that need older ones get 410 and list again. */
-  historyRevisionsMax: 10_000,
-  historyBytesMax: 64 * 1024 * 1024,
-  historyAgeMsMax: 30 * 60_000,
+  windowRevisionsMax: 10_000,
+  windowBytesMax: 64 * 1024 * 1024,
+  windowAgeMsMax: 30 * 60_000,
   /**
    * Remembered ids of writes; the oldest are forgotten. A write of unknown fate is sent again only when its peer has applied all earlier
    * entries, and gets 503 if a snapshot may hide it. A worker's write gets 503 once an id is forgotten that is younger than the write's

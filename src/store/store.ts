@@ -7,7 +7,6 @@ import { assert } from '../lib/assert.ts';
 import { systemClock } from '../lib/clock.ts';
 import { type NewGeneration, StoreDisk } from './disk.ts';
 import { StoreError } from './errors.ts';
-import { History } from './history.ts';
 import { listAt } from './list-at.ts';
 import { OrderedRecords } from './ordered-records.ts';
 import { RequestWindow } from './request-window.ts';
@@ -26,6 +25,7 @@ import type {
   WatchListener,
 } from './types.ts';
 import { callListener, type Watcher, WatchIndex } from './watch-index.ts';
+import { WatchWindow } from './watch-window.ts';
 import { WriteBehind } from './write-behind.ts';
 
 export type { LogEntry } from './state.ts';
@@ -42,7 +42,7 @@ export class Store implements StoreReader {
   readonly #watches = new WatchIndex();
   readonly #durableListeners: ((durable: LogPosition) => void)[] = [];
   #state: State;
-  #history: History;
+  #window: WatchWindow;
   #hashes: readonly StateHash[] = [];
   #recorder: StoreRecorder | undefined;
   #damage: string | undefined;
@@ -58,7 +58,7 @@ export class Store implements StoreReader {
     this.#options = options;
     this.#disk = disk;
     this.#state = state;
-    this.#history = this.#newHistory();
+    this.#window = this.#newWindow();
     if (!disk) return;
     this.#writer = new WriteBehind({
       disk,
@@ -110,7 +110,7 @@ export class Store implements StoreReader {
   }
 
   get compactedRevision(): number {
-    return this.#history.compactedRevision;
+    return this.#window.compactedRevision;
   }
 
   /** The last position that survives a crash. */
@@ -143,7 +143,7 @@ export class Store implements StoreReader {
       return results;
     } finally {
       this.#applying = false;
-      this.#history.expire();
+      this.#window.expire();
       this.#writer?.advance(this.#state.applied);
     }
   }
@@ -168,7 +168,7 @@ export class Store implements StoreReader {
     const limit = options.limit ?? Number.POSITIVE_INFINITY;
     this.#checkWindow(revision);
     const current = this.#state.records;
-    if (revision !== this.revision) return listAt(current, this.#history, { prefix, revision, startAfter, limit });
+    if (revision !== this.revision) return listAt(current, this.#window, { prefix, revision, startAfter, limit });
     const records = current.range(prefix, startAfter, limit);
     const remaining = records.length < limit ? 0 : current.count(prefix, startAfter) - records.length;
     return { records, revision, remaining };
@@ -176,9 +176,9 @@ export class Store implements StoreReader {
 
   watch(prefix: string, afterRevision: number, listener: WatchListener): Watch {
     this.#check();
-    this.#checkWindow(afterRevision, this.#history.compactedRevisionOf(prefix));
+    this.#checkWindow(afterRevision, this.#window.compactedRevisionOf(prefix));
     const watcher: Watcher = { prefix, listener, revision: this.revision, cancelled: false };
-    this.#history.forEachAfter(afterRevision, prefix, (events) => callListener(() => listener.onEvents(events)));
+    this.#window.forEachAfter(afterRevision, prefix, (events) => callListener(() => listener.onEvents(events)));
     return this.#watches.add(watcher);
   }
 
@@ -206,7 +206,7 @@ export class Store implements StoreReader {
       const state = await this.#readInto(generation, meta, chunks);
       await this.#commit(generation, state);
       this.#state = state;
-      this.#history = this.#newHistory();
+      this.#window = this.#newWindow();
       this.#hashes = [];
       this.#damage = undefined;
       this.#writer?.reset(state.applied, state.requests);
@@ -248,8 +248,8 @@ export class Store implements StoreReader {
     return {
       keys: this.#state.records.size,
       valueBytes: this.#state.records.valueBytes,
-      historyRevisions: this.#history.revisions,
-      historyBytes: this.#history.bytes,
+      windowRevisions: this.#window.revisions,
+      windowBytes: this.#window.bytes,
       watchers: this.#watches.size,
       pendingBytes: this.#writer?.pendingBytes ?? 0,
       invalidEntries: this.#state.invalidEntries,
@@ -285,7 +285,7 @@ export class Store implements StoreReader {
       const { requestId, result, events, conditions } = effect;
       if (events.length > 0) {
         for (const { type, record } of events) this.#writer?.mark(record.key, type === 'put' ? record : undefined);
-        this.#history.add(events);
+        this.#window.add(events);
         this.#recorder?.onChange(events, conditions);
         this.#watches.deliver(events, this.revision);
       }
@@ -337,11 +337,11 @@ export class Store implements StoreReader {
     }
   }
 
-  #newHistory(): History {
-    return new History({
-      revisionsMax: this.#options.historyRevisionsMax ?? defaults.historyRevisionsMax,
-      bytesMax: this.#options.historyBytesMax ?? defaults.historyBytesMax,
-      ageMsMax: this.#options.historyAgeMsMax ?? defaults.historyAgeMsMax,
+  #newWindow(): WatchWindow {
+    return new WatchWindow({
+      revisionsMax: this.#options.windowRevisionsMax ?? defaults.windowRevisionsMax,
+      bytesMax: this.#options.windowBytesMax ?? defaults.windowBytesMax,
+      ageMsMax: this.#options.windowAgeMsMax ?? defaults.windowAgeMsMax,
       nowMs: () => (this.#options.clock ?? systemClock).monotonicMs(),
       revision: this.revision,
     });

@@ -8,7 +8,7 @@ import { bodyLines, compressionLines, limitLines, pathLines, redirectLines } fro
 import { authoritiesFile, certificateFile, type HaproxySettings, nameRule, systemAuthoritiesFile } from './haproxy-settings.ts';
 import { signInLines } from './haproxy-sign-in.ts';
 import { root } from './haproxy-streams.ts';
-import { format, inParts, pattern, word } from './haproxy-text.ts';
+import { format, inChunks, pattern, word } from './haproxy-text.ts';
 
 /** What the line of each server ends with. */
 export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, folder: string): string {
@@ -100,7 +100,7 @@ function sourceLines(sources: readonly string[]): string[] {
 }
 
 const sourceTests = (name: string, sources: readonly string[]) =>
-  inParts(sources, sourcesPerLine).map((part) => `acl ${name} src ${part.join(' ')}`);
+  inChunks(sources, sourcesPerLine).map((part) => `acl ${name} src ${part.join(' ')}`);
 
 /** A connection that was made for another host may have shown a certificate of other authorities, or none. */
 const checkLines = [

@@ -1,6 +1,6 @@
 /** Writes the lines by which browsers learn who may read answers. Pure. Source: Fetch standard, "CORS protocol". */
 import type { Cors } from '../../routing/model.ts';
-import { bounded, format, inParts, word } from './haproxy-text.ts';
+import { bounded, format, inChunks, word } from './haproxy-text.ts';
 
 /** Answers preflight requests itself, and tells browsers with each answer which origin may read it. */
 export function corsLines(cors: Cors): string[] {
@@ -24,7 +24,7 @@ export function corsLines(cors: Cors): string[] {
   return [
     ...(any
       ? []
-      : inParts(patternsOf(origins, originPatterns), patternsPerLine).map(
+      : inChunks(patternsOf(origins, originPatterns), patternsPerLine).map(
           (part) => `http-request set-var(txn.origin) req.hdr(origin) if { req.hdr(origin) -m reg -i -- ${part.join(' ')} }`,
         )),
     ...(asksPods

@@ -1,7 +1,7 @@
 /** What haproxy's configuration depends on besides the routing, and its files with certificates. Pure. */
 import { createHash } from 'node:crypto';
 import type { RoutedCertificate } from '../../routing/model.ts';
-import { inParts } from './haproxy-text.ts';
+import { inChunks } from './haproxy-text.ts';
 
 export interface HaproxySettings {
   /** The folder of all files that the configuration refers to. */
@@ -44,7 +44,7 @@ export const listText = (certificates: readonly RoutedCertificate[], at: number,
     .filter(({ port = 443 }) => port === at)
     .flatMap(({ name, hosts, clients }) => {
       const check = clients ? `[${checkText(clients, folder)}] ` : '';
-      const parts = hosts.includes('*') ? [[]] : inParts(hosts, hostsPerLine);
+      const parts = hosts.includes('*') ? [[]] : inChunks(hosts, hostsPerLine);
       return parts.map((part) => `${folder}/${certificateFile(name)} ${check}${part.join(' ')}`.trimEnd());
     })
     .map((line) => `${line}\n`)

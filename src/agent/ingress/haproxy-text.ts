@@ -16,5 +16,5 @@ export const pattern = (text: string) => word(text.replace(/[^\w/%~-]/g, (charac
 export const bounded = (expression: string) => `(*LIMIT_MATCH=100000)${expression}`;
 
 /** Divides a list of any length, since haproxy's lines have a limit. */
-export const inParts = <T>(list: readonly T[], size: number): T[][] =>
+export const inChunks = <T>(list: readonly T[], size: number): T[][] =>
   Array.from({ length: Math.ceil(list.length / size) }, (_, index) => list.slice(index * size, (index + 1) * size));

@@ -2,13 +2,13 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
+import type { Difference, Foretold, HistoryMoment, ObjectHistory, Restoration } from '../../history/client/responses.ts';
+import { carriedOut } from '../../history/client/restore-progress.ts';
+import { failureText, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import type { Difference, Foretold, ObjectHistory, PastMoment, Restoration } from '../../machinery/history/past-answers.ts';
-import { failureText, type RestorationRun, runText } from '../../machinery/history/restoration-text.ts';
-import { carriedOut } from '../../machinery/history/restoring.ts';
 import { isReason, StatusError } from '../../machinery/status.ts';
 import { type AccessOptions, type Api, type Source, sourceOf, withAccess, withApi, withNamespace } from '../client/api-access.ts';
-import { presentOf } from '../client/kubeconfig/past.ts';
+import { presentOf } from '../client/kubeconfig/point-in-time.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { momentOf, queryOf, sinceOf } from '../terminal/moment.ts';
@@ -138,7 +138,7 @@ async function bringBack(
 }
 
 async function beforeDeletion(api: Api, of: string): Promise<{ revision: string }> {
-  const { revision } = await ask<PastMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
+  const { revision } = await ask<HistoryMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
     // Earlier releases do not know the path.
     if (!isReason(error.cause, 'NotFound')) throw error;
     throw new CliError('CommandFailed', `${error.message}; to restore it as of a given time: --at 1h`, {}, error);
@@ -177,9 +177,9 @@ function foretell({ refused }: Foretold): void {
 }
 
 /** Resolves a time to a revision, which is the same on every machine. */
-export function momentAt(source: Source, at: string): Promise<PastMoment> {
+export function momentAt(source: Source, at: string): Promise<HistoryMoment> {
   const query = queryOf(momentOf(at, Date.now()));
-  return withHistory({}, (api) => ask<PastMoment>(api, '/kontiki/history/moment', query), source);
+  return withHistory({}, (api) => ask<HistoryMoment>(api, '/kontiki/history/moment', query), source);
 }
 
 /** Only the present knows it. */

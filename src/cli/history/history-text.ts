@@ -1,5 +1,5 @@
 /** Shows changes of objects to people. Pure. */
-import type { FieldChange, ObjectChange, ObjectHistory } from '../../machinery/history/past-answers.ts';
+import type { FieldChange, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
 
 const valueLengthMax = 120;
 const fieldsMax = 20;

@@ -1,6 +1,6 @@
 /** Shows what a restoration would write: what people must know first, then changes, then what is made anew. Pure. */
-import type { Restoration, RestoreStep } from '../../machinery/history/past-answers.ts';
-import { clashText, countedKinds } from '../../machinery/history/restoration-text.ts';
+import type { Restoration, RestoreStep } from '../../history/client/responses.ts';
+import { clashText, countedKinds } from '../../history/client/restore-text.ts';
 import { fieldLines, timeText } from './history-text.ts';
 
 /** More new objects than these are only counted. */

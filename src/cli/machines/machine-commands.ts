@@ -16,7 +16,7 @@ import type { FailuresAnswer } from '../../why/index.ts';
 import { sourceHere, sourceOfPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
-import { pastText } from '../client/kubeconfig/past.ts';
+import { pastText } from '../client/kubeconfig/point-in-time.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';

@@ -1,8 +1,8 @@
 /** What is told of backups that are made by themselves. Pure. */
 
+import type { Stored } from '../../backup/targets/index.ts';
 import { backupOf } from '../../cluster/backup/names.ts';
 import { isKeyMissing } from '../../cluster/backup/plan.ts';
-import type { Stored } from '../../lib/places/index.ts';
 import type { BackupStatus, OverdueVolume } from '../../rpc/messages/backup.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';

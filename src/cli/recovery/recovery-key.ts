@@ -1,9 +1,9 @@
 /** The recovery key, for commands that read backups: from a file, the environment, or whoever sits at the terminal. */
 import { readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
+import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
 import { bytesOf } from '../../cluster/backup/recovery/backup.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { beginsEncrypted, type Secrets, secretsIn } from '../../lib/places/encryption.ts';
 import { CliError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
 import type { SnapshotSource } from './snapshot-source.ts';

@@ -1,12 +1,12 @@
 /** Finds the snapshot that a person names: a file, a folder or bucket with backups, one of these, or `latest`. */
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
 import { backupOf } from '../../cluster/backup/names.ts';
-import { placeAt } from '../../cluster/backup/settings.ts';
+import { targetAt } from '../../cluster/backup/settings.ts';
 import { knownBackup } from '../../cluster/settings/place-note.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { type BackupPlace, isBucket, openPlace } from '../../lib/places/index.ts';
 import { trustSystemAuthorities } from '../../lib/system-trust.ts';
 import { CliError } from '../terminal/errors.ts';
 
@@ -18,7 +18,7 @@ export interface SnapshotSource {
 }
 
 /** `named`: a folder or bucket; left out: where the cluster or this machine's configuration has the backups. */
-export async function openedPlace(named: string | undefined, config: NodeConfig): Promise<{ to: string; place: BackupPlace }> {
+export async function openedPlace(named: string | undefined, config: NodeConfig): Promise<{ to: string; place: BackupTarget }> {
   const backup = knownBackup(config);
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
   if (to === undefined) {
@@ -26,7 +26,7 @@ export async function openedPlace(named: string | undefined, config: NodeConfig)
     throw new CliError('Usage', `no backup target is configured on this node (backup.to): ${cure}`);
   }
   if (isBucket(to)) trustSystemAuthorities();
-  return { to, place: await openPlace(placeAt(to, backup), systemClock) };
+  return { to, place: await openTarget(targetAt(to, backup), systemClock) };
 }
 
 export async function backupsAt(named: string | undefined, config: NodeConfig) {

@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createZstdCompress } from 'node:zlib';
+import { archiveKind, openedList, readArchive, readBlockList } from '../../backup/block-archive.ts';
+import type { Secrets } from '../../backup/encryption.ts';
+import type { BackupTarget } from '../../backup/targets/index.ts';
+import { readTimedName } from '../../backup/timed-name.ts';
 import type { NodeConfig } from '../../config/config.ts';
-import { archiveKind, openedList, readArchive, readBlockList } from '../../lib/places/block-archive.ts';
-import type { Secrets } from '../../lib/places/encryption.ts';
-import type { BackupPlace } from '../../lib/places/index.ts';
-import { readTimedName } from '../../lib/places/timed-name.ts';
 import { backupsFolder, claimFolder } from '../../machinery/volumes/backups.ts';
 import { openedPlace } from '../recovery/snapshot-source.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -30,7 +30,7 @@ export async function volumeBackups(config: NodeConfig): Promise<VolumeBackup[]>
 }
 
 /** The latest is the last. */
-async function backupsOf(place: BackupPlace, namespace: string, claim: string): Promise<VolumeBackup[]> {
+async function backupsOf(place: BackupTarget, namespace: string, claim: string): Promise<VolumeBackup[]> {
   return (await place.list(claimFolder(namespace, claim))).flatMap(({ name }) => {
     const known = readTimedName(name, archiveKind);
     return known ? [{ claim: `${namespace}/${claim}`, savedAt: known.savedAt, name }] : [];
@@ -75,7 +75,7 @@ export async function volumeContent(
   return archived(place, name, `${to}/${name}`, secrets);
 }
 
-async function archived(place: BackupPlace, name: string, shown: string, secrets: Secrets): Promise<VolumeContent> {
+async function archived(place: BackupTarget, name: string, shown: string, secrets: Secrets): Promise<VolumeContent> {
   const list = await openedList(await readBlockList(place, name), secrets);
   const content = () => {
     const packed = createZstdCompress({ params: { [constants.ZSTD_c_checksumFlag]: 1, [constants.ZSTD_c_compressionLevel]: 1 } });

@@ -3,8 +3,8 @@ import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { constants, createZstdCompress, createZstdDecompress } from 'node:zlib';
+import { isEncrypted, readable, type Secrets } from '../../backup/encryption.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { isEncrypted, readable, type Secrets } from '../../lib/places/encryption.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface VolumeFile {

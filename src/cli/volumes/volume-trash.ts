@@ -1,9 +1,9 @@
 /** `kontiki volume list --deleted` and `purge`: the trash, and volumes that are left behind. */
 import { stdin, stdout } from 'node:process';
 import { errorMessage } from '../../lib/errors.ts';
-import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/history/deleted-volumes.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { isReason } from '../../machinery/status.ts';
+import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { timeText } from '../history/history-text.ts';
 import { readableBytes } from '../images/image-text.ts';

@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { withoutKeys } from '../../backup/targets/s3-credentials.ts';
 import { entryFile } from '../../lib/entry-points.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import { withoutKeys } from '../../lib/places/s3-credentials.ts';
 import type { BackupTask } from './tasks.ts';
 import { marked } from './whole-input.ts';
 

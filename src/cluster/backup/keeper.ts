@@ -1,12 +1,12 @@
 /** Makes a backup of the cluster's state whenever one is due and no other machine does. */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { BackupSettings } from '../../backup/targets/index.ts';
 import { attempts } from '../../lib/attempts.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import type { BackupSettings } from '../../lib/places/index.ts';
 import { destroy } from '../../lib/removal.ts';
 import type { BackupNews, LastBackup, Maker } from '../../rpc/messages/backup.ts';
 import type { BackupBook } from './book.ts';

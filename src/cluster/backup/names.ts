@@ -1,5 +1,5 @@
 /** The names of the state's backups. Pure. */
-import { readTimedName, superfluous, timedName } from '../../lib/places/timed-name.ts';
+import { readTimedName, superfluous, timedName } from '../../backup/timed-name.ts';
 
 const kind = 'snapshot';
 const shortId = (clusterId: string) => clusterId.slice(0, 8);

@@ -1,14 +1,15 @@
 /** What backups do at their place. */
+
+import { begun, isEncrypted } from '../../backup/encryption.ts';
+import { requireEncryptionChoice } from '../../backup/encryption-choice.ts';
+import { sameBytes } from '../../backup/read-back.ts';
+import { type BackupTarget, openTarget, type TargetSettings } from '../../backup/targets/index.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { begun, isEncrypted } from '../../lib/places/encryption.ts';
-import { type BackupPlace, openPlace, type PlaceSettings } from '../../lib/places/index.ts';
-import { demandDecision } from '../../lib/places/new-bucket.ts';
-import { sameBytes } from '../../lib/places/same-bytes.ts';
 import { isOfCluster, oldBackups } from './names.ts';
 import { verifySnapshot } from './recovery/backup.ts';
 
 export interface BackupTask {
-  place: PlaceSettings;
+  place: TargetSettings;
   clusterId: string;
   /** Save the content under this name. Left out: remove all but the latest `keep`. */
   name?: string;
@@ -21,10 +22,10 @@ export async function runTask(
   { place: settings, clusterId, name, keep, isUndecided }: BackupTask,
   content: AsyncIterable<Uint8Array>,
 ) {
-  const place = await openPlace(settings, systemClock);
+  const place = await openTarget(settings, systemClock);
   if (name === undefined) return removeOld(place, clusterId, keep);
   // Without a decision there is no key, so the content is not encrypted.
-  if (isUndecided) await demandDecision(settings, place);
+  if (isUndecided) await requireEncryptionChoice(settings, place);
   return saveBackup(place, name, content);
 }
 
@@ -34,7 +35,7 @@ export interface SavedBackup {
 }
 
 /** Checks what is stored: its content, or, where only the owner can read that, that no byte has changed. */
-export async function saveBackup(place: BackupPlace, name: string, content: AsyncIterable<Uint8Array>): Promise<SavedBackup> {
+export async function saveBackup(place: BackupTarget, name: string, content: AsyncIterable<Uint8Array>): Promise<SavedBackup> {
   await place.checkWritable();
   const { head, whole } = await begun(content);
   const encrypted = isEncrypted(head);
@@ -44,7 +45,7 @@ export async function saveBackup(place: BackupPlace, name: string, content: Asyn
 }
 
 /** Never removes the latest one, nor what no backup of this cluster has made. */
-export async function removeOld(place: BackupPlace, clusterId: string, keep: number): Promise<{ removed: string[] }> {
+export async function removeOld(place: BackupTarget, clusterId: string, keep: number): Promise<{ removed: string[] }> {
   await place.tidy('', isOfCluster(clusterId));
   const names = (await place.list('')).map(({ name }) => name);
   const removed = oldBackups(names, clusterId, keep, systemClock.wallMs());

@@ -1,8 +1,9 @@
 /** The inventory of each file and repository, in the replicated state, so that the next leader knows what was applied and what was dropped. */
-import type { Suspect } from '../../machinery/manifests/below.ts';
+
 import type { Resource } from '../../machinery/resources.ts';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import type { Suspect } from './manifests/source-tree.ts';
 
 const prefix = `${manifestsPrefix}applied/`;
 

@@ -6,11 +6,8 @@ import type { Client } from '../../machinery/client/client.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
 import { isHelmChart, targetNamespaceOf } from '../../machinery/helm-charts.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { type Contents, otherToolAt } from '../../machinery/manifests/below.ts';
-import type { Files } from '../../machinery/manifests/files.ts';
 import { inOrder, resourceOf } from '../../machinery/manifests/order.ts';
 import type { Manifest } from '../../machinery/manifests/reading.ts';
-import { redacted } from '../../machinery/manifests/sops.ts';
 import { namespaces, type Resource } from '../../machinery/resources.ts';
 import { isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -19,6 +16,9 @@ import { type Copy, orAnew, tryManifest } from '../../why/what-if/tried-manifest
 import { type AppliedSource, keyOf, type MadeObject, nameOf, type Provenance, sourceName } from './applied-sources.ts';
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';
 import { doubtBetween, dropping, type Lineages } from './inventory.ts';
+import type { Files } from './manifests/files.ts';
+import { redacted } from './manifests/sops.ts';
+import { type Contents, otherToolAt } from './manifests/source-tree.ts';
 import { hashOf } from './saved-files.ts';
 
 /** The namespace for objects that name none. */

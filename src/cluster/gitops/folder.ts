@@ -2,8 +2,8 @@
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode } from '../../lib/errors.ts';
-import { kustomizationNames } from '../../machinery/manifests/kustomization.ts';
 import { isChartPart, isManifestFile } from '../../machinery/manifests/reading.ts';
+import { kustomizationNames } from './manifests/kustomization.ts';
 import type { SavedFile } from './saved-files.ts';
 
 /** Further files and deeper directories are not read, and nothing is pruned while there are any. */

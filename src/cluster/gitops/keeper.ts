@@ -5,7 +5,6 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
-import type { Tools } from '../../machinery/manifests/below.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
 import { settingsName } from '../../machinery/settings/cluster-settings.ts';
 import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
@@ -16,6 +15,7 @@ import { type AppliedSource, appliedSources, fileId, type Inventory, keyOf, note
 import { type Cluster, SourceWork, type WantedSource, type Wishes } from './applying.ts';
 import { fileSources, superseded } from './file-sources.ts';
 import { afterRestore, dropping, Lineages } from './inventory.ts';
+import type { Tools } from './manifests/source-tree.ts';
 import { Pruner } from './pruning/pruner.ts';
 import { confirmationKey } from './pruning/records.ts';
 import { directoriesPrefix, filesPrefix, forgetting, savedFiles } from './saved-files.ts';

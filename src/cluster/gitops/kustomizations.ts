@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryParse } from '../../lib/json.ts';
-import type { Files } from '../../machinery/manifests/files.ts';
-import { inputsOf, kustomizationNames } from '../../machinery/manifests/kustomization.ts';
 import type { FoundFile, Look } from './folder.ts';
+import type { Files } from './manifests/files.ts';
+import { inputsOf, kustomizationNames } from './manifests/kustomization.ts';
 
 export const isKustomization = (name: string): boolean => kustomizationNames.includes(basename(name));
 export const directoryOf = (name: string): string => name.slice(0, Math.max(0, name.lastIndexOf('/')));

@@ -2,8 +2,6 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { type Contents, contentsAt, type Tools } from '../../machinery/manifests/below.ts';
-import { filesOf } from '../../machinery/manifests/files.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import { holdsState, type SettingsRecord, settingsKey } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
@@ -21,6 +19,8 @@ import {
 import { madeOf, type Summary, type WantedSource } from './applying.ts';
 import { type FileSource, fileSources } from './file-sources.ts';
 import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
+import { filesOf } from './manifests/files.ts';
+import { type Contents, contentsAt, type Tools } from './manifests/source-tree.ts';
 import { savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
 
 export interface RepositoryState {

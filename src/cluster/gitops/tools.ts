@@ -1,11 +1,12 @@
 /** Connects the reading of manifests to kustomize and to the Secret with the age keys. */
+
+import { secretsIn } from '../../backup/encryption.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { secretsIn } from '../../lib/places/encryption.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import type { Tools } from '../../machinery/manifests/below.ts';
-import { sopsSecret } from '../../machinery/manifests/sops.ts';
 import { secrets } from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
+import { sopsSecret } from './manifests/sops.ts';
+import type { Tools } from './manifests/source-tree.ts';
 import { kustomizeCommand } from './programs/find-program.ts';
 import type { Sandbox } from './programs/sandbox.ts';
 

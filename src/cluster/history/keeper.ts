@@ -5,6 +5,11 @@
 
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { DiskState } from '../../data-dir/disk-space.ts';
+import type { Archive, HistoryFile } from '../../history/archive.ts';
+import type { HistoryChange } from '../../history/changes.ts';
+import { HistoryReader } from '../../history/reader.ts';
+import { Recorder } from '../../history/recorder.ts';
+import { lacking, type RetentionLimits, surplus } from '../../history/retention.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -13,11 +18,6 @@ import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import { SettledClock } from '../../lib/settled-clock.ts';
 import type { Handlers } from '../../rpc/table.ts';
-import type { Archive, PastFile } from '../../store/past/archive.ts';
-import type { PastChange } from '../../store/past/changes.ts';
-import { PastReader } from '../../store/past/reader.ts';
-import { Recorder } from '../../store/past/recorder.ts';
-import { lacking, type PastLimits, surplus } from '../../store/past/thinning.ts';
 import type { Store } from '../../store/store.ts';
 
 const lookMs = 10_000;
@@ -27,46 +27,46 @@ const freePart = 1 / 10;
 /** Whoever reads the history waits this long for other machines to replace what was damaged here. */
 const mendMsMax = 10_000;
 
-export interface PastSettings {
+export interface HistorySettings {
   keepMs: number;
   bytesMax: number;
 }
 
 /** Another machine's history. */
-export interface OtherPast {
-  files(signal: AbortSignal): Promise<PastFile[]>;
+export interface RemoteHistory {
+  files(signal: AbortSignal): Promise<HistoryFile[]>;
   read(name: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
 }
 
-export interface PastKeeperOptions {
+export interface HistoryReconcilerOptions {
   store: Store;
   archive: Archive;
-  missed: readonly PastChange[] | undefined;
+  missed: readonly HistoryChange[] | undefined;
   /** Left out: nothing is dropped, nor copied from others, until `limit` is called. */
-  settings?: PastSettings;
+  settings?: HistorySettings;
   disk: { readonly state: DiskState };
   /** Whether the store's state is as it should be. */
   isTrusted: () => boolean;
   status: () => ConsensusStatus | undefined;
-  open: (peer: string) => OtherPast;
+  open: (peer: string) => RemoteHistory;
   clock: Clock;
   logger: Logger;
 }
 
-export class PastKeeper {
-  readonly reader: PastReader;
-  readonly #options: PastKeeperOptions;
+export class HistoryReconciler {
+  readonly reader: HistoryReader;
+  readonly #options: HistoryReconcilerOptions;
   readonly #recorder: Recorder;
   readonly #task: RepeatingTask;
   readonly #settled: SettledClock;
-  #settings: PastSettings | undefined;
+  #settings: HistorySettings | undefined;
   #flushing = false;
   /** One after the other, so that nothing is copied twice. */
   #completing: Promise<void> = Promise.resolve();
   /** Machines that must still be asked for what is missing here; undefined when it is not known yet which ones there are. */
   #toAsk: string[] | undefined;
 
-  constructor(options: PastKeeperOptions) {
+  constructor(options: HistoryReconcilerOptions) {
     const { store, archive, missed, isTrusted, clock, logger } = options;
     this.#options = options;
     this.#settings = options.settings;
@@ -85,7 +85,7 @@ export class PastKeeper {
       missed,
     );
     archive.onDamaged = (file) => this.#mend(file);
-    this.reader = new PastReader(archive, () => this.#recorder.recent);
+    this.reader = new HistoryReader(archive, () => this.#recorder.recent);
     this.#task = new RepeatingTask({
       clock,
       intervalMs: lookMs,
@@ -98,7 +98,7 @@ export class PastKeeper {
     this.#task.start();
   }
 
-  limit(settings: PastSettings): void {
+  limit(settings: HistorySettings): void {
     this.#settings = settings;
   }
 
@@ -163,7 +163,7 @@ export class PastKeeper {
   }
 
   /** Undefined while nobody has said them. A full disk does not wait for that. */
-  #limits(): PastLimits | undefined {
+  #limits(): RetentionLimits | undefined {
     const { disk, archive } = this.#options;
     const { low, totalBytes, freeBytes } = disk.state;
     if (low) return { sinceMs: this.#settled.wallMs(), bytesMax: 0 };
@@ -174,7 +174,7 @@ export class PastKeeper {
   }
 
   /** What no machine can give now is asked for again, and is missing until then. */
-  async #mend({ name, kind }: PastFile): Promise<void> {
+  async #mend({ name, kind }: HistoryFile): Promise<void> {
     const { logger, disk } = this.#options;
     const why = 'the disk may be failing, or another build wrote it';
     logger.error({ name }, `dropping an unreadable history file: ${why}; fetching it from other nodes`);
@@ -215,7 +215,7 @@ export class PastKeeper {
     }
   }
 
-  async #copyFrom(other: OtherPast, signal: AbortSignal): Promise<void> {
+  async #copyFrom(other: RemoteHistory, signal: AbortSignal): Promise<void> {
     const { archive, logger } = this.#options;
     const limits = this.#limits();
     const files = limits ? lacking(archive.files, await other.files(signal), limits) : [];

@@ -2,17 +2,17 @@
 
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { readOfflineLog } from '../../consensus/offline-log.ts';
+import { Archive, parseName } from '../../history/archive.ts';
+import type { HistoryChange } from '../../history/changes.ts';
+import { changesFromLog } from '../../history/from-log.ts';
+import { DiskDirectory } from '../../history/linux/directory.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { periodMs } from '../../machinery/settings/schema-check.ts';
-import { Archive, parseName } from '../../store/past/archive.ts';
-import type { PastChange } from '../../store/past/changes.ts';
-import { DiskFolder } from '../../store/past/folder.ts';
-import { changesFromLog } from '../../store/past/from-log.ts';
 import type { Store } from '../../store/store.ts';
 import { ClusterRelay } from '../membership/workers/cluster-relay.ts';
-import { type OtherPast, PastKeeper, type PastKeeperOptions, type PastSettings } from './keeper.ts';
+import { HistoryReconciler, type HistoryReconcilerOptions, type HistorySettings, type RemoteHistory } from './keeper.ts';
 
-export const pastSettings = ({ keep, maxSizeMiB }: NodeConfig['history']): PastSettings => ({
+export const historySettings = ({ keep, maxSizeMiB }: NodeConfig['history']): HistorySettings => ({
   keepMs: periodMs(keep)!,
   bytesMax: maxSizeMiB * 2 ** 20,
 });
@@ -21,18 +21,18 @@ export const pastSettings = ({ keep, maxSizeMiB }: NodeConfig['history']): PastS
  * Must be called while nobody writes to the log, and so before the settings of the cluster can be read: `limit` tells them later. Undefined when
  * the folder cannot be used: then the daemon runs without a history.
  */
-export async function openPast(
+export async function openHistory(
   { paths, logger }: { paths: NodePaths; logger: Logger },
-  options: Omit<PastKeeperOptions, 'archive' | 'missed' | 'settings' | 'open' | 'logger'>,
-): Promise<PastKeeper | undefined> {
+  options: Omit<HistoryReconcilerOptions, 'archive' | 'missed' | 'settings' | 'open' | 'logger'>,
+): Promise<HistoryReconciler | undefined> {
   const { store } = options;
   try {
-    const archive = await Archive.open(new DiskFolder(paths.past));
-    return new PastKeeper({
+    const archive = await Archive.open(new DiskDirectory(paths.past));
+    return new HistoryReconciler({
       ...options,
       archive,
       missed: await missedChanges(paths.raft, store, archive.last, logger),
-      open: (peer) => otherPast(new ClusterRelay(paths.streamsSocket, peer)),
+      open: (peer) => remoteHistory(new ClusterRelay(paths.streamsSocket, peer)),
       logger: logger.child({ part: 'history' }),
     });
   } catch (error) {
@@ -47,7 +47,7 @@ async function missedChanges(
   store: Store,
   last: number | undefined,
   logger: Logger,
-): Promise<PastChange[] | undefined> {
+): Promise<HistoryChange[] | undefined> {
   if (last === undefined || store.damage !== undefined) return undefined;
   if (last >= store.revision) return [];
   try {
@@ -60,7 +60,7 @@ async function missedChanges(
   }
 }
 
-function otherPast(relay: ClusterRelay): OtherPast {
+function remoteHistory(relay: ClusterRelay): RemoteHistory {
   return {
     async files(signal) {
       const { files } = await relay.call('GET /past/files', undefined, signal);

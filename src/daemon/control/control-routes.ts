@@ -4,7 +4,7 @@ import { backupReport } from '../../cluster/backup/report.ts';
 import { backupSettings, savesVolumes } from '../../cluster/backup/settings.ts';
 import type { DaemonContext } from '../../cluster/context.ts';
 import { pruneRoutes } from '../../cluster/gitops/pruning/routes.ts';
-import type { PastKeeper } from '../../cluster/history/keeper.ts';
+import type { HistoryReconciler } from '../../cluster/history/keeper.ts';
 import type { OpenedCluster } from '../../cluster/membership/entering/founding.ts';
 import type { OwnMembership } from '../../cluster/membership/entering/own-membership.ts';
 import type { HealthTable } from '../../cluster/membership/health-table.ts';
@@ -27,7 +27,7 @@ export interface ControlledParts extends MachineParts {
   administration: MemberAdministration;
   health: HealthTable;
   book: BackupBook;
-  past: PastKeeper | undefined;
+  past: HistoryReconciler | undefined;
   people: People;
   shared: FollowedSettings;
   addressTrouble: () => AddressTrouble | undefined;

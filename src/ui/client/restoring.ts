@@ -1,6 +1,7 @@
 /** Brings objects back: the server plans it and carries it out, also when this page is closed. */
-import { type Clash, type RestorationRun, runText } from '../../machinery/history/restoration-text.ts';
-import { carriedOut } from '../../machinery/history/restoring.ts';
+
+import { carriedOut } from '../../history/client/restore-progress.ts';
+import { type Clash, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { call, ServerFailure } from './call.ts';
 
 export interface FieldChange {

@@ -1,12 +1,12 @@
 /** Which former state a change of the history leads back to. Pure. */
-interface PastChange {
+interface HistoryChange {
   revision: number;
   type: string;
   fields: readonly { path: string }[];
 }
 
 /** The revision before a change; `changes` are newest first. Undefined: the object did not exist before. */
-export function revisionBefore(changes: readonly PastChange[], index: number): number | undefined {
+export function revisionBefore(changes: readonly HistoryChange[], index: number): number | undefined {
   const change = changes[index];
   if (!change || change.type === 'created') return undefined;
   if (change.type !== 'deleted') return change.revision - 1;

@@ -1,5 +1,5 @@
 /** The volume trash: the data of deleted PVCs that the nodes still keep. */
-import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/history/deleted-volumes.ts';
+import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
 import { useAnswer } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
 

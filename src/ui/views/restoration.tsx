@@ -1,6 +1,6 @@
 /** What would change if an object became what it was, and the button that does it. */
 import { useState } from 'preact/hooks';
-import { clashText, countedKinds, type RestorationRun, runText } from '../../machinery/history/restoration-text.ts';
+import { clashText, countedKinds, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { useAnswer } from '../client/asked.ts';
 import { bringBack, type Plan, type PlannedStep } from '../client/restoring.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';

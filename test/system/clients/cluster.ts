@@ -6,8 +6,8 @@ import { testAuthority } from '../../unit/api/certificates.ts';
 import { listeningApi } from '../../unit/api/listening.ts';
 import { MemoryCluster } from '../../unit/api/memory-cluster.ts';
 
-export async function startCluster(options: { agents?: AgentConnector; historyRevisionsMax?: number } = {}) {
-  const store = await MemoryCluster.open(options.historyRevisionsMax ? { historyRevisionsMax: options.historyRevisionsMax } : {});
+export async function startCluster(options: { agents?: AgentConnector; windowRevisionsMax?: number } = {}) {
+  const store = await MemoryCluster.open(options.windowRevisionsMax ? { windowRevisionsMax: options.windowRevisionsMax } : {});
   const authority = await testAuthority();
   const open = () => listeningApi({ store, authority, ...(options.agents ? { agents: options.agents } : {}) });
   let running: Awaited<ReturnType<typeof open>> | undefined = await open();

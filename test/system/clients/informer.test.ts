@@ -5,12 +5,12 @@ import * as assert from 'uvu/assert';
 import { configMaps } from '../../../src/machinery/resources.ts';
 import { startCluster, type TestCluster, until } from './cluster.ts';
 
-const historyRevisionsMax = 60;
+const windowRevisionsMax = 60;
 const test = suite<{ cluster: TestCluster }>('informer');
 const namespace = 'default';
 
 test.before.each(async (context) => {
-  context.cluster = await startCluster({ historyRevisionsMax });
+  context.cluster = await startCluster({ windowRevisionsMax });
 });
 test.after.each(async ({ cluster }) => cluster.close());
 
@@ -119,7 +119,7 @@ test('a watch whose beginning is forgotten begins anew, and tells nothing twice'
   await cluster.start(async (api) => {
     const client = api.client();
     await client.delete(configMaps, 'goes', { namespace });
-    for (let round = 0; round < 3 * historyRevisionsMax; round++) {
+    for (let round = 0; round < 3 * windowRevisionsMax; round++) {
       await client.patch(configMaps, 'changes', 'merge', { data: { round: String(round) } }, { namespace });
     }
   });

@@ -1,6 +1,6 @@
 /** Yesterday's cluster on every peer, by the stock kubectl, and what was deleted and comes back. */
 import * as assert from 'uvu/assert';
-import type { ObjectHistory } from '../../../src/machinery/history/past-answers.ts';
+import type { ObjectHistory } from '../../../src/history/client/responses.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { create, when } from '../../support/by-request.ts';
 import { execute, type Lab } from '../../support/lab.ts';

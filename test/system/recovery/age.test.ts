@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decrypted, encrypted, newRecoveryKey, secretsIn } from '../../../src/lib/places/encryption.ts';
+import { decrypted, encrypted, newRecoveryKey, secretsIn } from '../../../src/backup/encryption.ts';
 import { withFolder } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 const age = (...words: string[]) => execFileSync('age', words, { maxBuffer: 1 << 24 });

@@ -4,10 +4,10 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { encrypted, newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { verifySnapshotFile } from '../../../src/cluster/backup/recovery/backup.ts';
 import { withSnapshotFile } from '../../../src/cluster/backup/recovery/restore.ts';
 import { readSnapshotFile } from '../../../src/cluster/backup/recovery/snapshot-file.ts';
-import { encrypted, newRecoveryKey } from '../../../src/lib/places/encryption.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { readImage } from '../../../src/store/index.ts';
 import {

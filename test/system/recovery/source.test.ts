@@ -6,6 +6,8 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { newRecoveryKey } from '../../../src/backup/encryption.ts';
+import { DirectoryTarget } from '../../../src/backup/targets/directory.ts';
 import { streamFromDaemon } from '../../../src/cli/client/control-client.ts';
 import { backupName } from '../../../src/cluster/backup/names.ts';
 import { SnapshotSource, verifySnapshotFile } from '../../../src/cluster/backup/recovery/backup.ts';
@@ -16,8 +18,6 @@ import { answering } from '../../../src/cluster/membership/reachable.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { newRecoveryKey } from '../../../src/lib/places/encryption.ts';
-import { FolderPlace } from '../../../src/lib/places/folder-place.ts';
 import { ControlServer } from '../../../src/rpc/control-server.ts';
 import { encodeKeys, encryptionKeysKey, firstKeys, Store } from '../../../src/store/index.ts';
 import {
@@ -64,7 +64,7 @@ test('with a recovery key a snapshot is encrypted for its owner, who needs nothi
     const { secret, recipient } = await newRecoveryKey();
     const keys = { type: 'put' as const, key: encryptionKeysKey, value: encodeKeys(firstKeys(clusterKey)) };
     store.apply([write(2, 1, [put('/kontiki/backups/key', { recipient, sinceMs: 0 }), keys])]);
-    const place = new FolderPlace({ folder, onRootDisk: true });
+    const place = new DirectoryTarget({ folder, onRootDisk: true });
     const name = backupName(Date.UTC(2030, 0), 'one-clus');
     const { bytes, encrypted } = await saveBackup(place, name, await snapshots.open({ mustBeEncrypted: true }));
     const file = join(folder, name);

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import aws4 from 'aws4';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { archiveFile, openedList, readArchive, readBlockList, removeOldArchives } from '../../../src/backup/block-archive.ts';
+import { encrypted, newRecoveryKey } from '../../../src/backup/encryption.ts';
+import { type BackupTarget, openTarget } from '../../../src/backup/targets/index.ts';
 import { backupName } from '../../../src/cluster/backup/names.ts';
 import { removeOld, saveBackup } from '../../../src/cluster/backup/tasks.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
-import { archiveFile, openedList, readArchive, readBlockList, removeOldArchives } from '../../../src/lib/places/block-archive.ts';
-import { encrypted, newRecoveryKey } from '../../../src/lib/places/encryption.ts';
-import { type BackupPlace, openPlace } from '../../../src/lib/places/index.ts';
 
 const account = { accessKeyId: 'an-administrator', secretAccessKey: 'a-long-password' };
 const day = 86_400_000;
@@ -73,7 +73,7 @@ async function makeBucket(endpoint: string, bucket: string, isLocked: boolean): 
   if (isLocked) await put(endpoint, `/${bucket}?object-lock`, {}, lock);
 }
 
-async function keepsBackups(place: BackupPlace): Promise<void> {
+async function keepsBackups(place: BackupTarget): Promise<void> {
   const { recipient, secret } = await newRecoveryKey();
   const names = [0, 1, 2].map((each) => backupName(each * day, '01234567'));
   for (const name of names) await saveBackup(place, name, encrypted(pieces(40 << 20), recipient));
@@ -128,7 +128,7 @@ for (const [name, { program, args, env, port }] of Object.entries(servers)) {
       writeFileSync(credentialsFile, lines.join('\n'), { mode: 0o600 });
       for (const bucket of ['open', 'locked']) {
         const s3 = { endpoint, addressing: 'auto' as const, credentialsFile };
-        await keepsBackups(await openPlace({ to: `s3://${bucket}//of us`, onRootDisk: false, s3 }, systemClock));
+        await keepsBackups(await openTarget({ to: `s3://${bucket}//of us`, onRootDisk: false, s3 }, systemClock));
       }
     } finally {
       server.kill();

@@ -12,18 +12,18 @@ const seed = 0xf0_0d;
 
 const made = new Map<string, Promise<MemoryCluster>>();
 
-/** The store of a cluster that began at this time. `historyRevisionsMax` is the store's. */
+/** The store of a cluster that began at this time. `windowRevisionsMax` is the store's. */
 export async function foundedCluster(
   startMs: number,
   {
     serviceCidr = '10.43.0.0/16',
-    historyRevisionsMax,
-  }: { serviceCidr?: string | undefined; historyRevisionsMax?: number | undefined } = {},
+    windowRevisionsMax,
+  }: { serviceCidr?: string | undefined; windowRevisionsMax?: number | undefined } = {},
 ): Promise<MemoryCluster> {
   const key = `${startMs} ${serviceCidr}`;
   const known = made.get(key) ?? found(startMs, serviceCidr);
   made.set(key, known);
-  return (await known).copy(historyRevisionsMax === undefined ? {} : { historyRevisionsMax });
+  return (await known).copy(windowRevisionsMax === undefined ? {} : { windowRevisionsMax });
 }
 
 async function found(startMs: number, serviceCidr: string): Promise<MemoryCluster> {

@@ -18,7 +18,7 @@ import type {
 } from '../../../src/store/types.ts';
 
 interface Options {
-  historyRevisionsMax?: number;
+  windowRevisionsMax?: number;
 }
 
 export class MemoryCluster implements ClusterStore {

@@ -127,7 +127,7 @@ export async function testRegistry(
   options: {
     /** Default: a new cluster's. */
     store?: MemoryCluster;
-    historyRevisionsMax?: number;
+    windowRevisionsMax?: number;
     serviceCidr?: string;
     nodePortRange?: { from: number; to: number };
     plugins?: AdmissionPlugin[];

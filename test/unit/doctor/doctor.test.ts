@@ -9,7 +9,7 @@ import { decode, encode } from 'dns-packet';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { findingsText } from '../../../src/cli/machines/doctor-command.ts';
-import { examineBackupPlace, examineBackups } from '../../../src/doctor/backups.ts';
+import { examineBackups, examineBackupTarget } from '../../../src/doctor/backups.ts';
 import { examineCgroups, examinePrograms } from '../../../src/doctor/machine.ts';
 import { examineNames, examineSearches } from '../../../src/doctor/names.ts';
 import { examinePeer, pathMtu, placeOf } from '../../../src/doctor/peers.ts';
@@ -112,7 +112,7 @@ test('a place for backups that cannot be used is a problem, and a backup that is
       writeFileSync(credentialsFile, `aws_access_key_id = ${accessKey.id}\naws_secret_access_key = ${secret}\n`, { mode: 0o600 });
       const s3 = { endpoint: server.url, addressing: 'auto', credentialsFile };
       const backup = { to, every: '6h', keep: 2, onRootDisk: true, s3 };
-      return (await examineBackupPlace({ backup, placeFile: join(folder, 'none') } as never))
+      return (await examineBackupTarget({ backup, placeFile: join(folder, 'none') } as never))
         .map(({ state, message }) => `${state}: ${message}`)
         .join();
     };

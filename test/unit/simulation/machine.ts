@@ -3,7 +3,7 @@ import type { Entry } from '../../../src/consensus/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { Store, type TransactionResult } from '../../../src/store/index.ts';
 import { type Checker, Violation } from './checker.ts';
-import type { KeptPast } from './past.ts';
+import type { RecordedHistory } from './object-history.ts';
 
 /** The state as of one entry. */
 export interface Image {
@@ -29,7 +29,7 @@ export class Machine {
   readonly #id: string;
   readonly #store: Store;
   readonly #checker: Checker;
-  past: KeptPast | undefined;
+  past: RecordedHistory | undefined;
   #image = emptyImage;
   /** The last revision that the watch showed. */
   #seen = 0;
@@ -46,7 +46,12 @@ export class Machine {
   }
 
   /** `keep` begins to keep the store's history. */
-  static async open(id: string, image: Image, checker: Checker, keep?: (store: Store) => Promise<KeptPast>): Promise<Machine> {
+  static async open(
+    id: string,
+    image: Image,
+    checker: Checker,
+    keep?: (store: Store) => Promise<RecordedHistory>,
+  ): Promise<Machine> {
     const machine = new Machine(id, await Store.open({ clock: standstill }), checker);
     if (image.index > 0) await machine.restore(image);
     machine.past = await keep?.(machine.#store);

@@ -13,7 +13,7 @@ import type { TransactionResult } from '../../../src/store/index.ts';
 import { type Checker, contentOf, Violation } from './checker.ts';
 import { emptyImage, type Image, Machine } from './machine.ts';
 import { membershipsIn } from './memberships.ts';
-import type { Pasts } from './past.ts';
+import type { Pasts } from './object-history.ts';
 import type { Trace } from './trace.ts';
 
 /** The power fails at this step. */

@@ -23,7 +23,7 @@ test('under 200 seeds of faults nothing promised is broken, and healed clusters 
 test('each peer tells the state of random moments as a watcher wrote it down, whatever failed meanwhile', async () => {
   let compared = 0;
   for (const seed of seeds.slice(0, 12)) {
-    const { failure, moments, counts } = await simulate({ seed, ticks, pastMoments: 12 });
+    const { failure, moments, counts } = await simulate({ seed, ticks, historyMoments: 12 });
     if (failure) throw new Error(`seed ${seed}: ${failure.stack}`);
     assert.ok(counts.crashes + counts.leaderships > 2);
     compared += moments;

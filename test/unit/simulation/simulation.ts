@@ -13,8 +13,8 @@ import { Checker, Violation } from './checker.ts';
 import { Clients } from './clients.ts';
 import { type FaultName, Faults } from './faults.ts';
 import { Network } from './network.ts';
+import { Pasts } from './object-history.ts';
 import { isMember, nextChange, nextReplacement } from './operators.ts';
-import { Pasts } from './past.ts';
 import { type Counts, type Disk, electionTicks, type Outside, PowerLoss, SimulatedPeer } from './peer.ts';
 import { Trace } from './trace.ts';
 
@@ -34,7 +34,7 @@ export interface SimulationOptions {
   /** A peer whose log was corrupted comes back under its old name, as if it had never promised anything: that must be noticed too. */
   forgets?: boolean;
   /** Each peer must know so many random moments of the past at the end, as they were. */
-  pastMoments?: number;
+  historyMoments?: number;
   /** Keep the latest lines of what happened. */
   keepsLines?: boolean;
 }
@@ -104,7 +104,7 @@ class Simulation {
     this.#options = options;
     const faults = new Faults(seed, off);
     this.#faults = faults;
-    this.#pasts = options.pastMoments ? new Pasts() : undefined;
+    this.#pasts = options.historyMoments ? new Pasts() : undefined;
     this.#trace = new Trace(keepsLines);
     this.#network = new Network(faults);
     const answers = faults.stream('answers');
@@ -441,9 +441,9 @@ class Simulation {
     this.#clients.check();
     const { membership } = this.#leader.core!;
     this.#compareStates(membership);
-    const { pastMoments = 0, seed } = this.#options;
+    const { historyMoments = 0, seed } = this.#options;
     const members = [...allMembers(membership)].filter((id) => !this.#lost.has(id));
-    if (this.#pasts) this.#moments = await this.#pasts.check(members, seededRandom(seed), pastMoments);
+    if (this.#pasts) this.#moments = await this.#pasts.check(members, seededRandom(seed), historyMoments);
   }
 
   #compareStates(membership: Membership): void {

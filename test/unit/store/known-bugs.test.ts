@@ -25,10 +25,10 @@ function entry(index: number, ...operations: Operation[]): LogEntry {
 
 test('the revision does not go back when the last change was a delete and all history is gone', async () => {
   const dir = newFolder();
-  const store = await Store.open({ dir, historyRevisionsMax: 1 });
+  const store = await Store.open({ dir, windowRevisionsMax: 1 });
   store.apply([entry(1, put('a')), entry(2, put('b')), entry(3, remove('b')), entry(4, remove('a'))]);
   await store.close();
-  const again = await Store.open({ dir, historyRevisionsMax: 1 });
+  const again = await Store.open({ dir, windowRevisionsMax: 1 });
   assert.is(again.revision, 4);
   assert.is(again.applied.index, 4);
   await again.close();
@@ -84,7 +84,7 @@ test('whatever write is the last before a crash, the state on disk is that of it
 });
 
 test('a watch from the oldest revision of the window gets the delete that follows it, one from before is refused', async () => {
-  const store = await Store.open({ historyRevisionsMax: 2 });
+  const store = await Store.open({ windowRevisionsMax: 2 });
   store.apply([entry(1, put('a')), entry(2, put('b')), entry(3, remove('a')), entry(4, remove('b'))]);
   const seen: string[] = [];
   const listener = {

@@ -68,7 +68,7 @@ test('a list at an older revision shows what was there then, page by page', asyn
 });
 
 test('a revision outside the window is refused by name', async () => {
-  const store = await Store.open({ historyRevisionsMax: 3 });
+  const store = await Store.open({ windowRevisionsMax: 3 });
   for (let i = 1; i <= 10; i++) write(store, [put('/a', `${i}`)]);
   const code = (expected: string) => (error: unknown) => (error as { code?: string }).code === expected;
   assert.is(store.compactedRevision, 7);
@@ -78,9 +78,9 @@ test('a revision outside the window is refused by name', async () => {
 });
 
 test('the window is bounded by bytes too, but always holds the last revision', async () => {
-  const store = await Store.open({ historyBytesMax: 10_000 });
+  const store = await Store.open({ windowBytesMax: 10_000 });
   for (let i = 1; i <= 50; i++) write(store, [put(`/${i}`, 'x'.repeat(1000))]);
-  assert.ok(store.stats().historyBytes <= 10_000);
+  assert.ok(store.stats().windowBytes <= 10_000);
   assert.ok(store.compactedRevision > 40 && store.compactedRevision < 50);
   write(store, [put('/large', 'x'.repeat(50_000))]);
   assert.is(store.compactedRevision, 50);
@@ -88,7 +88,7 @@ test('the window is bounded by bytes too, but always holds the last revision', a
 
 test('the window is bounded by age, which counts when something is applied; the last revision stays', async () => {
   const clock = new ManualClock();
-  const store = await Store.open({ historyAgeMsMax: 1_000, clock });
+  const store = await Store.open({ windowAgeMsMax: 1_000, clock });
   write(store, [put('/1', 'x')]);
   await clock.advance(900);
   write(store, [put('/2', 'x')]);

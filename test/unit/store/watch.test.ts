@@ -67,7 +67,7 @@ test('a watch from an older revision gets the missed events first, then the live
 });
 
 test('a watch can not begin where the window does not reach', async () => {
-  const store = await Store.open({ historyRevisionsMax: 2 });
+  const store = await Store.open({ windowRevisionsMax: 2 });
   for (let i = 1; i <= 5; i++) write(store, [put('/a', `${i}`)]);
   const code = (expected: string) => (error: unknown) => (error as { code?: string }).code === expected;
   assert.throws(() => store.watch('/', 2, recorder()), code('Compacted'));
@@ -160,7 +160,7 @@ test('the missed events are those that a live watch got, wherever its prefix end
 });
 
 test('a watch goes on from beyond the window if no change of its own collection was dropped', async () => {
-  const store = await Store.open({ historyRevisionsMax: 2 });
+  const store = await Store.open({ windowRevisionsMax: 2 });
   const [services, secrets, pods] = ['/registry/core/services/', '/registry/core/secrets/', '/registry/core/pods/'] as const;
   write(store, [put(`${services}a`, '1')]);
   write(store, [put(`${secrets}a`, '2'), put(`${pods}a`, '2')]);

@@ -5,18 +5,18 @@
 import { randomBytes } from 'node:crypto';
 import { open, readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
+import { archiveBlockBytes, archiveFile, removeOldArchives } from '../../../backup/block-archive.ts';
+import { inChunks } from '../../../backup/chunks.ts';
+import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
+import { openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { replaceFile } from '../../../lib/output.ts';
-import { archiveBlockBytes, archiveFile, removeOldArchives } from '../../../lib/places/block-archive.ts';
-import { openPlace, type PlaceSettings } from '../../../lib/places/index.ts';
-import { demandDecision } from '../../../lib/places/new-bucket.ts';
-import { inParts } from '../../../lib/places/parts.ts';
 import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
 import { readBlocks } from './blocks.ts';
 
 export interface VolumeBackupTask {
-  place: PlaceSettings;
+  place: TargetSettings;
   /** Left out: the backup is not encrypted. */
   owner?: {
     recipient: string;
@@ -57,8 +57,8 @@ async function secretIn(file: string): Promise<Buffer> {
 
 async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
   const { folder, id, owner } = task;
-  const place = await openPlace(task.place, systemClock);
-  if (task.isUndecided) await demandDecision(task.place, place);
+  const place = await openTarget(task.place, systemClock);
+  if (task.isUndecided) await requireEncryptionChoice(task.place, place);
   const archive = {
     place,
     folder,
@@ -67,7 +67,7 @@ async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
   };
   const file = await open(task.file);
   try {
-    const blocks = inParts(readBlocks(file, 0, Number.POSITIVE_INFINITY), archiveBlockBytes);
+    const blocks = inChunks(readBlocks(file, 0, Number.POSITIVE_INFINITY), archiveBlockBytes);
     const outcome = await archiveFile(archive, task.savedMs, blocks, task.about);
     // An account that may only add is one that a stolen machine cannot abuse.
     const unremoved = await removeOldArchives(archive, task.keep).then(() => undefined, errorMessage);

@@ -10,7 +10,7 @@ import { errorCode } from '../../../lib/errors.ts';
 import { InTurn } from '../../../lib/in-turn.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
-import type { TrashedVolume } from '../../../machinery/history/deleted-volumes.ts';
+import type { TrashedVolume } from '../../../machinery/volumes/deleted-volumes.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';

@@ -3,12 +3,12 @@
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { backupKeyOf } from '../../../api/backup-key.ts';
+import { begun, encrypted, isEncrypted, noSecrets, readable } from '../../../backup/encryption.ts';
+import { type Measure, measured, sameBytes } from '../../../backup/read-back.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { outputAt, replaceFile, writtenTo } from '../../../lib/output.ts';
-import { begun, encrypted, isEncrypted, noSecrets, readable } from '../../../lib/places/encryption.ts';
-import { type Measure, measured, sameBytes } from '../../../lib/places/same-bytes.ts';
 import { type SettingsRecord, settingsKey } from '../../../records/cluster-records.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
 import type { Store } from '../../../store/index.ts';
@@ -131,7 +131,7 @@ export interface VerifiedSnapshot {
   objects: Record<string, number>;
 }
 
-/** Reads every byte; `-` is standard input. Throws what readSnapshotFile throws, PlaceError, and the system's errors. */
+/** Reads every byte; `-` is standard input. Throws what readSnapshotFile throws, TargetError, and the system's errors. */
 export async function verifySnapshotFile(file: string, secrets = noSecrets): Promise<VerifiedSnapshot> {
   return { ...(await verifySnapshot(readable(bytesOf(file), secrets))), file: file === '-' ? file : resolve(file) };
 }

@@ -2,13 +2,13 @@
 import { mkdirSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { noSecrets, readable, type Secrets } from '../../../backup/encryption.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/lock.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { replaceFile } from '../../../lib/output.ts';
-import { noSecrets, readable, type Secrets } from '../../../lib/places/encryption.ts';
 import { readImage } from '../../../store/index.ts';
 import { bytesOf } from './backup.ts';
 import { RecoveryError } from './errors.ts';

@@ -1,8 +1,8 @@
 /** Finds and reads the latest commit of a branch or tag. Nothing of it is checked out, so no file of it means anything to git or to this machine. */
 
 import { NodeError } from '../../../lib/node-error.ts';
-import { type Files, filesOf, type Gap } from '../../../machinery/manifests/files.ts';
 import { isManifestFile } from '../../../machinery/manifests/reading.ts';
+import { type Files, filesOf, type Gap } from '../manifests/files.ts';
 import type { Git } from './program.ts';
 
 export interface Head {

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { parsePolicy } from '../../../../src/api/audit/policy.ts';
 import { setBackupKey } from '../../../../src/api/backup-key.ts';
 import type { Order } from '../../../../src/api/requests/types.ts';
-import { newRecoveryKey } from '../../../../src/lib/places/encryption.ts';
+import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
 import { backupKeyPath } from '../../../../src/machinery/volumes/backups.ts';
 import { listeningApi } from '../listening.ts';
 import { MemoryCluster } from '../memory-cluster.ts';

@@ -90,7 +90,7 @@ test('a copy that may not be served tells no machine that it has no pods', async
 });
 
 test('a machine goes on after the window has passed, unless it has missed a change of its own pods', async () => {
-  const { client, store } = await testRegistry({ historyRevisionsMax: 2 });
+  const { client, store } = await testRegistry({ windowRevisionsMax: 2 });
   const run = (name: string, nodeName: string) =>
     client.create(
       pods,

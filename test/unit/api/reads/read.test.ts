@@ -86,7 +86,7 @@ test('the next page also comes from a peer that does not know the state of the f
 });
 
 test('a continue token that has expired brings one that goes on in the present', async () => {
-  const { client, registry, target } = await withWidgets(['a', 'b', 'c'], { historyRevisionsMax: 5 });
+  const { client, registry, target } = await withWidgets(['a', 'b', 'c'], { windowRevisionsMax: 5 });
   const first = await registry.list(target, { limit: 1 });
   for (let size = 0; size < 10; size++) await client.patch(widgets, 'a', 'merge', { spec: { size } }, inDefault);
   const error = await failureOf(registry.list(target, { limit: 1, continue: first.continue }));
@@ -196,7 +196,7 @@ test('what begins or ceases to match is ADDED or DELETED; a DELETED object has t
 });
 
 test('a watch from a version that is no longer known ends with 410', async () => {
-  const { client } = await withWidgets(['a'], { historyRevisionsMax: 3 });
+  const { client } = await withWidgets(['a'], { windowRevisionsMax: 3 });
   for (let size = 0; size < 10; size++) await client.patch(widgets, 'a', 'merge', { spec: { size } }, inDefault);
   const watch = client.watch(widgets, { namespace, resourceVersion: '2', signal: AbortSignal.timeout(240_000) });
   const error = await failureOf(collect(watch, 1));

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { restorationText } from '../../../../src/cli/history/restoration-text.ts';
-import type { Restoration, RestoreStep } from '../../../../src/machinery/history/past-answers.ts';
+import type { Restoration, RestoreStep } from '../../../../src/history/client/responses.ts';
 
 const step = (title: string, changes?: object[]) =>
   ({ verb: changes ? 'update' : 'create', title, changes: changes ?? [] }) as unknown as RestoreStep;

@@ -2,6 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { currentBackupKey, setBackupKey } from '../../../../src/api/backup-key.ts';
+import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
 import { statusText } from '../../../../src/cli/machines/status-text.ts';
 import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
 import { openBackups } from '../../../../src/cluster/alerts/rules.ts';
@@ -14,7 +15,6 @@ import type { BackupTask } from '../../../../src/cluster/backup/tasks.ts';
 import { examineBackups } from '../../../../src/doctor/backups.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { newRecoveryKey } from '../../../../src/lib/places/encryption.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { backedUp, backupWanted } from '../../../../src/machinery/volumes/backups.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';

@@ -1,4 +1,5 @@
 /** A whole cluster whose leader syncs the manifests directories of two nodes and any number of repositories. */
+
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -8,6 +9,8 @@ import { FolderKeeper } from '../../../../src/cluster/gitops/folder-keeper.ts';
 import type { Commit } from '../../../../src/cluster/gitops/git/commit.ts';
 import { wantedCommit } from '../../../../src/cluster/gitops/git/repositories.ts';
 import { ManifestsKeeper } from '../../../../src/cluster/gitops/keeper.ts';
+import { filesOf, type Gap } from '../../../../src/cluster/gitops/manifests/files.ts';
+import type { Tools } from '../../../../src/cluster/gitops/manifests/source-tree.ts';
 import { pruneReport } from '../../../../src/cluster/gitops/pruning/records.ts';
 import { pruneRoutes } from '../../../../src/cluster/gitops/pruning/routes.ts';
 import { manifestStatus } from '../../../../src/cluster/gitops/report.ts';
@@ -17,8 +20,6 @@ import { toolsOf } from '../../../../src/cluster/gitops/tools.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { NodeError } from '../../../../src/lib/node-error.ts';
 import { EventRecorder } from '../../../../src/machinery/client/events.ts';
-import type { Tools } from '../../../../src/machinery/manifests/below.ts';
-import { filesOf, type Gap } from '../../../../src/machinery/manifests/files.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { ManifestsConfig, RepositoryConfig } from '../../../../src/machinery/settings/repositories.ts';
 import { ifFound } from '../../../../src/machinery/status.ts';

@@ -1,26 +1,26 @@
 import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type OtherPast, PastKeeper } from '../../../../src/cluster/history/keeper.ts';
+import { HistoryReconciler, type RemoteHistory } from '../../../../src/cluster/history/keeper.ts';
 import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
+import { Archive, parseName } from '../../../../src/history/archive.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { Archive, parseName } from '../../../../src/store/past/archive.ts';
 import { Store } from '../../../../src/store/store.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
+import { MemoryDirectory } from '../../history/memory-directory.ts';
 import { put, write } from '../../store/entries.ts';
-import { MemoryFolder } from '../../store/past/memory-folder.ts';
 
 const gib = 2 ** 30;
 
-async function machine(id: string, open: (peer: string) => OtherPast) {
+async function machine(id: string, open: (peer: string) => RemoteHistory) {
   const store = await Store.open();
-  const folder = new MemoryFolder();
+  const folder = new MemoryDirectory();
   const archive = await Archive.open(folder);
   const clock = new ManualClock();
   const disk = { state: { low: false, totalBytes: 100 * gib, freeBytes: 50 * gib, lowBytes: 0, reserveBytes: 0 } };
   const status = { id, membership: { voters: ['a', 'b'], votersOutgoing: [], learners: [] } } as unknown as ConsensusStatus;
   const settings = { keepMs: 7 * 86_400_000, bytesMax: gib };
-  const keeper = new PastKeeper({
+  const keeper = new HistoryReconciler({
     ...{ store, archive, settings, disk, open, clock, missed: [], logger: silentLogger },
     isTrusted: () => true,
     status: () => status,
@@ -28,12 +28,12 @@ async function machine(id: string, open: (peer: string) => OtherPast) {
   return { store, folder, archive, clock, disk, keeper };
 }
 
-const noOther = (): OtherPast => ({ files: async () => [], read: async () => assert.unreachable() as never });
+const noOther = (): RemoteHistory => ({ files: async () => [], read: async () => assert.unreachable() as never });
 
 test('a machine that joined later gets the history from before', async () => {
   const a = await machine('a', noOther);
   for (let n = 1; n <= 20; n++) write(a.store, [put(`k${n % 3}`, `${n}`)]);
-  const other: OtherPast = {
+  const other: RemoteHistory = {
     async files() {
       const { files } = await a.keeper.routes['GET /past/files']({}, AbortSignal.timeout(240_000));
       return files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []);
@@ -56,14 +56,14 @@ test('a machine that joined later gets the history from before', async () => {
 
 test('what is damaged here comes from another machine while somebody reads', async () => {
   const a = await machine('a', noOther);
-  const other: OtherPast = {
+  const other: RemoteHistory = {
     files: async () => a.archive.files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []),
     read: async (name) => Readable.from([a.folder.files.get(name)]),
   };
   const b = await machine('b', () => other);
   for (let n = 1; n <= 20; n++) for (const { store } of [a, b]) write(store, [put('k', `${n}`)]);
   for (const { keeper } of [a, b]) await keeper.close();
-  const damage = ({ files }: MemoryFolder) => {
+  const damage = ({ files }: MemoryDirectory) => {
     const [name = ''] = [...files.keys()].filter((one) => one.startsWith('changes'));
     const damaged = Buffer.from(files.get(name) ?? []);
     damaged[20]! ^= 0x10;

@@ -6,10 +6,10 @@ import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Repositories } from '../../../../../src/cluster/gitops/git/repositories.ts';
+import { contentsAt } from '../../../../../src/cluster/gitops/manifests/source-tree.ts';
 import type { RepositoryState } from '../../../../../src/cluster/gitops/survey.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { contentsAt } from '../../../../../src/machinery/manifests/below.ts';
 import type { RepositoryConfig } from '../../../../../src/machinery/settings/repositories.ts';
 
 const map = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`;

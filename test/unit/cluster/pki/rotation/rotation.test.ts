@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { signingKeyIds, signingKeysKey, withNewSigningKey } from '../../../../../src/api/access/tokens/signing-keys.ts';
-import { pastSource } from '../../../../../src/cluster/history/source.ts';
 import { authorityOf } from '../../../../../src/cluster/membership/authority.ts';
 import { newClusterKey, openClusterKey } from '../../../../../src/cluster/membership/entering/cluster-key.ts';
 import type { JoinService } from '../../../../../src/cluster/membership/entering/join.ts';
@@ -15,6 +14,9 @@ import { putRotation, rotationIn } from '../../../../../src/cluster/pki/rotation
 import { RotationTask, type RotationTaskOptions } from '../../../../../src/cluster/pki/rotation/rotation-task.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
 import { ClusterKeyFile, readClusterKeys } from '../../../../../src/data-dir/cluster-key-file.ts';
+import { HistoricalState } from '../../../../../src/history/historical-state.ts';
+import type { HistoryReader } from '../../../../../src/history/reader.ts';
+import { historySource } from '../../../../../src/history/source.ts';
 import { delay } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
@@ -23,8 +25,6 @@ import type { Resource } from '../../../../../src/machinery/resources.ts';
 import { authorityKey, encodeRecord, memberKey, tokenKey } from '../../../../../src/records/cluster-records.ts';
 import { createAuthority } from '../../../../../src/records/pki.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../../../src/store/index.ts';
-import { PastState } from '../../../../../src/store/past/past-state.ts';
-import type { PastReader } from '../../../../../src/store/past/reader.ts';
 import type { ClusterStore } from '../../../../../src/store/types.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../../api/memory-cluster.ts';
@@ -185,7 +185,7 @@ test('nothing new is made while the machine that was lost is still a member, and
   withFolder(async (folder) => {
     const { clock, store, running, ids, told, stop, revoked } = await cluster(folder, 3);
     const { task, encryption } = running.get('m0')!;
-    const then = new PastState(store.revision, new Map(store.list('/').records.map((record) => [record.key, record])));
+    const then = new HistoricalState(store.revision, new Map(store.list('/').records.map((record) => [record.key, record])));
     const lost = { nodeName: 'm2', peer: 'm2', sinceMs: clock.wallMs() };
     const operations = [putRotation({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
     await store.write({ conditions: [], operations });
@@ -220,7 +220,9 @@ test('nothing new is made while the machine that was lost is still a member, and
     await clock.advance(60_000);
     await task.round(signal);
     assert.is(authorityOf(encryption.store).former, undefined, 'nobody uses it any more');
-    const past = await pastSource({ stateAt: async () => then } as unknown as PastReader, encryption.clusterKeys).stateAt(1);
+    const past = await historySource({ stateAt: async () => then } as unknown as HistoryReader, encryption.clusterKeys).stateAt(
+      1,
+    );
     assert.is(Buffer.from(past.get(secretKey)!.value).toString(), 'password', 'the history opens as before');
     for (const id of ids) await stop(id);
   }));

@@ -1,0 +1,88 @@
+/** What changed between two versions of an object, field by field, without what changes by itself. Pure. */
+
+import type { FieldChange } from '../../history/client/responses.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
+import { clusterSettings } from '../../machinery/resources.ts';
+import { withoutSecrets } from '../../machinery/settings/hidden.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+
+const ownMetadata = ['managedFields', 'resourceVersion', 'generation', 'uid', 'creationTimestamp', 'selfLink'];
+const ownAnnotations = ['kubectl.kubernetes.io/last-applied-configuration', 'deployment.kubernetes.io/revision'];
+/** Lists are compared by the first of these members that all their elements have, each with another value. */
+const names = ['name', 'mountPath', 'containerPort', 'port', 'type', 'key', 'ip', 'uid'];
+/** An object with more changes shows the first ones. */
+const changesMax = 200;
+
+/** `before` is undefined for a new object, and `after` for a deleted one: then there is nothing to compare. */
+export function fieldChanges(before: KubeObject | undefined, after: KubeObject | undefined, withStatus: boolean): FieldChange[] {
+  if (!before || !after) return [];
+  const changes: FieldChange[] = [];
+  compare('', plain(before, withStatus), plain(after, withStatus), changes);
+  return changes.slice(0, changesMax);
+}
+
+/** The object without the server's own fields and, unless asked for, the status. Values of Secrets are replaced by how they differ. */
+function plain(object: KubeObject, withStatus: boolean): JsonObject {
+  const { metadata, status, ...rest } = object as KubeObject & { status?: unknown };
+  const annotations = without((metadata.annotations ?? {}) as JsonObject, ownAnnotations);
+  const shown: JsonObject = { ...rest, metadata: { ...without(metadata as unknown as JsonObject, ownMetadata), annotations } };
+  if (withStatus && status !== undefined) shown.status = status;
+  if (object.kind === 'Lease') shown.spec = without((shown.spec ?? {}) as JsonObject, ['renewTime']);
+  return shown;
+}
+
+const without = (from: JsonObject, members: readonly string[]): JsonObject =>
+  Object.fromEntries(Object.entries(from).filter(([name]) => !members.includes(name)));
+
+function compare(path: string, before: unknown, after: unknown, changes: FieldChange[]): void {
+  if (isObject(before) && isObject(after)) {
+    for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
+      compare(path === '' ? name : `${path}${member(name)}`, before[name], after[name], changes);
+    }
+    return;
+  }
+  if (Array.isArray(before) && Array.isArray(after)) {
+    const name = names.find((one) => namesAll(before, one) && namesAll(after, one));
+    if (name !== undefined && before.length + after.length > 0) {
+      compareNamed(path, name, before, after, changes);
+      return;
+    }
+  }
+  if (JSON.stringify(before) === JSON.stringify(after)) return;
+  // An empty map is as good as none.
+  if (isEmpty(before) && isEmpty(after)) return;
+  changes.push({ path, ...(before !== undefined && { before }), ...(after !== undefined && { after }) });
+}
+
+function compareNamed(path: string, name: string, before: JsonObject[], after: JsonObject[], changes: FieldChange[]): void {
+  const [was, is] = [before, after].map((list) => new Map(list.map((one) => [String(one[name]), one])));
+  for (const key of new Set([...was!.keys(), ...is!.keys()])) {
+    compare(`${path}[${key}]`, was!.get(key), is!.get(key), changes);
+  }
+}
+
+function namesAll(list: readonly unknown[], name: string): list is JsonObject[] {
+  const seen = new Set(list.map((one) => (isObject(one) ? one[name] : undefined)));
+  return !seen.has(undefined) && seen.size === list.length;
+}
+
+const isEmpty = (value: unknown) => value === undefined || (isObject(value) && Object.keys(value).length === 0);
+
+const member = (name: string) => (/^[\w-]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`);
+
+/** Replaces the values of a Secret, and secrets in the settings of the cluster, so that a list of changes can be shown to others. */
+export function hideSecrets(object: KubeObject, changes: readonly FieldChange[]): FieldChange[] {
+  if (object.kind === clusterSettings.kind && object.apiVersion.startsWith(`${clusterSettings.group}/`)) {
+    return changes.map(({ path, before, after }) => ({
+      path,
+      ...(before !== undefined && { before: withoutSecrets(before, path) }),
+      ...(after !== undefined && { after: withoutSecrets(after, path) }),
+    }));
+  }
+  if (object.kind !== 'Secret' || object.apiVersion !== 'v1') return [...changes];
+  const hidden = 'hidden';
+  return changes.map(({ path, ...values }) => {
+    if (!/^(data|stringData)\b/.test(path)) return { path, ...values };
+    return { path, ...('before' in values && { before: hidden }), ...('after' in values && { after: hidden }) };
+  });
+}

@@ -1,0 +1,38 @@
+/** Finds the moment before an object was deleted, for `kontiki restore` without `--at`. */
+
+import type { Moment } from '../../history/reader.ts';
+import type { HistorySource } from '../../history/source.ts';
+import { failure } from '../../machinery/status.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { keyOf, objectOf, parseValue } from '../objects/stored-objects.ts';
+import type { NamedObject } from './object-history.ts';
+
+/** Deletions before `sinceMs` are not told. StatusError 404 when the history has none, 409 when the object exists. */
+export async function beforeDeletion(
+  source: HistorySource,
+  present: StoreReader,
+  { resolved, namespace, name, title }: NamedObject,
+  sinceMs: number,
+): Promise<Moment> {
+  const key = keyOf(resolved.kind, namespace, name);
+  const held = present.get(key);
+  if (held && objectOf(held).metadata.deletionTimestamp)
+    throw failure(409, 'Conflict', `${title} is being deleted: wait until it is gone`);
+  let deletion: Moment | undefined;
+  for await (const { revision, atMs, value, missing } of source.versionsOf(key, sinceMs)) {
+    if (missing || atMs < sinceMs) break;
+    // The deletion began when the object was marked. What it owned or held was deleted after that.
+    if (!value || (deletion && parseValue(value, revision).metadata.deletionTimestamp)) deletion = { revision, atMs };
+    else if (deletion) break;
+  }
+  const moment = deletion && { revision: deletion.revision - 1, atMs: deletion.atMs };
+  if (held) {
+    const earlier =
+      moment &&
+      `. An earlier one was deleted at ${new Date(moment.atMs).toISOString()}; to restore that: --at ${moment.revision}`;
+    throw failure(409, 'Conflict', `${title} still exists: specify a point in time, for example --at 1h${earlier ?? ''}`);
+  }
+  if (moment) return moment;
+  const where = namespace ? ` in namespace ${namespace}` : '';
+  throw failure(404, 'NotFound', `the history has no deletion of ${title}${where}`);
+}

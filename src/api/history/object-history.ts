@@ -1,0 +1,109 @@
+/** Answers what happened to one object, also to a deleted one. */
+import type { FieldChange, MissingPart, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
+import type { HistorySource, ObjectVersion } from '../../history/source.ts';
+import { badRequest, failure } from '../../machinery/status.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
+import { keyOf, parseValue } from '../objects/stored-objects.ts';
+import { type Authorizer, demandAccess } from '../requests/authorization.ts';
+import type { User } from '../requests/user.ts';
+import { fieldChanges, hideSecrets } from './field-changes.ts';
+
+const changesMax = 500;
+const changesDefault = 50;
+
+export interface NamedObject {
+  resolved: ResolvedKind;
+  namespace: string | undefined;
+  name: string;
+  title: string;
+}
+
+/** `of` is a kind by any of kubectl's names, and the object's own name: `deploy/web`. StatusError 400 or 404. */
+export function namedObject(table: KindTable, of: string, namespace: string): NamedObject {
+  const [, word = '', name = ''] = /^([^/]+)\/([^/]+)$/.exec(of) ?? [];
+  if (name === '') throw badRequest(`${JSON.stringify(of)} does not name an object: use TYPE/NAME, for example deploy/web`);
+  const resolved = kindNamed(table, word.toLowerCase());
+  if (!resolved) throw failure(404, 'NotFound', `unknown resource type ${JSON.stringify(word)}`);
+  const { kind } = resolved;
+  const title = `${kind.plural}${kind.group ? `.${kind.group}` : ''}/${name}`;
+  return { resolved, name, namespace: kind.namespaced ? namespace || 'default' : undefined, title };
+}
+
+function kindNamed(table: KindTable, word: string): ResolvedKind | undefined {
+  const kind = table.kinds.find(({ kind: own, plural, shortNames = [], group }) => {
+    const all = [plural, own.toLowerCase(), ...shortNames];
+    return all.includes(word) || all.some((one) => word === `${one}.${group}`);
+  });
+  return kind && { kind, version: kind.versions[0]! };
+}
+
+export function demandReading(authorizer: Authorizer, user: User, { resolved: { kind }, namespace, name }: NamedObject): void {
+  demandAccess(authorizer, { user, verb: 'get', group: kind.group, resource: kind.plural, namespace, name });
+}
+
+/** Nothing before `fromMs` is told. */
+export async function objectHistory(
+  source: HistorySource,
+  asked: NamedObject,
+  query: URLSearchParams,
+  fromMs: number,
+): Promise<ObjectHistory> {
+  const { resolved, namespace, name, title } = asked;
+  const sinceMs = Math.max(fromMs, Number(query.get('since') ?? 0));
+  const limit = Math.min(changesMax, Number(query.get('limit') || changesDefault));
+  if (!Number.isFinite(sinceMs) || !(limit >= 1)) throw badRequest('since and limit must be numbers');
+  const withStatus = query.get('status') === 'true';
+  const changes: ObjectChange[] = [];
+  const missing: MissingPart[] = [];
+  let later: ObjectVersion | undefined;
+  let more = false;
+  let isKnown = false;
+  for await (const version of source.versionsOf(keyOf(resolved.kind, namespace, name), sinceMs)) {
+    if (!version.missing) isKnown = true;
+    else if (version.missing.toMs >= sinceMs) missing.push(shown(version.missing));
+    const change = later && changeOf(later, version, withStatus);
+    if (change) changes.push(change);
+    later = version;
+    more = changes.length >= limit;
+    if (more || version.atMs < sinceMs) break;
+  }
+  // The oldest version is new then, unless it is from before the history.
+  if (!more && later && later.atMs >= Math.max(sinceMs, 1)) {
+    const first = changeOf(later, undefined, withStatus);
+    if (first) changes.push(first);
+  }
+  if (!isKnown) {
+    const where = namespace ? ` in namespace ${namespace}` : '';
+    const [part] = missing;
+    const gap = part ? `; the history has a gap from ${part.from} ${part.to ? `to ${part.to}` : 'until now'}` : '';
+    throw failure(404, 'NotFound', `no history found for ${title}${where}${gap}`);
+  }
+  return { object: title, ...(namespace && { namespace }), changes, more, ...(missing.length > 0 && { missing }) };
+}
+
+function shown({ fromMs, toMs }: NonNullable<ObjectVersion['missing']>): MissingPart {
+  const from = new Date(fromMs).toISOString();
+  return Number.isFinite(toMs) ? { from, to: new Date(toMs).toISOString() } : { from };
+}
+
+/** Undefined when nothing changed that anybody wants to read. */
+function changeOf(version: ObjectVersion, before: ObjectVersion | undefined, withStatus: boolean): ObjectChange | undefined {
+  const { revision, atMs, user, program, value, isLost, missing } = version;
+  if (missing) return undefined;
+  const made = { revision, ...(atMs > 0 && { at: new Date(atMs).toISOString() }), user, program };
+  if (isLost || before?.isLost) return { ...made, type: 'changed', fields: [], isUnreadable: true };
+  // What it was before is not known.
+  if (before?.missing) return { ...made, type: value ? 'changed' : 'deleted', fields: [] };
+  if (!value) return before?.value ? { ...made, type: 'deleted', fields: [] } : undefined;
+  const now = parseValue(value, revision);
+  if (!before?.value) return { ...made, type: 'created', fields: [] };
+  const fields = hideSecrets(now, fieldChanges(parseValue(before.value, before.revision), now, withStatus));
+  return fields.length > 0 ? { ...made, type: 'changed', fields } : undefined;
+}
+
+/** How an object differs from what it was; undefined on a side where there is none. */
+export function differences(before: KubeObject | undefined, after: KubeObject | undefined): FieldChange[] {
+  const one = after ?? before;
+  return one ? hideSecrets(one, fieldChanges(before, after, false)) : [];
+}

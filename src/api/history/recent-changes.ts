@@ -1,0 +1,123 @@
+/**
+ * What people, and programs outside the cluster's own, have changed lately. Each change is read and put into words once, whoever asks; everybody
+ * is told those of objects that they may read.
+ */
+import type { RecentChange } from '../../history/client/responses.ts';
+import type { KeyChange } from '../../history/latest.ts';
+import type { HistorySource } from '../../history/source.ts';
+import { badRequest } from '../../machinery/status.ts';
+import { encryptedBy } from '../../store/index.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import type { KindTable } from '../objects/kind-table.ts';
+import { parseValue, prefixOf } from '../objects/stored-objects.ts';
+import { type Authorizer, nodeUserPrefix } from '../requests/authorization.ts';
+import { systemUser, type User } from '../requests/user.ts';
+import { type Deed, fairShare, joined, told, type Words, wordsOf } from './change-summaries.ts';
+import { historyRights } from './former-namespaces.ts';
+
+/** Older ones are not told, of those first who did the most. */
+const deedsMax = 400;
+/** Some only write a status. */
+const changesMax = 1_000;
+/** The most changes of one user or program, so that others are found, too. */
+const changesOfOneMax = 300;
+/** The most changes of one object by the same one, as programs write theirs again and again. */
+const timesMax = 10;
+const linesMax = 50;
+const linesUsual = 12;
+/** Parsed without a pause, in a millisecond or two. */
+const changesAtOnce = 20;
+/** Programs write them all the time, or they come with a Service. */
+const noise =
+  /^\/registry\/(core\/(events|endpoints)|events\.k8s\.io|coordination\.k8s\.io|discovery\.k8s\.io|networking\.k8s\.io\/ipaddresses)\//;
+
+export class RecentChanges {
+  readonly #source: HistorySource;
+  readonly #table: KindTable;
+  readonly #store: ClusterStore;
+  readonly #authorizer: Authorizer;
+  /** The newest first. */
+  #deeds: readonly Deed[] = [];
+  #revision = 0;
+  #reading: Promise<void> = Promise.resolve();
+
+  constructor({
+    source,
+    table,
+    store,
+    authorizer,
+  }: { source: HistorySource; table: KindTable; store: ClusterStore; authorizer: Authorizer }) {
+    this.#source = source;
+    this.#table = table;
+    this.#store = store;
+    this.#authorizer = authorizer;
+  }
+
+  async answer(user: User, query: URLSearchParams): Promise<{ changes: RecentChange[] }> {
+    const limit = Number(query.get('limit') ?? linesUsual);
+    if (!(limit >= 1 && limit <= linesMax)) throw badRequest(`limit must be a number from 1 to ${linesMax}`);
+    const reading = this.#reading.then(() => this.#read());
+    this.#reading = reading.catch(() => undefined);
+    await reading;
+    const namespace = query.get('namespace');
+    const near = this.#deeds.filter(({ object }) => !namespace || object.namespace === namespace);
+    const mayRead = historyRights(this.#authorizer, this.#store, user);
+    const readable = near.filter(({ atMs, object: { resource: full, namespace, name } }) => {
+      const [resource = '', ...group] = full.split('.');
+      return mayRead({ group: group.join('.'), resource, namespace, name }, atMs);
+    });
+    return { changes: told(readable, limit) };
+  }
+
+  /** Adds what is new since the last time. */
+  async #read(): Promise<void> {
+    const { revision } = this.#store.local;
+    if (revision === this.#revision) return;
+    const times = new Map<string, number>();
+    const counted = (what: string) => {
+      const count = (times.get(what) ?? 0) + 1;
+      times.set(what, count);
+      return count;
+    };
+    const changes = await this.#source.latest({
+      afterRevision: this.#revision,
+      isWanted({ user, program }, key) {
+        if (!isOutside(user) || !key.startsWith('/registry/') || noise.test(key)) return false;
+        const maker = JSON.stringify([user, program]);
+        return counted(`${maker} ${key}`) <= timesMax && counted(maker) <= changesOfOneMax;
+      },
+      most: changesMax,
+    });
+    const deeds: Deed[] = [];
+    for (const [index, change] of changes.entries()) {
+      const deed = this.#deedOf(change);
+      if (deed) deeds.push(deed);
+      if (index % changesAtOnce === 0) await new Promise((resolve) => setImmediate(resolve));
+    }
+    this.#deeds = fairShare(joined([...deeds, ...this.#deeds]), deedsMax);
+    this.#revision = revision;
+  }
+
+  #deedOf({ key, revision, atMs, user, program, value, before }: KeyChange): Deed | undefined {
+    const kind = this.#table.kinds.find((one) => key.startsWith(prefixOf(one)));
+    if (!kind) return undefined;
+    const [name = '', namespace] = key.slice(prefixOf(kind).length).split('/').reverse();
+    const isSealed = [value, before].some((one) => one && encryptedBy(one));
+    const [was, is] = isSealed ? [] : [before, value].map((one) => one && parseValue(one, revision));
+    const words = isSealed ? sealedWords(value, before) : wordsOf(was, is);
+    if (!words) return undefined;
+    const resource = kind.group ? `${kind.plural}.${kind.group}` : kind.plural;
+    const object = { resource, kind: kind.kind, ...(namespace && { namespace }), name };
+    // Whoever makes one again and again does the same each time.
+    const uid = words.fields || words.to !== undefined ? is?.metadata.uid : undefined;
+    return { atMs, user, program, object, uid, ...words };
+  }
+}
+
+/** Several makers of one transaction are separated by commas. */
+const isOutside = (user: string) =>
+  user.split(', ').some((one) => one !== '' && one !== systemUser.name && !one.startsWith(nodeUserPrefix));
+
+function sealedWords(value: Uint8Array | undefined, before: Uint8Array | undefined): Words {
+  return { did: value ? (before ? 'changed' : 'created') : 'deleted' };
+}

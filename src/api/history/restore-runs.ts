@@ -1,0 +1,259 @@
+/**
+ * The restorations that this machine carries out. They go on when whoever asked has gone. The cluster's state has a record of each, so every machine
+ * can say how far it came. A request with the id of a known one only looks, so a client may repeat it when an answer is lost.
+ */
+import { randomUUID } from 'node:crypto';
+import type { Foretold, Restoration } from '../../history/client/responses.ts';
+import { clashText, type RestorationRun } from '../../history/client/restore-text.ts';
+import { decodeJson } from '../../lib/bytes.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { isInFuture } from '../../lib/stored-time.ts';
+import { badRequest, failure, unauthorized } from '../../machinery/status.ts';
+import type { ClusterStore, Operation } from '../../store/types.ts';
+import { askerClient, askerHeaders } from '../clients/asker-client.ts';
+import type { Authenticate } from '../http/handler.ts';
+import { historyPath, restorationPath } from '../requests/authorization.ts';
+import { Exchange } from '../requests/exchange.ts';
+import type { Order, OwnPath, OwnPaths } from '../requests/types.ts';
+import { systemUser, type User } from '../requests/user.ts';
+import { refusals, restore } from './restore-steps.ts';
+
+const prefix = '/kontiki/restorations/';
+/** Longer ones are interrupted. */
+const lastsMsMax = 900_000;
+/** Further ones get 429. */
+const runningMax = 4;
+/** An answer comes so long after the request, unless the restoration is over before. */
+const answerMs = 1_500;
+/** How often the record tells how far it is, and when a silent one counts as lost. */
+const tellMs = 2_000;
+const silentMsMax = 30_000;
+/** How long the record of the end may take, also when the server closes. */
+const lastWordMs = 30_000;
+const closingMs = 2_000;
+const keptMs = 7 * 86_400_000;
+/** The oldest ones go first. */
+const keptMax = 100;
+const leftNamedMax = 100;
+
+interface Stored extends RestorationRun {
+  user: string;
+  seenMs: number;
+}
+
+interface Running {
+  run: Stored;
+  over: Promise<void>;
+}
+
+/** Makes the plan that the query asks for: the first time with all errors of the caller, later from the state as it is then. */
+export type Planning = (user: User, query: URLSearchParams, signal: AbortSignal) => Promise<() => Promise<Restoration>>;
+
+export interface RestorationsOptions {
+  store: ClusterStore;
+  clock: Clock;
+  logger: Logger;
+  planning: Planning;
+  /** Answers a request to the API. */
+  serve: (exchange: Exchange, authenticate: Authenticate) => void;
+  isRevoked: (user: User) => boolean;
+}
+
+export class Restorations {
+  readonly #options: RestorationsOptions;
+  readonly #running = new Map<string, Running>();
+  readonly #closing = new AbortController();
+
+  constructor(options: RestorationsOptions) {
+    this.#options = options;
+  }
+
+  readonly own: OwnPaths = new Map<string, OwnPath>([
+    [restorationPath, { post: (...asked) => this.#order(...asked) }],
+    [`${historyPath}/restorations`, { get: (user, _query, signal) => this.#list(user, signal) }],
+  ]);
+
+  /** Answers with the Foretold of a dry run, else with the RestorationRun. */
+  readonly #order: Order = async (_body, signal, { exchange, user }) => {
+    const { store, clock } = this.#options;
+    const { query } = exchange;
+    const id = query.get('id') ?? randomUUID();
+    if (!/^[0-9a-f-]{36}$/.test(id)) throw badRequest('id must be a UUID');
+    if (query.get('dryRun') === 'true') return this.#foretold(exchange, user, signal);
+    let running = this.#running.get(id);
+    if (!running) {
+      await store.barrier(signal);
+      // Whoever asks has gone perhaps, but wants it all the same.
+      if (!store.get(prefix + id)) running = await this.#begin(id, exchange, user);
+    }
+    const end = new AbortController();
+    const wait = delay(clock, answerMs, AbortSignal.any([signal, end.signal]));
+    await Promise.race([wait, running?.over ?? wait]).finally(() => end.abort());
+    const run = running?.run ?? this.#stored(id);
+    if (run?.user !== user.name) throw failure(404, 'NotFound', 'restore not found');
+    return this.#shown(run);
+  };
+
+  /** Those of the caller, newest first. */
+  async #list(user: User, signal: AbortSignal): Promise<{ items: RestorationRun[] }> {
+    await this.#options.store.barrier(signal);
+    const own = this.#all().filter((run) => run.user === user.name);
+    return { items: own.map((run) => this.#shown(this.#running.get(run.id)?.run ?? run)) };
+  }
+
+  /** Interrupts those that run here. Resolves when their records say so, or cannot. */
+  async close(): Promise<void> {
+    this.#closing.abort(new Error('the server is shutting down'));
+    await Promise.all([...this.#running.values()].map(({ over }) => over));
+  }
+
+  async #foretold(exchange: Exchange, user: User, signal: AbortSignal): Promise<Foretold> {
+    const plan = await this.#options.planning(user, exchange.query, signal);
+    const { close, ...clients } = this.#clientsOf(exchange, user, randomUUID(), signal);
+    try {
+      return { refused: await refusals((await plan()).steps, clients) };
+    } finally {
+      close();
+    }
+  }
+
+  async #begin(id: string, exchange: Exchange, user: User): Promise<Running> {
+    const { planning, clock, store } = this.#options;
+    if (this.#running.size >= runningMax)
+      throw failure(429, 'TooManyRequests', `${runningMax} restores are already in progress on this node`, {
+        retryAfterSeconds: 5,
+      });
+    const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(lastsMsMax)]);
+    const plan = await planning(user, exchange.query, signal);
+    const first = await plan();
+    const agreed = exchange.query.get('plan');
+    if (agreed !== null && agreed !== first.plan)
+      throw failure(409, 'Conflict', 'objects have changed since the restore was planned: review the new plan and retry');
+    // Unlike other clashes, nothing would refuse this one later: the PVC would just be empty.
+    const unavailable = first.clashes?.find(({ reason }) => reason === 'volume');
+    if (unavailable) throw failure(409, 'Conflict', clashText(unavailable));
+    const { object, namespace, at, revision, steps } = first;
+    const nowMs = clock.wallMs();
+    const run: Stored = {
+      id,
+      object,
+      namespace,
+      at,
+      revision,
+      user: user.name,
+      began: new Date(nowMs).toISOString(),
+      seenMs: nowMs,
+      state: 'running',
+      written: 0,
+      steps: steps.length,
+    };
+    const operations = [put(run), ...this.#outdated(nowMs)];
+    const isNew = await store.write({ conditions: [{ key: prefix + id, modRevision: 0 }], operations }, signal);
+    // Another machine has begun it meanwhile.
+    if (!isNew.ok) return { run: this.#stored(id) ?? run, over: new Promise(() => undefined) };
+    const { close, ...clients } = this.#clientsOf(exchange, user, id, signal);
+    const work = restore(steps, {
+      ...clients,
+      clock,
+      signal,
+      plan: async () => (await plan()).steps,
+      hasAccount: (namespace, name) => store.get(`/registry/core/serviceaccounts/${namespace}/${name}`) !== undefined,
+      onWritten: (count) => {
+        run.written = count;
+      },
+    });
+    const over = this.#follow(run, work).finally(() => {
+      this.#running.delete(id);
+      close();
+    });
+    const running = { run, over };
+    this.#running.set(id, running);
+    return running;
+  }
+
+  /** Keeps the record up to date until the work is over. Never rejects. */
+  async #follow(run: Stored, work: ReturnType<typeof restore>): Promise<void> {
+    const { clock, logger } = this.#options;
+    const end = new AbortController();
+    const told = this.#tell(run, end.signal);
+    try {
+      const failed = await work;
+      run.state = failed ? 'failed' : 'done';
+      run.failure = failed?.failure;
+      if (failed && failed.left.length > 0) run.left = failed.left.slice(0, leftNamedMax);
+    } catch (error) {
+      run.state = 'interrupted';
+      logger.warn({ error: errorMessage(error), object: run.object, written: run.written }, 'a restore was interrupted');
+    }
+    end.abort();
+    await told;
+    run.seenMs = clock.wallMs();
+    await this.#write(run, AbortSignal.timeout(this.#closing.signal.aborted ? closingMs : lastWordMs));
+  }
+
+  async #tell(run: Stored, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    while (!signal.aborted) {
+      await delay(clock, tellMs, signal).catch(() => undefined);
+      run.seenMs = clock.wallMs();
+      if (!signal.aborted) await this.#write(run, signal);
+    }
+  }
+
+  /** The restoration goes on if its record cannot be written; it will count as interrupted. */
+  async #write(run: Stored, signal: AbortSignal): Promise<void> {
+    const { store, logger } = this.#options;
+    await store.write({ conditions: [], operations: [put(run)] }, signal).catch((error: unknown) => {
+      if (run.state !== 'running') logger.warn({ error, object: run.object }, 'failed to record the result of a restore');
+    });
+  }
+
+  /** The client for further requests of whoever has sent the first one, and the cluster's own for their volumes. */
+  #clientsOf({ request, caller }: Exchange, user: User, id: string, signal: AbortSignal) {
+    const { serve, isRevoked } = this.#options;
+    const asker = caller ?? user;
+    const authenticate = () => {
+      if (isRevoked(asker)) throw unauthorized();
+      return asker;
+    };
+    const headers = { ...askerHeaders(request), 'audit-id': id };
+    const client = askerClient((inner, answer) => serve(new Exchange(inner, answer), authenticate), headers, signal);
+    const provisioner = askerClient(
+      (inner, answer) => serve(new Exchange(inner, answer), () => systemUser),
+      { 'audit-id': id },
+      signal,
+    );
+    const close = () => {
+      client.close();
+      provisioner.close();
+    };
+    return { client, provisioner, close };
+  }
+
+  #stored(id: string): Stored | undefined {
+    const record = this.#options.store.get(prefix + id);
+    return record && decodeJson<Stored>(record.value);
+  }
+
+  /** Newest first. */
+  #all(): Stored[] {
+    const { records } = this.#options.store.list(prefix);
+    return records.toSorted((a, b) => b.createRevision - a.createRevision).map(({ value }) => decodeJson(value));
+  }
+
+  #outdated(nowMs: number): Operation[] {
+    const old = this.#all().filter(({ seenMs }, index) => index >= keptMax - 1 || nowMs - seenMs > keptMs);
+    return old.slice(0, keptMax).map(({ id }) => ({ type: 'delete', key: prefix + id }));
+  }
+
+  #shown({ user: _, seenMs, ...run }: Stored): RestorationRun {
+    const nowMs = this.#options.clock.wallMs();
+    const isSilent = nowMs - seenMs > silentMsMax || isInFuture(seenMs, nowMs);
+    const isLost = run.state === 'running' && isSilent && !this.#running.has(run.id);
+    return isLost ? { ...run, state: 'interrupted' } : run;
+  }
+}
+
+const put = (run: Stored): Operation => ({ type: 'put', key: prefix + run.id, value: Buffer.from(JSON.stringify(run)) });

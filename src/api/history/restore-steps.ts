@@ -1,0 +1,262 @@
+/**
+ * Carries out a restoration as whoever asked for it, all or nothing: every step is tried without effect first, and if one is refused all the same,
+ * those before it are undone. What has changed since the plan was made, such as a status, makes a new plan, which may only do what the first one did.
+ */
+
+import type { RestoreStep } from '../../history/client/responses.ts';
+import type { RestorationFailure } from '../../history/client/restore-text.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { persistentVolumes } from '../../machinery/resources.ts';
+import { ifFound, isReason, type StatusReason } from '../../machinery/status.ts';
+import type { KubeObject, Pod } from '../../machinery/types.ts';
+import { isMade } from '../../machinery/volumes/local.ts';
+import { defaultTrashRetention, trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
+
+/** The status of a workload that just changed is written several times a second. */
+const plansMax = 10;
+const pauseMs = 250;
+/** Pods are refused until their service account exists. Controllers make that of a new namespace. */
+const accountMs = 15_000;
+/** How long a node may take to bring a volume out of its trash. Then the restoration is undone. */
+const volumeMs = 120_000;
+/** Nobody has refused the step: the object has changed, or the answer was lost with a leader. */
+const passing: readonly StatusReason[] = ['Conflict', 'AlreadyExists', 'ServiceUnavailable', 'Timeout', 'TooManyRequests'];
+
+export interface RestoringOptions {
+  client: Client;
+  /** Writes the steps that take volumes from the trash. Left out: `client` does. */
+  provisioner?: Client;
+  /** Made anew with each call, from the present state. */
+  plan: () => Promise<readonly RestoreStep[]>;
+  hasAccount: (namespace: string, name: string) => boolean;
+  clock: Clock;
+  /** Ends it where it is: nothing is undone, and the same restoration can complete it. */
+  signal: AbortSignal;
+  /** Called after each written object. */
+  onWritten?: (count: number) => void;
+}
+
+/** Undefined: all is written. `left`: written objects that could not be undone. */
+export type Failed = { failure: RestorationFailure; left: string[] } | undefined;
+
+/** A PVC that would be empty now is another step than one that gets its volume. */
+export function shownOf({ verb, title, changes, object }: RestoreStep): string {
+  const volume = object.kind === 'PersistentVolumeClaim' ? (object as PersistentVolumeClaim).spec?.volumeName : undefined;
+  return JSON.stringify([verb, title, changes, ...(volume ? [volume] : [])]);
+}
+
+/** Rejects only when the signal has ended it. */
+export async function restore(steps: readonly RestoreStep[], options: RestoringOptions): Promise<Failed> {
+  const restoring = new Restoring(options);
+  try {
+    await restoring.run(steps);
+    return undefined;
+  } catch (error) {
+    options.signal.throwIfAborted();
+    const failure = error instanceof Refusal ? error.failure : { reason: 'Refused' as const, message: errorMessage(error) };
+    return { failure, left: await restoring.undo() };
+  }
+}
+
+/**
+ * What would be refused now. Undefined when that cannot be known yet, because the objects are in a namespace that is to be made first. Rejects when
+ * the API cannot tell.
+ */
+export async function refusals(
+  steps: readonly RestoreStep[],
+  options: Pick<RestoringOptions, 'client' | 'provisioner'>,
+): Promise<RestorationFailure[] | undefined> {
+  if (makesNamespace(steps)) return undefined;
+  const refused: RestorationFailure[] = [];
+  for (const step of steps) {
+    if (awaitsAccount(step, steps)) continue;
+    try {
+      await send(clientFor(step, options), step, step.object, true);
+    } catch (error) {
+      if (isReason(error, 'Conflict')) continue;
+      if (passing.some((reason) => isReason(error, reason)) && !isReason(error, 'AlreadyExists')) throw error;
+      refused.push(refusalOf(step, error));
+    }
+  }
+  return refused;
+}
+
+const clientFor = (step: RestoreStep, { client, provisioner = client }: Pick<RestoringOptions, 'client' | 'provisioner'>) =>
+  step.isFromTrash ? provisioner : client;
+
+class Refusal extends Error {
+  readonly failure: RestorationFailure;
+
+  constructor(failure: RestorationFailure, cause?: unknown) {
+    super(failure.reason, { cause });
+    this.failure = failure;
+  }
+}
+
+const refusalOf = ({ title }: RestoreStep, error: unknown): RestorationFailure => ({
+  reason: 'Refused',
+  object: title,
+  message: errorMessage(error),
+});
+
+class Restoring {
+  readonly #options: RestoringOptions;
+  readonly #undo: { title: string; revert: () => Promise<unknown> }[] = [];
+  /** Volumes go back to the trash before the deletion of their PVCs can erase them. */
+  readonly #undoFirst: { title: string; revert: () => Promise<unknown> }[] = [];
+  /** The new uids of objects that are written again, by the former ones. */
+  readonly #uids = new Map<string, string>();
+  readonly #written = new Set<string>();
+  /** Their answers were lost, so they may be written. */
+  readonly #unknown = new Set<string>();
+
+  constructor(options: RestoringOptions) {
+    this.#options = options;
+  }
+
+  async run(agreed: readonly RestoreStep[]): Promise<void> {
+    const { clock, signal } = this.#options;
+    const allowed = new Set(agreed.map(shownOf));
+    for (let plans = 1; ; plans++) {
+      try {
+        return await this.#write(plans === 1 ? agreed : await this.#rest(allowed));
+      } catch (error) {
+        const { cause = error } = error as Error;
+        if (signal.aborted || plans === plansMax || !passing.some((reason) => isReason(cause, reason))) throw error;
+      }
+      await delay(clock, pauseMs, signal);
+    }
+  }
+
+  async #rest(allowed: ReadonlySet<string>): Promise<RestoreStep[]> {
+    const steps = (await this.#options.plan()).filter(({ title }) => !this.#written.has(title));
+    if (!steps.every((step) => allowed.has(shownOf(step)))) throw new Refusal({ reason: 'Changed' });
+    const missing = new Set(steps.map(({ title }) => title));
+    for (const title of this.#unknown) if (!missing.has(title)) this.#written.add(title);
+    return steps;
+  }
+
+  /** Gives the names of what stays written. */
+  async undo(): Promise<string[]> {
+    const left = new Set<string>();
+    for (const { title, revert } of [...this.#undoFirst, ...this.#undo.reverse()]) await revert().catch(() => left.add(title));
+    if (this.#unknown.size === 0) return [...left];
+    // What was not written is in the plan again.
+    const missing = await this.#options.plan().catch(() => []);
+    return [...left, ...[...this.#unknown].filter((lost) => !missing.some(({ title }) => title === lost))];
+  }
+
+  async #write(steps: readonly RestoreStep[]): Promise<void> {
+    const [space, ...inside] = steps;
+    const isNew = space && makesNamespace(steps);
+    if (isNew) await this.#writeOne(space);
+    const rest = isNew ? inside : steps;
+    for (const step of rest) {
+      if (awaitsAccount(step, rest)) continue;
+      await this.#accountOf(step);
+      await this.#send(step, step.object, true);
+    }
+    for (const step of rest) {
+      await this.#accountOf(step);
+      await this.#writeOne(step);
+    }
+  }
+
+  async #writeOne(step: RestoreStep): Promise<void> {
+    const { onWritten } = this.#options;
+    const client = clientFor(step, this.#options);
+    const { title, present, formerUid, resource, object } = step;
+    const { name, namespace } = object.metadata;
+    this.#unknown.add(title);
+    const { uid = '' } = (await this.#send(step, withNewOwners(object, this.#uids), false)).metadata;
+    this.#unknown.delete(title);
+    if (formerUid) this.#uids.set(formerUid, uid);
+    const remove = () => client.delete(resource, name, { namespace, preconditions: { uid } });
+    if (step.isFromTrash) this.#undoFirst.push({ title, revert: () => backToTrash(client, name, uid) });
+    else this.#undo.push({ title, revert: present ? () => putBack(client, step, present) : remove });
+    this.#written.add(title);
+    onWritten?.(this.#written.size);
+    if (step.isFromTrash) await this.#awaitData(step, client);
+  }
+
+  /** The trash may have lost the data since the plan was made, or its node may have failed. */
+  async #awaitData({ title, object }: RestoreStep, client: Client): Promise<void> {
+    const { clock, signal } = this.#options;
+    const untilMs = clock.monotonicMs() + volumeMs;
+    const refusal = (message: string) => new Refusal({ reason: 'Refused', object: title, message });
+    for (; clock.monotonicMs() < untilMs; await delay(clock, pauseMs, signal)) {
+      const volume = await ifFound(client.get<PersistentVolume>(persistentVolumes, object.metadata.name));
+      if (volume && isMade(volume)) return;
+      // The PV controller deletes a volume that has failed.
+      if (!volume || volume.status?.phase === 'Failed')
+        throw refusal(volume?.status?.message ?? 'its node failed to restore the data from the trash');
+    }
+    throw refusal('timed out waiting for its node to restore the data from the trash');
+  }
+
+  async #send(step: RestoreStep, object: KubeObject, dryRun: boolean): Promise<KubeObject> {
+    this.#options.signal.throwIfAborted();
+    try {
+      return await send(clientFor(step, this.#options), step, object, dryRun);
+    } catch (error) {
+      // An answer says that it was not written; the other reasons do not.
+      const isUnknown = isReason(error, 'ServiceUnavailable') || isReason(error, 'Timeout');
+      if (!isUnknown) this.#unknown.delete(step.title);
+      throw new Refusal(refusalOf(step, error), error);
+    }
+  }
+
+  /** Resolves when the service account of a pod exists. If it does not appear, admission says so. */
+  async #accountOf({ verb, object }: RestoreStep): Promise<void> {
+    const { hasAccount, clock, signal } = this.#options;
+    if (verb !== 'create' || object.kind !== 'Pod') return;
+    const { namespace = '' } = object.metadata;
+    const untilMs = clock.monotonicMs() + accountMs;
+    while (!hasAccount(namespace, accountName(object)) && clock.monotonicMs() < untilMs) await delay(clock, pauseMs, signal);
+  }
+}
+
+/** No other object can be tried without its namespace. */
+const makesNamespace = ([first]: readonly RestoreStep[]) => first?.verb === 'create' && first.object.kind === 'Namespace';
+
+const accountName = (pod: KubeObject) => (pod as Pod).spec?.serviceAccountName || 'default';
+
+/** Whether the step makes a pod whose service account another step makes first. */
+const awaitsAccount = ({ verb, object }: RestoreStep, steps: readonly RestoreStep[]): boolean =>
+  verb === 'create' &&
+  object.kind === 'Pod' &&
+  steps.some((one) => one.object.kind === 'ServiceAccount' && one.object.metadata.name === accountName(object));
+
+function send(client: Client, { verb, resource }: RestoreStep, object: KubeObject, dryRun: boolean): Promise<KubeObject> {
+  const options = { namespace: object.metadata.namespace, dryRun };
+  return verb === 'create' ? client.create(resource, object, options) : client.update(resource, object, options);
+}
+
+/** The PV controller leaves the retention of a deleted volume alone, so this holds also if the trash was turned off meanwhile. */
+async function backToTrash(client: Client, name: string, uid: string): Promise<void> {
+  await ifFound(client.delete(persistentVolumes, name, { preconditions: { uid } }));
+  const metadata = { uid, annotations: { [trashRetentionAnnotation]: defaultTrashRetention } };
+  await ifFound(client.patch(persistentVolumes, name, 'merge', { metadata }));
+}
+
+async function putBack(client: Client, step: RestoreStep, present: KubeObject): Promise<KubeObject> {
+  const { name, namespace } = present.metadata;
+  for (let attempt = 1; ; attempt++) {
+    const { resourceVersion } = (await client.get(step.resource, name, { namespace })).metadata;
+    try {
+      return await send(client, step, { ...present, metadata: { ...present.metadata, resourceVersion } }, false);
+    } catch (error) {
+      if (attempt === plansMax || !isReason(error, 'Conflict')) throw error;
+    }
+  }
+}
+
+function withNewOwners(object: KubeObject, uids: ReadonlyMap<string, string>): KubeObject {
+  const { ownerReferences } = object.metadata;
+  if (!ownerReferences) return object;
+  const owners = ownerReferences.map((owner) => ({ ...owner, uid: uids.get(owner.uid) ?? owner.uid }));
+  return { ...object, metadata: { ...object.metadata, ownerReferences: owners } };
+}

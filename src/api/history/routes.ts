@@ -1,0 +1,88 @@
+/** Answers questions about the past at paths of our own, with today's permissions. */
+
+import { badRequest } from '../../machinery/status.ts';
+import { deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
+import { keyOf, objectOf } from '../objects/stored-objects.ts';
+import { restorationPath } from '../requests/authorization.ts';
+import type { Answer, OwnPaths } from '../requests/types.ts';
+import type { User } from '../requests/user.ts';
+import { deletedObjects } from './deleted-objects.ts';
+import { historyRights, namespaceSinceMs, withFormerNamespaces } from './former-namespaces.ts';
+import { beforeDeletion } from './last-deletion.ts';
+import { demandReading, differences, type NamedObject, objectHistory } from './object-history.ts';
+import { type HistoryContext, momentIn, objectIn, planning, shown } from './planning.ts';
+import { statusOf } from './point-in-time-requests.ts';
+import { RecentChanges } from './recent-changes.ts';
+import { deletedVolumes } from './trashed-volumes.ts';
+
+const deletedMax = 200;
+const lately = 86_400_000;
+
+/** The answers, by path. All of them are for GET; see docs/user/history.md. */
+export function historyRoutes(context: HistoryContext): OwnPaths {
+  const { source, table, store, authorizer, clock } = context;
+  const recent = new RecentChanges(context);
+  const visibleSinceMs = (user: User, { resolved: { kind }, namespace }: NamedObject) => {
+    const everywhere = { user, verb: 'get', group: kind.group, resource: kind.plural };
+    return authorizer.decide(everywhere).allowed ? 0 : namespaceSinceMs(store, namespace);
+  };
+  const answers: Record<string, Answer> = {
+    '/kontiki/history/recent': async (user, query, signal) => {
+      await store.barrier(signal);
+      return recent.answer(user, query);
+    },
+    '/kontiki/history': async (user, query, signal) => {
+      const asked = objectIn(query, user, context);
+      await store.barrier(signal);
+      return objectHistory(source, asked, query, visibleSinceMs(user, asked));
+    },
+    '/kontiki/history/before-deletion': async (user, query, signal) => {
+      const asked = objectIn(query, user, context);
+      await store.barrier(signal);
+      return shown(await beforeDeletion(source, store, asked, visibleSinceMs(user, asked)));
+    },
+    [deletedVolumesPath]: async (user, _query, signal) => {
+      await store.barrier(signal);
+      const rights = historyRights(authorizer, store, user);
+      return deletedVolumes(store, context.readTrash, ({ claim, volume, deletedAt }) => {
+        const [namespace, name = volume] = claim?.split('/') ?? [];
+        const resource = claim ? 'persistentvolumeclaims' : 'persistentvolumes';
+        return rights({ group: '', resource, namespace, name }, Date.parse(deletedAt));
+      });
+    },
+    '/kontiki/history/deleted': async (user, query, signal) => {
+      const limit = Math.min(deletedMax, Number(query.get('limit') || deletedMax));
+      const sinceMs = Number(query.get('since') || clock.wallMs() - lately);
+      if (!Number.isFinite(sinceMs) || !(limit >= 1)) throw badRequest('since and limit must be numbers');
+      await store.barrier(signal);
+      const rights = historyRights(authorizer, store, user);
+      const mayRead = ({ resolved: { kind }, namespace, name }: NamedObject, atMs: number) =>
+        rights({ group: kind.group, resource: kind.plural, namespace, name }, atMs);
+      const asked = { namespace: query.get('namespace') || undefined, sinceMs, limit };
+      return deletedObjects(source, { table, present: store, clock }, asked, mayRead);
+    },
+    '/kontiki/history/moment': async (_user, query) => shown(await momentIn(query, context)),
+    '/kontiki/history/difference': async (user, query, signal) => {
+      const asked = objectIn(query, user, context);
+      const then = await momentIn(query, context);
+      const key = keyOf(asked.resolved.kind, asked.namespace, asked.name);
+      await store.barrier(signal);
+      const earlier = await source.stateAt(then.revision);
+      demandReading(withFormerNamespaces(authorizer, { earlier, present: store }), user, asked);
+      const [before, after] = [earlier.get(key), store.get(key)];
+      const fields = differences(before && objectOf(before), after && objectOf(after));
+      return { object: asked.title, ...shown(then), existed: before !== undefined, exists: after !== undefined, fields };
+    },
+    [restorationPath]: async (user, query, signal) => (await planning(context, user, query, signal))(),
+  };
+  const explained =
+    (answer: Answer): Answer =>
+    async (...asked) => {
+      try {
+        return await answer(...asked);
+      } catch (error) {
+        throw statusOf(error);
+      }
+    };
+  return new Map(Object.entries(answers).map(([path, answer]) => [path, { get: explained(answer) }]));
+}

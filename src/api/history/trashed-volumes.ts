@@ -1,0 +1,183 @@
+/** Finds the data of deleted PVCs in the nodes' trash, and plans the PersistentVolumes that bring it back. See src/machinery/volumes/trash.ts. */
+import { randomUUID } from 'node:crypto';
+import type { HistorySource } from '../../history/source.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { compareQuantities } from '../../machinery/quantity.ts';
+import { isReason } from '../../machinery/status.ts';
+import { backupSeries } from '../../machinery/volumes/backups.ts';
+import { boundByController } from '../../machinery/volumes/binding.ts';
+import { copiesAnnotation, copiesOf, copiesText, firstCopy, isOnHold } from '../../machinery/volumes/copies.ts';
+import type { DeletedVolumes, TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
+import { awaitsBackup, isMade, localFinalizer, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
+import { agentTrashPath, fromTrash } from '../../machinery/volumes/trash.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { objectOf, parseValue } from '../objects/stored-objects.ts';
+import { askAgent } from '../upstream/agents.ts';
+import type { Upstreams } from '../upstream/upstream.ts';
+
+/** Undefined when the node does not answer. */
+export type ReadTrash = (node: string) => Promise<readonly TrashedVolume[] | undefined>;
+
+/** Where the data of a deleted PVC is. */
+export type FormerData =
+  /** `volume`: the PersistentVolume that takes it out of the trash. */
+  | { state: 'trashed'; node: string; deletedAt: string; volume: PersistentVolume }
+  /** These nodes do not answer, or have not finished the deletion. */
+  | { state: 'unavailable'; nodes: readonly string[] }
+  /** The files were kept outside the trash: by the reclaim policy, or because replicas were in conflict. */
+  | { state: 'left-behind' }
+  | { state: 'gone' };
+
+export interface TrashContext {
+  source: HistorySource;
+  earlier: StoreReader;
+  present: StoreReader;
+  readTrash: ReadTrash;
+  clock: Clock;
+}
+
+const answerMs = 5_000;
+/** `kubectl delete` returns before the volume has reached the trash. A volume that takes longer counts as unavailable. */
+const deletionMs = 20_000;
+const pollMs = 100;
+/** How many nodes are asked for their trash at once. */
+const nodesAtOnce = 64;
+
+const volumeKey = (name: string) => `/registry/core/persistentvolumes/${name}`;
+const nodePrefix = '/registry/core/nodes/';
+
+export const trashReader =
+  (upstreams: Upstreams): ReadTrash =>
+  (nodeName) =>
+    askAgent(upstreams, { nodeName, path: agentTrashPath, timeoutMs: answerMs }).then(
+      (answer) => answer as TrashedVolume[],
+      // Agents of earlier releases have no trash.
+      (error: unknown) => (isReason(error, 'NotFound') ? [] : undefined),
+    );
+
+/** The trash of all nodes, as far as `mayRead` allows. */
+export async function deletedVolumes(
+  present: StoreReader,
+  readTrash: ReadTrash,
+  mayRead: (volume: TrashedVolume) => boolean,
+): Promise<DeletedVolumes> {
+  const waiting = present.list(nodePrefix).records.map(({ key }) => key.slice(nodePrefix.length));
+  const found: DeletedVolumes = { items: [], unreachable: [] };
+  const ask = async () => {
+    for (let machine = waiting.shift(); machine !== undefined; machine = waiting.shift()) {
+      const trash = await readTrash(machine);
+      if (!trash) found.unreachable.push(machine);
+      for (const volume of trash?.filter(mayRead) ?? []) found.items.push({ ...volume, machine });
+    }
+  };
+  await Promise.all(Array.from({ length: nodesAtOnce }, ask));
+  found.items.sort((a, b) => b.deletedAt.localeCompare(a.deletedAt));
+  found.unreachable.sort();
+  return found;
+}
+
+/** The result has the uids of the former PVCs as keys. PVCs whose volume still exists, or was of another kind, are left out. */
+export async function findFormerData(
+  claims: readonly PersistentVolumeClaim[],
+  context: TrashContext,
+  signal: AbortSignal,
+): Promise<Map<string, FormerData>> {
+  const answers = new Map<string, ReturnType<ReadTrash>>();
+  const readTrash: ReadTrash = (node) => answers.get(node) ?? answers.set(node, context.readTrash(node)).get(node)!;
+  const isPending = (claim: PersistentVolumeClaim) => beingReclaimed(claim, context.present) !== undefined;
+  const untilMs = context.clock.monotonicMs() + deletionMs;
+  while (claims.some(isPending) && context.clock.monotonicMs() < untilMs) await delay(context.clock, pollMs, signal);
+  const found = new Map<string, FormerData>();
+  for (const claim of claims) {
+    const data = await formerDataOf(claim, { ...context, readTrash });
+    if (data) found.set(claim.metadata.uid ?? '', data);
+  }
+  return found;
+}
+
+/** A PVC that was not bound yet got this volume later. */
+const provisionedName = ({ metadata }: PersistentVolumeClaim) => `pvc-${metadata.uid}`;
+const volumeNameOf = (claim: PersistentVolumeClaim) => claim.spec?.volumeName ?? provisionedName(claim);
+
+function volumeIn(store: StoreReader, name: string): PersistentVolume | undefined {
+  const record = store.get(volumeKey(name));
+  return record && (objectOf(record) as PersistentVolume);
+}
+
+/** The PVC's volume, if it is on its way to the trash. */
+function beingReclaimed(claim: PersistentVolumeClaim, present: StoreReader): PersistentVolume | undefined {
+  const volume = volumeIn(present, volumeNameOf(claim));
+  if (!volume || !localVolumeOf(volume) || volume.spec?.persistentVolumeReclaimPolicy !== 'Delete') return undefined;
+  const { namespace, name, uid } = volume.spec.claimRef ?? {};
+  const holder = present.get(`/registry/core/persistentvolumeclaims/${namespace}/${name}`);
+  if (uid === undefined) return volume.metadata.deletionTimestamp ? volume : undefined;
+  return holder && objectOf(holder).metadata.uid === uid ? undefined : volume;
+}
+
+async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext): Promise<FormerData | undefined> {
+  const { source, earlier, present, readTrash } = context;
+  const name = volumeNameOf(claim);
+  // Anybody can write another person's volume into spec.volumeName. Only a binding proves whose it was.
+  if (name !== provisionedName(claim) && volumeIn(earlier, name)?.spec?.claimRef?.uid !== claim.metadata.uid) return undefined;
+  const reclaimed = beingReclaimed(claim, present);
+  if (reclaimed) return { state: 'unavailable', nodes: [localVolumeOf(reclaimed)!.node] };
+  if (volumeIn(present, name)) return undefined;
+  const last = (await lastVersion(source, name)) ?? volumeIn(earlier, name);
+  const local = last && localVolumeOf(last);
+  const { namespace, name: holder } = last?.spec?.claimRef ?? {};
+  if (!local || namespace !== claim.metadata.namespace || holder !== claim.metadata.name) return undefined;
+  const copies = copiesOf(last);
+  if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (copies && isOnHold(copies))) return { state: 'left-behind' };
+  // A restore that was undone early has left the file under its earlier handle.
+  const handles = [local.handle, ...(isMade(last) ? [] : [last.metadata.annotations?.[fromTrash]])];
+  const nodes = (copies?.current ?? [local.node]).filter((node) => present.get(nodePrefix + node));
+  const unreachable: string[] = [];
+  for (const node of nodes) {
+    const trash = await readTrash(node);
+    if (!trash) unreachable.push(node);
+    const entry = trash?.find(({ handle }) => handles.includes(handle));
+    if (entry)
+      return { state: 'trashed', node, deletedAt: entry.deletedAt, volume: restoredVolume(last, claim, node, entry.handle) };
+  }
+  return unreachable.length > 0 ? { state: 'unavailable', nodes: unreachable } : { state: 'gone' };
+}
+
+/** The volume may have moved, grown, or been restored before, since the moment that is asked for. */
+async function lastVersion(source: HistorySource, name: string): Promise<PersistentVolume | undefined> {
+  for await (const { value, revision } of source.versionsOf(volumeKey(name), 0)) {
+    if (value) return parseValue(value, revision) as PersistentVolume;
+  }
+  return undefined;
+}
+
+/**
+ * It keeps the name, so that every former version of the PVC leads to its latest data. It gets a new handle, so that no replica of its former life
+ * can be taken for one of its own.
+ */
+function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, node: string, trashed: string): PersistentVolume {
+  const { name, labels, annotations: former = {} } = last.metadata;
+  const copies = copiesOf(last);
+  const isKept = (key: string) => key === backupSeries || (!key.startsWith('kontiki.io/') && key !== boundByController);
+  const annotations = {
+    ...Object.fromEntries(Object.entries(former).filter(([key]) => isKept(key))),
+    [fromTrash]: trashed,
+    // An agent that was rolled back to a release without the trash would make an empty volume otherwise.
+    [awaitsBackup]: 'true',
+    ...(copies && { [copiesAnnotation]: copiesText(firstCopy(node, copies.wanted)) }),
+  };
+  const [had, wants] = [last.spec?.capacity?.storage ?? '0', claim.spec?.resources?.requests?.storage ?? '0'];
+  const { namespace, name: claimName } = claim.metadata;
+  return {
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata: { name, ...(labels && { labels }), annotations, finalizers: [localFinalizer] },
+    spec: {
+      ...last.spec,
+      capacity: { storage: compareQuantities(wants, had) > 0 ? wants : had },
+      claimRef: { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace, name: claimName },
+      csi: localSource(`restored-${randomUUID()}`, node, last.spec?.volumeMode),
+      nodeAffinity: onNode(node),
+    },
+  };
+}

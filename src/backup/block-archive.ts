@@ -1,0 +1,207 @@
+/**
+ * Backups of large files, block by block: one that is the same in several backups is stored once. A backup is a list of its blocks' digests,
+ * beside a folder of blocks that is named like its maker. Only one process at a time may write or remove with the same `id`.
+ *
+ * Encrypted ones are made by machines that cannot read them (docs/adr/0032-encrypted-backups.md). So that these still know which blocks are there,
+ * and which no backup needs, the list names the files of its blocks openly, by names that tell nothing of their content.
+ */
+
+import { createHash, createHmac } from 'node:crypto';
+import { promisify } from 'node:util';
+import { zstdCompress, zstdDecompress } from 'node:zlib';
+import { systemClock } from '../lib/clock.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { encrypted, noSecrets, readable, type Secrets } from './encryption.ts';
+import { type BackupTarget, TargetError } from './target.ts';
+import { readTimedName, superfluous, timedName } from './timed-name.ts';
+
+export interface BlockList {
+  format: 1;
+  /** The size of the file. */
+  bytes: number;
+  blockBytes: number;
+  /** SHA-256 of each block's content; null for zeros. Where `encrypted` is set: the names of their files. */
+  blocks: (string | null)[];
+  /** What the file was, for whoever restores it. */
+  about: Record<string, string>;
+  /** The list with the digests, encrypted, in base64. */
+  encrypted?: string;
+}
+
+/** A list that can be read, with the names of the blocks' files. */
+export interface OpenedList extends BlockList {
+  files: (string | null)[];
+}
+
+export interface Archive {
+  place: BackupTarget;
+  folder: string;
+  /** Eight hexadecimal digits. */
+  id: string;
+  /** Left out: whoever has the backups can read them. */
+  owner?: ArchiveOwner;
+}
+
+export interface ArchiveOwner {
+  recipient: string;
+  /** Known to the maker only: a file's name must not prove what is in it. */
+  secret: Uint8Array;
+}
+
+export const archiveKind = 'volume';
+export const archiveBlockBytes = 4 << 20;
+/** Writes under way: servers take their time for each. */
+const atOnce = 4;
+
+const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)];
+const sha256 = (content: Uint8Array) => createHash('sha256').update(content).digest('hex');
+/** Other files among the blocks are not Kontiki's. */
+const blockName = /^[0-9a-f]{64}$/;
+const listMax = 256 << 20;
+
+/** `blocks` gives the whole file in blocks of `blockBytes`, the last one shorter. Resolves with the backup's name, and what was new in it. */
+export async function archiveFile(
+  { place, folder, id, owner }: Archive,
+  savedMs: number,
+  blocks: AsyncIterable<Uint8Array>,
+  about: Record<string, string>,
+  blockBytes = archiveBlockBytes,
+): Promise<{ name: string; bytes: number; storedBytes: number }> {
+  await place.checkWritable();
+  const stored = `${folder}/${id}`;
+  await place.tidy(stored, () => true);
+  const known = new Set((await place.list(stored)).map(({ name }) => name));
+  const list: BlockList = { format: 1, bytes: 0, blockBytes, blocks: [], about };
+  const files: (string | null)[] = [];
+  let storedBytes = 0;
+  const zeros = Buffer.alloc(blockBytes);
+  const underWay = new Set<Promise<void>>();
+  let failure: { error: unknown } | undefined;
+  try {
+    for await (const block of blocks) {
+      const digest = zeros.subarray(0, block.length).equals(block) ? null : sha256(block);
+      list.blocks.push(digest);
+      list.bytes += block.length;
+      const file = digest && fileOf(digest, owner);
+      files.push(file);
+      if (file === null || known.has(file)) continue;
+      known.add(file);
+      const write = async () => {
+        const packed = await lockedFor(owner, await compress(block));
+        await writeChecked(place, `${stored}/${file}`, packed);
+        storedBytes += packed.length;
+      };
+      const writing: Promise<void> = write()
+        .catch((error: unknown) => {
+          failure ??= { error };
+        })
+        .finally(() => underWay.delete(writing));
+      underWay.add(writing);
+      if (underWay.size >= atOnce) await Promise.race(underWay);
+      if (failure) break;
+    }
+  } finally {
+    await Promise.all(underWay);
+  }
+  if (failure) throw failure.error;
+  const name = timedName(savedMs, id, archiveKind);
+  const locked = owner && { encrypted: (await lockedFor(owner, Buffer.from(JSON.stringify(list)))).toString('base64') };
+  await writeChecked(
+    place,
+    `${folder}/${name}`,
+    Buffer.from(JSON.stringify(locked ? { ...list, blocks: files, ...locked } : list)),
+  );
+  return { name, bytes: list.bytes, storedBytes };
+}
+
+/** Another recovery key gives other names, so that its owner can open all blocks of a new backup. */
+const fileOf = (digest: string, owner: ArchiveOwner | undefined): string =>
+  owner ? createHmac('sha256', owner.secret).update(`${owner.recipient} ${digest}`).digest('hex') : digest;
+
+const lockedFor = async (owner: ArchiveOwner | undefined, content: Buffer): Promise<Buffer> =>
+  owner ? readAll(encrypted(one(content), owner.recipient)) : content;
+
+async function writeChecked(place: BackupTarget, name: string, content: Uint8Array): Promise<void> {
+  const digest = sha256(content);
+  await place.write(name, one(content), async (written) => {
+    if (sha256(await readAll(written)) !== digest)
+      throw new TargetError('Damaged', `verification of ${name} failed: the data read back differs from the data written`);
+  });
+}
+
+async function* one(content: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield content;
+}
+
+async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  for await (const piece of bytes) {
+    length += piece.length;
+    if (length > listMax) throw new TargetError('Damaged', 'a part of the backup exceeds the size limit');
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces);
+}
+
+/** Removes all but the latest `keep` backups, then the blocks that no other needs. */
+export async function removeOldArchives({ place, folder, id }: Archive, keep: number): Promise<void> {
+  const names = (await place.list(folder)).map(({ name }) => name);
+  const old = superfluous(names, id, archiveKind, keep, systemClock.wallMs());
+  if (old.length === 0) return;
+  const needed = new Set<string | null>();
+  for (const name of names) {
+    if (old.includes(name) || readTimedName(name, archiveKind)?.id !== id) continue;
+    for (const digest of (await readBlockList(place, `${folder}/${name}`)).blocks) needed.add(digest);
+  }
+  // In this order a backup that is there is always whole.
+  for (const name of old) await place.remove(`${folder}/${name}`);
+  for (const { name } of await place.list(`${folder}/${id}`)) {
+    if (blockName.test(name) && !needed.has(name)) await place.remove(`${folder}/${id}/${name}`);
+  }
+}
+
+export async function readBlockList(place: BackupTarget, name: string): Promise<BlockList> {
+  let list: BlockList;
+  try {
+    list = JSON.parse((await readAll(place.read(name))).toString()) as BlockList;
+  } catch (error) {
+    if (error instanceof SyntaxError)
+      throw new TargetError('Damaged', `${name} is not a backup, or is corrupt: ${errorMessage(error)}`);
+    throw error;
+  }
+  if (list.format !== 1) throw new TargetError('Damaged', `${name} has a format that this version does not support`);
+  return list;
+}
+
+/** TargetError 'WrongKey' unless one of the secret keys opens it. They are asked for only where they are needed. */
+export async function openedList(list: BlockList, secrets: Secrets): Promise<OpenedList> {
+  if (list.encrypted === undefined) return { ...list, files: list.blocks };
+  const content = await readAll(readable(one(Buffer.from(list.encrypted, 'base64')), secrets));
+  return { ...(JSON.parse(content.toString()) as BlockList), files: list.blocks };
+}
+
+/** The file's content. Throws TargetError 'Damaged' at a block that is not what it was. */
+export async function* readArchive(
+  place: BackupTarget,
+  name: string,
+  list: BlockList | OpenedList,
+  secrets = noSecrets,
+): AsyncGenerator<Uint8Array> {
+  const files = 'files' in list ? list.files : list.blocks;
+  const base = name.lastIndexOf('/') + 1;
+  const stored = name.slice(0, base) + readTimedName(name.slice(base), archiveKind)?.id;
+  let left = list.bytes;
+  for (const [at, digest] of list.blocks.entries()) {
+    const length = Math.min(left, list.blockBytes);
+    left -= length;
+    yield digest === null ? Buffer.alloc(length) : await readBlock(place, `${stored}/${files[at]}`, digest, secrets);
+  }
+}
+
+async function readBlock(place: BackupTarget, name: string, digest: string, secrets: Secrets): Promise<Uint8Array> {
+  const packed = await readAll(readable(place.read(name), secrets));
+  const content = await decompress(packed).catch(() => undefined);
+  if (content && sha256(content) === digest) return content;
+  throw new TargetError('Damaged', `${name} is corrupt`);
+}

@@ -1,0 +1,138 @@
+/** Backups in a folder of this machine, on whatever is mounted there. */
+
+import { createReadStream } from 'node:fs';
+import { access, constants, mkdir, readdir, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { errorCode } from '../../lib/errors.ts';
+import { replaceFile } from '../../lib/output.ts';
+import { sync } from '../../lib/sync.ts';
+import { type BackupTarget, type Stored, TargetError } from '../target.ts';
+
+const readBytes = 1 << 20;
+/** What replaceFile leaves when its process is killed. */
+const unfinished = /\.[0-9a-f]{8}\.partial$/;
+
+export interface DirectoryTargetOptions {
+  folder: string;
+  /** Whether it may be on the disk of the system. */
+  onRootDisk: boolean;
+  /** The root folder's disk; for tests. */
+  rootDevice?: () => Promise<number>;
+}
+
+export class DirectoryTarget implements BackupTarget {
+  readonly #options: DirectoryTargetOptions;
+
+  constructor(options: DirectoryTargetOptions) {
+    this.#options = options;
+  }
+
+  /** A folder that is missing is not made: it may belong on a disk that is not mounted, and the backups would fill another. */
+  async checkWritable(): Promise<void> {
+    const { folder, onRootDisk, rootDevice = async () => (await stat('/')).dev } = this.#options;
+    const { dev } = await this.#look();
+    if (!onRootDisk && dev === (await rootDevice())) {
+      throw new TargetError(
+        'OnRootDisk',
+        `${folder} is on the root disk of this node: mount the backup disk there, or set backup.onRootDisk: true`,
+      );
+    }
+    await access(folder, constants.W_OK).catch((error: unknown) => {
+      const isReadOnly = errorCode(error) === 'EROFS';
+      const why = isReadOnly ? 'the file system is mounted read-only' : `root has no write permission (${errorCode(error)})`;
+      throw new TargetError('NotWritable', `cannot write to ${folder}: ${why}`, {}, error);
+    });
+  }
+
+  async list(folder: string): Promise<Stored[]> {
+    await this.#look();
+    const path = this.#path(folder);
+    const entries = await readdir(path, { withFileTypes: true }).catch(ifMissing(undefined));
+    const files = (entries ?? []).filter((entry) => entry.isFile() && !unfinished.test(entry.name));
+    const found = await Promise.all(
+      files.map(async ({ name }) => {
+        const about = await stat(join(path, name)).catch(ifMissing(undefined));
+        return about ? [{ name, bytes: about.size }] : [];
+      }),
+    );
+    return found.flat().sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  async folders(folder: string): Promise<string[]> {
+    await this.#look();
+    const entries = await readdir(this.#path(folder), { withFileTypes: true }).catch(ifMissing(undefined));
+    return (entries ?? [])
+      .filter((entry) => entry.isDirectory())
+      .map(({ name }) => name)
+      .sort();
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    try {
+      yield* createReadStream(this.#path(name), { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>;
+    } catch (error) {
+      if (errorCode(error) !== 'ENOENT') throw error;
+      throw new TargetError('NoSuchBackup', `${name} not found in ${this.#options.folder}`, {}, error);
+    }
+  }
+
+  async write<T>(
+    name: string,
+    bytes: AsyncIterable<Uint8Array>,
+    check: (written: AsyncIterable<Uint8Array>) => Promise<T>,
+  ): Promise<T> {
+    const file = this.#path(name);
+    const folder = dirname(file);
+    if (folder !== this.#options.folder) await makeDurably(folder);
+    try {
+      return await replaceFile(file, bytes, (written) =>
+        check(createReadStream(written, { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>),
+      );
+    } catch (error) {
+      if (!['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '')) throw error;
+      throw new TargetError(
+        'Full',
+        `no space left in ${this.#options.folder}: free some space, or keep fewer backups`,
+        {},
+        error,
+      );
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    await rm(this.#path(name), { force: true });
+  }
+
+  async tidy(folder: string, isOurs: (name: string) => boolean): Promise<void> {
+    for (const name of (await readdir(this.#path(folder)).catch(ifMissing(undefined))) ?? []) {
+      if (unfinished.test(name) && isOurs(name.replace(unfinished, '')))
+        await rm(join(this.#path(folder), name), { force: true });
+    }
+  }
+
+  #path(name: string): string {
+    return join(this.#options.folder, name);
+  }
+
+  async #look() {
+    const { folder } = this.#options;
+    const found = await stat(folder).catch(ifMissing(undefined));
+    if (found?.isDirectory()) return found;
+    const what = found ? `${folder} is not a directory` : `directory ${folder} does not exist`;
+    throw new TargetError('NoPlace', `${what}: mount the backup disk, or create the directory with mkdir`);
+  }
+}
+
+/** A new directory's name is in its parent, so syncing a backup and its directory is not enough. */
+async function makeDurably(folder: string): Promise<void> {
+  const first = await mkdir(folder, { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let made = folder; made.startsWith(first); made = dirname(made)) await sync(dirname(made));
+}
+
+const ifMissing =
+  <T>(otherwise: T) =>
+  (error: unknown): T => {
+    if (errorCode(error) === 'ENOENT') return otherwise;
+    throw error;
+  };

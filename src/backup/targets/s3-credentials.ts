@@ -1,0 +1,64 @@
+/** The credentials for an S3 server, from a file or the environment, as its other clients read them. */
+import { readFile, stat } from 'node:fs/promises';
+import { errorMessage } from '../../lib/errors.ts';
+import { type S3Settings, TargetError, type TargetSettings } from '../target.ts';
+
+export interface S3Credentials {
+  accessKeyId: string;
+  secretAccessKey: string;
+  sessionToken?: string;
+}
+
+const readableByAll = 0o004;
+
+/**
+ * The task without its keys, for a process that gets its task as an argument, which everybody on the machine can read. Its environment is
+ * readable only by its user, and readCredentials looks there.
+ */
+export function withoutKeys<Task extends { place: TargetSettings }>(task: Task): { task: Task; env: Record<string, string> } {
+  const { accessKeyId, secretAccessKey, credentialsFile: _, ...s3 } = task.place.s3;
+  if (accessKeyId === undefined || secretAccessKey === undefined) return { task, env: {} };
+  // A token of the daemon's environment belongs to another key.
+  const env = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: '' };
+  return { task: { ...task, place: { ...task.place, s3 } }, env };
+}
+
+/** The settings go before the environment. TargetError 'Credentials' says where they may stand. */
+export async function readCredentials(
+  { accessKeyId: id, secretAccessKey: secret, credentialsFile }: Partial<S3Settings>,
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<S3Credentials> {
+  if (id !== undefined && secret !== undefined) return { accessKeyId: id, secretAccessKey: secret };
+  const file = credentialsFile ?? (env.AWS_ACCESS_KEY_ID ? undefined : env.AWS_SHARED_CREDENTIALS_FILE);
+  const given = file === undefined ? env : await valuesOf(file, env.AWS_PROFILE ?? 'default');
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: sessionToken } = given;
+  if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken ? { sessionToken } : {}) };
+  const cure =
+    'set backup.s3.accessKeyId and secretAccessKey, point backup.s3.credentialsFile to a file with aws_access_key_id and aws_secret_access_key';
+  const where = file === undefined ? 'no credentials for the S3 server' : `${file} lacks credentials for the S3 server`;
+  throw new TargetError('Credentials', `${where}: ${cure}, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
+}
+
+/** Lines like `aws_access_key_id = …`, of one profile where the file has several. */
+async function valuesOf(file: string, profile: string): Promise<Record<string, string>> {
+  let text: string;
+  try {
+    const { mode } = await stat(file);
+    if (mode & readableByAll) {
+      throw new TargetError('Credentials', `the credentials file ${file} is world-readable: run chmod 600 ${file}`);
+    }
+    text = await readFile(file, 'utf8');
+  } catch (error) {
+    if (error instanceof TargetError) throw error;
+    throw new TargetError('Credentials', `failed to read the credentials: ${errorMessage(error)}`, {}, error);
+  }
+  const found: Record<string, string> = {};
+  let section = profile;
+  for (const line of text.split(/\r?\n/)) {
+    const heading = /^\s*\[\s*(.*?)\s*\]/.exec(line);
+    if (heading) section = heading[1] ?? '';
+    const [, name, value] = /^\s*([A-Za-z_]+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
+    if (name && section === profile) found[name.toUpperCase()] = value ?? '';
+  }
+  return found;
+}

@@ -1,0 +1,176 @@
+/** Backups in a bucket of an S3 server, below a prefix. */
+import { errorCode, ignoring } from '../../lib/errors.ts';
+import { inChunks } from '../chunks.ts';
+import { type BackupTarget, type Stored, TargetError } from '../target.ts';
+import type { S3Client } from './s3-client.ts';
+import { recordsOf, textsOf } from './s3-xml.ts';
+
+/** S3 servers take at most 10,000 parts of one object, and none but the last below 5 MiB. */
+const partBytes = 16 << 20;
+const resumesMax = 5;
+
+export interface S3TargetOptions {
+  client: S3Client;
+  /** '' or a path that ends with `/`. */
+  prefix: string;
+  /** Tests make parts smaller by this. */
+  partBytes?: number;
+}
+
+export class S3Target implements BackupTarget {
+  readonly #client: S3Client;
+  readonly #prefix: string;
+  readonly #partBytes: number;
+
+  constructor(options: S3TargetOptions) {
+    this.#client = options.client;
+    this.#prefix = options.prefix;
+    this.#partBytes = options.partBytes ?? partBytes;
+  }
+
+  async checkWritable(): Promise<void> {
+    await this.#client.text({ method: 'GET', key: '', query: { 'list-type': '2', 'max-keys': '1', prefix: this.#prefix } });
+  }
+
+  async list(folder: string): Promise<Stored[]> {
+    const prefix = this.#folder(folder);
+    const found: Stored[] = [];
+    for await (const page of this.#pages(prefix)) {
+      for (const { Key: key = '', Size: size } of recordsOf(page, 'Contents')) {
+        const name = key.slice(prefix.length);
+        // Not every server heeds prefix and delimiter.
+        if (key.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ name, bytes: Number(size) });
+      }
+    }
+    return found.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  async folders(folder: string): Promise<string[]> {
+    const prefix = this.#folder(folder);
+    const found: string[] = [];
+    for await (const page of this.#pages(prefix)) {
+      for (const { Prefix: each = '' } of recordsOf(page, 'CommonPrefixes'))
+        if (each.startsWith(prefix)) found.push(each.slice(prefix.length, -1));
+    }
+    return found.sort();
+  }
+
+  async *#pages(prefix: string): AsyncGenerator<string> {
+    for (let next: string | undefined = ''; next !== undefined; ) {
+      const query = { 'list-type': '2', delimiter: '/', prefix, ...(next ? { 'continuation-token': next } : {}) };
+      const page = await this.#client.text({ method: 'GET', key: '', query });
+      yield page;
+      next = textsOf(page, 'NextContinuationToken')[0];
+      if (next === undefined && textsOf(page, 'IsTruncated')[0] === 'true')
+        throw new TargetError('Unsupported', 'the S3 server returned an incomplete listing: it does not support ListObjectsV2');
+    }
+  }
+
+  /** Goes on where a connection broke off, unless the object has changed. */
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    const key = this.#prefix + name;
+    let [at, etag] = [0, undefined as string | undefined];
+    for (let left = resumesMax; ; left--) {
+      const headers: Record<string, string> = at === 0 ? {} : { range: `bytes=${at}-`, 'if-match': etag ?? '' };
+      const answer = await this.#client.send({ method: 'GET', key, headers });
+      if (at > 0 && answer.statusCode !== 206) {
+        answer.destroy();
+        throw new TargetError(
+          'Server',
+          `the connection to the S3 server was lost, and the download of ${name} cannot be resumed`,
+        );
+      }
+      etag = answer.headers.etag;
+      const end = at + Number(answer.headers['content-length']);
+      try {
+        for await (const piece of answer as AsyncIterable<Buffer>) {
+          at += piece.length;
+          yield piece;
+        }
+        return;
+      } catch (error) {
+        if (left === 0 || etag === undefined || errorCode(error) !== 'ECONNRESET') throw error;
+        if (at === end) return;
+      }
+    }
+  }
+
+  async write<T>(
+    name: string,
+    bytes: AsyncIterable<Uint8Array>,
+    check: (written: AsyncIterable<Uint8Array>) => Promise<T>,
+  ): Promise<T> {
+    await this.#put(this.#prefix + name, bytes);
+    try {
+      return await check(this.read(name));
+    } catch (error) {
+      // Why it was refused matters more than whether it can be removed.
+      await this.remove(name).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.#client.text({ method: 'DELETE', key: this.#prefix + name }).catch(ignoring('NoSuchBackup'));
+  }
+
+  /**
+   * The parts of an upload that has not ended take room, and lists do not show them. Many accounts may not ask for them, and some servers
+   * cannot tell: then the bucket's own rules must remove them, and backups go on.
+   */
+  async tidy(folder: string, isOurs: (name: string) => boolean): Promise<void> {
+    const prefix = this.#folder(folder);
+    try {
+      const answer = await this.#client.text({ method: 'GET', key: '', query: { uploads: '', prefix } });
+      // Whoever does not know the question answers with the objects.
+      for (const { Key: key = '', UploadId: id = '' } of recordsOf(answer, 'Upload')) {
+        if (id !== '' && key.startsWith(prefix) && isOurs(key.slice(prefix.length))) await this.#abort(key, id);
+      }
+    } catch (error) {
+      if (!(error instanceof TargetError)) throw error;
+    }
+  }
+
+  #folder(name: string): string {
+    return name === '' ? this.#prefix : `${this.#prefix}${name}/`;
+  }
+
+  /** The object appears when all of it has come. The server compares each part with its checksum. */
+  async #put(key: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+    const parts = inChunks(bytes, this.#partBytes);
+    const first = await parts.next();
+    const second = await parts.next();
+    if (second.done) {
+      await this.#client.text({ method: 'PUT', key, body: first.value ?? new Uint8Array() });
+      return;
+    }
+    const [uploadId] = textsOf(await this.#client.text({ method: 'POST', key, query: { uploads: '' } }), 'UploadId');
+    if (!uploadId) throw new TargetError('Server', 'the S3 server did not start the multipart upload');
+    try {
+      const tags: string[] = [];
+      const send = async (body: Uint8Array) => {
+        const query = { partNumber: String(tags.length + 1), uploadId };
+        const answer = await this.#client.send({ method: 'PUT', key, query, body });
+        answer.resume();
+        tags.push(answer.headers.etag ?? '');
+      };
+      await send(first.value as Uint8Array);
+      await send(second.value);
+      for await (const part of parts) await send(part);
+      const list = tags.map((tag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${tag}</ETag></Part>`);
+      const body = Buffer.from(`<CompleteMultipartUpload>${list.join('')}</CompleteMultipartUpload>`);
+      const answer = await this.#client.text({ method: 'POST', key, query: { uploadId }, body });
+      // It may fail after it has begun to answer with 200.
+      const [problem] = textsOf(answer, 'Message');
+      if (textsOf(answer, 'ETag').length === 0)
+        throw new TargetError('Server', `the upload failed: ${problem ?? 'no reason given'}`);
+    } catch (error) {
+      await this.#abort(key, uploadId).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  async #abort(key: string, uploadId: string): Promise<void> {
+    await this.#client.text({ method: 'DELETE', key, query: { uploadId } });
+  }
+}

@@ -1,0 +1,211 @@
+/**
+ * The files of the history on this machine. Whole states, each of one revision, and between them the changes that followed. Files of
+ * different machines may overlap, so that what is missing here can be copied from another machine: a revision is the same everywhere.
+ */
+import { Readable } from 'node:stream';
+import { createZstdCompress, createZstdDecompress } from 'node:zlib';
+import { errorCode } from '../lib/errors.ts';
+import { StoreError } from '../store/errors.ts';
+import { readSnapshot } from '../store/snapshot.ts';
+import type { StoreRecord } from '../store/types.ts';
+import {
+  type ChangeBatch,
+  compression,
+  decodeChanges,
+  expansion,
+  type HistoryChange,
+  headBytes,
+  listBytesOf,
+  listedChanges,
+  namesKey,
+} from './changes.ts';
+
+export interface HistoryDirectory {
+  list(): Promise<{ name: string; bytes: number }[]>;
+  /** The first `bytes` of the file, or all of it. */
+  read(name: string, bytes?: number): Promise<Buffer>;
+  /** Durable when it resolves; before that, the file is not there. Returns its size. */
+  write(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<number>;
+  remove(name: string): Promise<void>;
+}
+
+export interface HistoryFile {
+  name: string;
+  bytes: number;
+  kind: 'state' | 'changes';
+  /** First and last revision; the same for a state. */
+  from: number;
+  to: number;
+  fromMs: number;
+  toMs: number;
+}
+
+/** Read together with the head: nearly all lists are shorter. */
+const startBytes = 32 << 10;
+
+/** Undefined when no file of the history has this name. */
+export function parseName(name: string, bytes: number): HistoryFile | undefined {
+  const [, kind, ...numbers] = /^(state|changes)-(\d{1,15})-(\d{1,15})-(\d{1,15})-(\d{1,15})$/.exec(name) ?? [];
+  if (kind === undefined) return undefined;
+  const [from = 0, to = 0, fromMs = 0, toMs = 0] = numbers.map(Number);
+  return { name, bytes, kind: kind as HistoryFile['kind'], from, to, fromMs, toMs };
+}
+
+const nameOf = (kind: HistoryFile['kind'], from: number, to: number, fromMs: number, toMs: number) =>
+  `${kind}-${from}-${to}-${fromMs}-${toMs}`;
+
+export class Archive {
+  readonly #folder: HistoryDirectory;
+  #files: HistoryFile[] = [];
+  /** The last revision that any of them had since they were opened. */
+  #end = 0;
+  #mending: Promise<void> | undefined;
+  /** Called when a file was damaged, and dropped. It may get what is missing from elsewhere; whoever wants to read waits for it. */
+  onDamaged: ((file: HistoryFile) => Promise<void> | void) | undefined;
+
+  private constructor(folder: HistoryDirectory) {
+    this.#folder = folder;
+  }
+
+  static async open(folder: HistoryDirectory): Promise<Archive> {
+    const archive = new Archive(folder);
+    for (const { name, bytes } of await folder.list()) {
+      const file = parseName(name, bytes);
+      if (file) archive.#files.push(file);
+    }
+    archive.#sort();
+    return archive;
+  }
+
+  /** The files, by their last revision. */
+  get files(): readonly HistoryFile[] {
+    return this.#files;
+  }
+
+  get bytes(): number {
+    return this.#files.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** The last revision that is kept; undefined when there is none. */
+  get last(): number | undefined {
+    return this.#files.at(-1)?.to;
+  }
+
+  /** Where the history ended, even when its last files are gone. */
+  get end(): number {
+    return this.#end;
+  }
+
+  async addChanges(batch: ChangeBatch): Promise<void> {
+    await this.add(nameOf('changes', batch.from, batch.to, batch.fromMs, batch.toMs), [await batch.encode()]);
+  }
+
+  /** `chunks` are a snapshot of the store. Returns the size of the file. */
+  async addState(revision: number, atMs: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const compressed = Readable.from(chunks, { objectMode: false }).pipe(createZstdCompress(compression));
+    await this.add(nameOf('state', revision, revision, atMs, atMs), compressed);
+  }
+
+  /** A file of another machine. False when it is damaged there, too; then it is left out. */
+  async copy(name: string, content: AsyncIterable<Uint8Array>): Promise<boolean> {
+    const file = await this.add(name, content);
+    try {
+      if (file.kind === 'changes') await decodeChanges(await this.read(file));
+      // Its checksums are compared on the way.
+      else for await (const _ of this.#snapshotIn(file));
+      return true;
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      await this.remove(file);
+      return false;
+    }
+  }
+
+  async add(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<HistoryFile> {
+    const file = parseName(name, 0);
+    if (!file) throw new RangeError(`${name} is not a history file`);
+    file.bytes = await this.#folder.write(name, content);
+    this.#files = [...this.#files.filter((other) => other.name !== name), file];
+    this.#sort();
+    return file;
+  }
+
+  async remove(file: HistoryFile): Promise<void> {
+    this.#files = this.#files.filter((other) => other !== file);
+    await this.#folder.remove(file.name);
+  }
+
+  read(file: HistoryFile): Promise<Buffer> {
+    return this.#folder.read(file.name);
+  }
+
+  changesIn(file: HistoryFile): Promise<HistoryChange[]> {
+    return this.#sound(file, async () => decodeChanges(await this.read(file)));
+  }
+
+  /** Reads the records of a file with a state. */
+  stateIn(file: HistoryFile, onRecords: (records: StoreRecord[]) => void): Promise<void> {
+    const visitor = { onHeader: () => undefined, onRequest: () => undefined };
+    return this.#sound(file, () =>
+      readSnapshot(this.#snapshotIn(file), { ...visitor, onRecords: async (records) => onRecords(records) }),
+    );
+  }
+
+  /** A damaged file is dropped, since other machines may have it whole. Throws StoreError 'PastFileGone' then. */
+  async #sound<T>(file: HistoryFile, read: () => Promise<T>): Promise<T> {
+    try {
+      return await read();
+    } catch (error) {
+      const isGone = errorCode(error) === 'ENOENT';
+      if (!isGone && !isDamage(error)) throw error;
+      // Whoever meets the damage at the same time waits as well.
+      if (!isGone) this.#mending ??= this.#mend(file, errorCode(error) === 'EIO');
+      await this.#mending;
+      throw new StoreError('PastFileGone', 'a history file on this node is missing', { file: file.name }, error);
+    }
+  }
+
+  /** An I/O error may pass, so such a file stays on disk and is tried again after the next start. */
+  async #mend(file: HistoryFile, isUnreadable: boolean): Promise<void> {
+    try {
+      if (isUnreadable) this.#files = this.#files.filter((other) => other !== file);
+      else await this.remove(file);
+      await this.onDamaged?.(file);
+    } finally {
+      this.#mending = undefined;
+    }
+  }
+
+  async *#snapshotIn(file: HistoryFile): AsyncGenerator<Uint8Array> {
+    yield* Readable.from([await this.read(file)]).pipe(createZstdDecompress(expansion)) as AsyncIterable<Uint8Array>;
+  }
+
+  /** Whether the file has a change of one of these keys. */
+  async hasKey(file: HistoryFile, ...keys: readonly string[]): Promise<boolean> {
+    return keys.length > 0 && this.#sound(file, async () => namesKey(await this.#listOf(file), keys));
+  }
+
+  /** The changes of the file without their values, for a small part of the work. */
+  listedIn(file: HistoryFile): Promise<HistoryChange[]> {
+    return this.#sound(file, async () => listedChanges(await this.#listOf(file)));
+  }
+
+  async #listOf(file: HistoryFile): Promise<Buffer> {
+    const start = await this.#folder.read(file.name, startBytes);
+    const end = headBytes + listBytesOf(start);
+    if (end > file.bytes) throw new RangeError('the list is longer than its file');
+    const whole = end > start.length ? await this.#folder.read(file.name, end) : start;
+    return whole.subarray(headBytes, end);
+  }
+
+  #sort(): void {
+    this.#files.sort((a, b) => a.to - b.to || a.from - b.from);
+    this.#end = Math.max(this.#end, this.#files.at(-1)?.to ?? 0);
+  }
+}
+
+/** What a damaged or cut off file leads to, and a disk that cannot read it. */
+function isDamage(error: unknown): boolean {
+  const code = errorCode(error) ?? '';
+  return ['SnapshotInvalid', 'EIO'].includes(code) || code.startsWith('ZSTD_') || error instanceof RangeError;
+}

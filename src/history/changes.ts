@@ -1,0 +1,169 @@
+/**
+ * The format of a file of the history: the changes of successive revisions. It is a head of 8 bytes, a list of the changes with their keys, by
+ * which a search skips files without reading the rest, and the values. Both are compressed by zstd, with checksums. Encrypted values stay as
+ * they are.
+ */
+import { promisify } from 'node:util';
+import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
+import { StoreError } from '../store/errors.ts';
+import { originOf } from '../store/origin.ts';
+import type { Origin } from '../store/types.ts';
+import { ByteReader, ByteWriter } from './bytes.ts';
+
+/** One revision. */
+export interface HistoryChange extends Origin {
+  revision: number;
+  /**
+   * Keys with their new values; undefined when the key was deleted. Changes that were just recorded also have the former value, or undefined for
+   * a new key. Files do not.
+   */
+  writes: [key: string, value: Uint8Array | undefined, before?: Uint8Array | undefined][];
+}
+
+const magic = 0x4b505333;
+export const headBytes = 8;
+const compress = promisify(zstdCompress);
+const expand = promisify(zstdDecompress);
+/** Small pieces would take each file a hundred turns of the thread pool; most of larger ones would stay empty. */
+const pieces = { chunkSize: 128 << 10 };
+export const compression = {
+  ...pieces,
+  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 },
+};
+export const expansion = pieces;
+
+/**
+ * Gathers the changes of successive revisions for a file. Every write of the cluster pays for this, so the changes are written at once as the
+ * file has them: objects that live until then would cost the garbage collector more. It can be used again, with its memory.
+ */
+export class ChangeBatch {
+  from = 0;
+  fromMs = 0;
+  /** The last revision. */
+  to = -1;
+  toMs = 0;
+  /**
+   * The first revision, and then for each change its time, its origin as the store has it, the number of its writes, and each key with the
+   * length of its value and one more; 0 when it was deleted.
+   */
+  readonly #list = new ByteWriter(16 << 10);
+  readonly #values = new ByteWriter(64 << 10);
+  /** One for each write; null when it is not known. */
+  #former: (Uint8Array | undefined | null)[] = [];
+
+  /** Forgets what it has, and begins with this revision. */
+  begin(from: number, fromMs: number): this {
+    this.from = from;
+    this.fromMs = fromMs;
+    this.to = from - 1;
+    this.toMs = fromMs;
+    this.#list.clear();
+    this.#list.number(from);
+    this.#values.clear();
+    this.#former = [];
+    return this;
+  }
+
+  get revisions(): number {
+    return this.to - this.from + 1;
+  }
+
+  /** The size before compression. */
+  get bytes(): number {
+    return this.#list.length + this.#values.length;
+  }
+
+  /** The next revision. Its `writes` must follow. `origin` is the key of the condition that tells it, or empty. */
+  add(atMs: number, origin: string, writes: number): void {
+    this.to++;
+    this.toMs = atMs;
+    this.#list.number(atMs);
+    this.#list.text(origin);
+    this.#list.count(writes);
+  }
+
+  write(key: string, value: Uint8Array | undefined, former: Uint8Array | undefined | null): void {
+    this.#list.text(key);
+    this.#list.count(value ? value.length + 1 : 0);
+    if (value) this.#values.bytes(value);
+    this.#former.push(former);
+  }
+
+  changes(): HistoryChange[] {
+    // The memory is used again while the changes are still being read.
+    const changes = unfold(this.#list.written, Buffer.from(this.#values.written));
+    let writes = 0;
+    for (const change of changes) {
+      for (const write of change.writes) {
+        const former = this.#former[writes++];
+        if (former !== null) write.push(former);
+      }
+    }
+    return changes;
+  }
+
+  /** The content of the file. */
+  async encode(): Promise<Buffer> {
+    const [list, values] = await Promise.all([
+      compress(this.#list.written, compression),
+      compress(this.#values.written, compression),
+    ]);
+    const head = Buffer.alloc(headBytes);
+    head.writeUInt32BE(magic, 0);
+    head.writeUInt32BE(list.length, 4);
+    return Buffer.concat([head, list, values]);
+  }
+}
+
+/** The length of the list in a file that begins like this. */
+export function listBytesOf(head: Buffer): number {
+  if (head.length < headBytes || head.readUInt32BE(0) !== magic) throw damaged();
+  return head.readUInt32BE(4);
+}
+
+/** Whether one of the changes may be of one of these keys; `list` is the file's list. */
+export async function namesKey(list: Buffer, keys: readonly string[]): Promise<boolean> {
+  const bytes = await expanded(list);
+  return keys.some((key) => bytes.includes(key));
+}
+
+/** The changes of a file without their values, from its list. Throws StoreError 'SnapshotInvalid'. */
+export async function listedChanges(list: Buffer): Promise<HistoryChange[]> {
+  return unfold(await expanded(list));
+}
+
+/** The values are views into one buffer: copy those that are kept. Throws StoreError 'SnapshotInvalid'. */
+export async function decodeChanges(file: Buffer): Promise<HistoryChange[]> {
+  const end = headBytes + listBytesOf(file);
+  const [list, values] = await Promise.all([expanded(file.subarray(headBytes, end)), expanded(file.subarray(end))]);
+  return unfold(list, values);
+}
+
+function unfold(listed: Buffer, values?: Buffer): HistoryChange[] {
+  const changes: HistoryChange[] = [];
+  const list = new ByteReader(listed);
+  const contents = values && new ByteReader(values);
+  const write = (): HistoryChange['writes'][0] => {
+    const key = list.text();
+    const length = list.count();
+    return [key, length === 0 ? undefined : contents?.bytes(length - 1)];
+  };
+  let revision = list.number();
+  while (!list.isAtEnd) {
+    const atMs = list.number();
+    const { user = '', program = '' } = originOf(list.text()) ?? {};
+    const writes = Array.from({ length: list.count() }, write);
+    changes.push({ revision: revision++, atMs, user, program, writes });
+  }
+  return changes;
+}
+
+async function expanded(bytes: Buffer): Promise<Buffer> {
+  try {
+    return await expand(bytes, expansion);
+  } catch (error) {
+    throw damaged(error);
+  }
+}
+
+const damaged = (cause?: unknown) => new StoreError('SnapshotInvalid', 'a history file is corrupt', {}, cause);

@@ -1,0 +1,150 @@
+/** Finds the latest changes of a certain kind, with what was there before, in one pass through the history from its end. */
+import type { StoreRecord } from '../store/types.ts';
+import type { Archive, HistoryFile } from './archive.ts';
+import type { HistoryChange } from './changes.ts';
+
+export interface KeyChange extends Omit<HistoryChange, 'writes'> {
+  key: string;
+  value: Uint8Array | undefined;
+  before: Uint8Array | undefined;
+}
+
+export interface Wanted {
+  /** Only later ones. */
+  afterRevision: number;
+  isWanted: (change: HistoryChange, key: string) => boolean;
+  most: number;
+}
+
+/** Files that are read for it. With usual ones, these have a hundred thousand changes or more. */
+const filesMax = 60;
+/** Files without a wanted change cost less: only their lists are read. A program that writes large objects all day makes thousands of files. */
+const listsMax = 2_000;
+const listedMax = 500_000;
+
+/**
+ * The newest first. `recent` are the changes that no file has yet. Those whose former value cannot be found are left out.
+ */
+export async function latestChanges(archive: Archive, recent: readonly HistoryChange[], wanted: Wanted): Promise<KeyChange[]> {
+  const search = new Search(wanted);
+  await search.take(recent, search.choose(recent));
+  let [read, lists, listed] = [0, 0, 0];
+  const first = archive.files.find(({ kind }) => kind === 'state');
+  for (const file of archive.files.toReversed()) {
+    if (search.isOver) break;
+    // While older changes are read anyway, they tell as well.
+    if (file.kind === 'state') await (search.collects && file !== first ? undefined : search.settle(archive, file));
+    else if (file.from >= search.reached) continue;
+    else {
+      search.enter(file);
+      if (read >= filesMax || lists === listsMax || listed > listedMax || file.to <= wanted.afterRevision)
+        search.collects = false;
+      let chosen = new Set<string>();
+      if (search.collects) {
+        lists++;
+        listed += file.to - file.from;
+        chosen = search.choose(await archive.listedIn(file));
+      }
+      if (chosen.size > 0 || (await archive.hasKey(file, ...search.open))) {
+        read++;
+        await search.take(await archive.changesIn(file), chosen);
+      }
+      search.reached = Math.min(search.reached, file.from);
+    }
+  }
+  return search.found();
+}
+
+const idOf = ({ revision }: HistoryChange, key: string) => `${revision} ${key}`;
+
+class Search {
+  readonly #wanted: Wanted;
+  readonly #found: KeyChange[] = [];
+  /** Changes whose former value is not known yet, by key. */
+  readonly #open = new Map<string, KeyChange>();
+  /** Changes whose former value is in a part that is missing. */
+  readonly #lost = new Set<KeyChange>();
+  /** Whether further changes are wanted. Otherwise only former values are. */
+  collects = true;
+  /** Everything from this revision on was looked through. */
+  reached = Number.POSITIVE_INFINITY;
+
+  constructor(wanted: Wanted) {
+    this.#wanted = wanted;
+  }
+
+  get isOver(): boolean {
+    return !this.collects && this.#open.size === 0;
+  }
+
+  /** Keys whose former value is still sought. */
+  get open(): Iterable<string> {
+    return this.#open.keys();
+  }
+
+  found(): KeyChange[] {
+    const lost = new Set([...this.#open.values(), ...this.#lost]);
+    return this.#found.filter((one) => !lost.has(one));
+  }
+
+  /** Must be called before a file of changes is looked through. */
+  enter({ to }: HistoryFile): void {
+    if (this.reached === Number.POSITIVE_INFINITY || to >= this.reached - 1) return;
+    for (const one of this.#open.values()) this.#lost.add(one);
+    this.#open.clear();
+  }
+
+  /** The wanted ones among successive changes, which need not have their values. Each change must be shown once. */
+  choose(changes: readonly HistoryChange[]): Set<string> {
+    const chosen = new Set<string>();
+    for (const change of changes.toReversed()) {
+      if (change.revision >= this.reached) continue;
+      if (change.revision <= this.#wanted.afterRevision) this.collects = false;
+      for (const [key] of change.writes) {
+        if (this.#found.length + chosen.size >= this.#wanted.most) this.collects = false;
+        if (!this.collects) return chosen;
+        if (this.#wanted.isWanted(change, key)) chosen.add(idOf(change, key));
+      }
+    }
+    return chosen;
+  }
+
+  /** Takes the chosen ones, and what was there before others. */
+  async take(changes: readonly HistoryChange[], chosen: ReadonlySet<string>): Promise<void> {
+    // The recorder adds to its list meanwhile.
+    const newestFirst = changes.toReversed();
+    // They were unpacked just now, which took a few milliseconds as well.
+    await new Promise((resolve) => setImmediate(resolve));
+    for (const change of newestFirst) {
+      const { revision, atMs, user, program, writes } = change;
+      if (revision >= this.reached) continue;
+      this.reached = revision;
+      for (const write of writes) {
+        const [key, value] = write;
+        const later = this.#open.get(key);
+        if (later) {
+          later.before = value;
+          this.#open.delete(key);
+        }
+        if (!chosen.has(idOf(change, key))) continue;
+        const one: KeyChange = { revision, atMs, user, program, key, value, before: write[2] };
+        this.#found.push(one);
+        if (write.length < 3) this.#open.set(key, one);
+      }
+    }
+  }
+
+  /** A whole state tells what was there before all later changes. */
+  async settle(archive: Archive, file: HistoryFile): Promise<void> {
+    const later = new Map([...this.#open].filter(([, { revision }]) => revision > file.to));
+    if (later.size === 0) return;
+    const former = new Map<string, StoreRecord>();
+    await archive.stateIn(file, (records) => {
+      for (const record of records) if (later.has(record.key)) former.set(record.key, record);
+    });
+    for (const [key, one] of later) {
+      one.before = former.get(key)?.value;
+      this.#open.delete(key);
+    }
+  }
+}

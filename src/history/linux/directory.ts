@@ -1,0 +1,59 @@
+/** The history's files on disk. */
+import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ignoring } from '../../lib/errors.ts';
+import { sync } from '../../lib/sync.ts';
+import type { HistoryDirectory } from '../archive.ts';
+
+const unfinished = '.new';
+
+export class DiskDirectory implements HistoryDirectory {
+  readonly #path: string;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Removes what an interrupted write has left. */
+  async list(): Promise<{ name: string; bytes: number }[]> {
+    await mkdir(this.#path, { recursive: true, mode: 0o700 });
+    const files: { name: string; bytes: number }[] = [];
+    for (const name of await readdir(this.#path)) {
+      if (name.endsWith(unfinished)) await this.remove(name);
+      else files.push({ name, bytes: (await stat(join(this.#path, name))).size });
+    }
+    return files;
+  }
+
+  async read(name: string, bytes?: number): Promise<Buffer> {
+    if (bytes === undefined) return readFile(join(this.#path, name));
+    await using file = await open(join(this.#path, name));
+    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(bytes), 0, bytes, 0);
+    return buffer.subarray(0, bytesRead);
+  }
+
+  async write(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<number> {
+    const path = join(this.#path, name);
+    const file = await open(path + unfinished, 'w', 0o600);
+    let bytes = 0;
+    try {
+      for await (const piece of content) {
+        await file.appendFile(piece);
+        bytes += piece.length;
+      }
+      await file.sync();
+    } catch (error) {
+      await file.close();
+      await rm(path + unfinished, { force: true });
+      throw error;
+    }
+    await file.close();
+    await rename(path + unfinished, path);
+    await sync(this.#path);
+    return bytes;
+  }
+
+  async remove(name: string): Promise<void> {
+    await rm(join(this.#path, name)).catch(ignoring('ENOENT'));
+  }
+}

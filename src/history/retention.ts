@@ -1,0 +1,56 @@
+/** Decides which files of the history go, and which another machine should give. Pure. */
+import type { HistoryFile } from './archive.ts';
+
+export interface RetentionLimits {
+  /** What is older goes. */
+  sinceMs: number;
+  bytesMax: number;
+}
+
+/**
+ * The files to delete. The history is dropped from its oldest end, in parts that begin with a state. The latest part stays unless even the
+ * state that it begins with is too large. Changes before the first state, which was damaged, still tell who did what.
+ */
+export function surplus(files: readonly HistoryFile[], { sinceMs, bytesMax }: RetentionLimits): HistoryFile[] {
+  const states = files.filter(({ kind }) => kind === 'state');
+  let begin = 0;
+  const bytesFrom = (revision: number) => files.reduce((sum, { to, bytes }) => sum + (to >= revision ? bytes : 0), 0);
+  while (begin < states.length) {
+    const next = states[begin + 1];
+    const isOld = next !== undefined && next.toMs <= sinceMs;
+    if (!isOld && bytesFrom(states[begin]!.to) <= bytesMax) break;
+    begin++;
+  }
+  const first = states[begin];
+  const before = first ? files.filter(({ kind, to }) => to < first.to || (kind === 'changes' && to === first.to)) : [...files];
+  return begin > 0 || bytesFrom(0) > bytesMax ? before : before.filter(({ toMs }) => toMs <= sinceMs);
+}
+
+/** The files of another machine that fill gaps here, newest first, as far as there is room. */
+export function lacking(
+  own: readonly HistoryFile[],
+  others: readonly HistoryFile[],
+  { sinceMs, bytesMax }: RetentionLimits,
+): HistoryFile[] {
+  const known = [...own];
+  let room = bytesMax - own.reduce((sum, { bytes }) => sum + bytes, 0);
+  const wanted: HistoryFile[] = [];
+  const firstState = own.find(({ kind }) => kind === 'state')?.to ?? Number.POSITIVE_INFINITY;
+  for (const file of others.toSorted((a, b) => b.to - a.to)) {
+    const isNew = file.kind === 'state' ? file.to < firstState : !isCovered(file, known);
+    if (!isNew || file.toMs < sinceMs) continue;
+    if (file.bytes > room) break;
+    room -= file.bytes;
+    wanted.push(file);
+    known.push(file);
+  }
+  return wanted;
+}
+
+/** Whether the changes of all its revisions are in the others. */
+function isCovered({ from, to }: HistoryFile, others: readonly HistoryFile[]): boolean {
+  let next = from;
+  const changes = others.filter(({ kind }) => kind === 'changes').sort((a, b) => a.from - b.from);
+  for (const other of changes) if (other.from <= next && other.to >= next) next = other.to + 1;
+  return next > to;
+}

@@ -1,0 +1,52 @@
+/** Changes as people would tell them. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type Deed, told, wordsOf } from '../../../../src/api/history/change-summaries.ts';
+import type { KubeObject } from '../../../../src/machinery/types.ts';
+
+const object = (spec: object, metadata: object = {}, status?: object) =>
+  ({ apiVersion: 'v1', kind: 'X', metadata: { name: 'x', ...metadata }, spec, ...(status && { status }) }) as KubeObject;
+const containers = (image: string) => ({ template: { spec: { containers: [{ name: 'c', image }] } } });
+
+test('a change has a word, or names its first fields', () => {
+  const said = (before: object, after: object) => wordsOf(object(before), object(after));
+  assert.equal(said({ replicas: 2 }, { replicas: 4 }), { did: 'scaled', from: '2', to: '4' });
+  assert.equal(said(containers('a:1'), containers('a:2')), { did: 'updated', from: 'a:1', to: 'a:2' });
+  assert.equal(said({}, { unschedulable: true }), { did: 'cordoned' });
+  assert.equal(said({ unschedulable: true }, {}), { did: 'uncordoned' });
+  assert.equal(said({ replicas: 2, a: 1 }, { replicas: 3, a: 2 }), { did: 'changed', fields: ['spec.replicas', 'spec.a'] });
+  const at = (time: string) => ({ template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': time } } } });
+  assert.equal(said(at('1'), at('2')), { did: 'restarted' });
+});
+
+test('a deletion is told once, and a new status not at all', () => {
+  const [there, leaving] = [object({}), object({}, { deletionTimestamp: '2030-01-01T00:00:00Z' })];
+  assert.equal(wordsOf(undefined, there), { did: 'created' });
+  assert.equal([wordsOf(there, leaving), wordsOf(there, undefined)], [{ did: 'deleted' }, { did: 'deleted' }]);
+  assert.equal([wordsOf(leaving, undefined), wordsOf(leaving, object({ a: 1 }, leaving.metadata))], [undefined, undefined]);
+  assert.is(wordsOf(there, object({}, {}, { ready: 1 })), undefined);
+});
+
+test('what belongs together is one line', () => {
+  const deed = (secondsAgo: number, name: string, more: Partial<Deed> = {}): Deed => ({
+    ...{ atMs: 1e12 - secondsAgo * 1_000, user: 'ann', program: 'kubectl', did: 'created' },
+    object: { resource: 'deployments.apps', kind: 'Deployment', namespace: 'shop', name },
+    ...more,
+  });
+  const scaled = (secondsAgo: number, from: string, to: string) => deed(secondsAgo, 'web', { did: 'scaled', from, to });
+  const lines = told(
+    [scaled(10, '6', '4'), deed(20, 'a'), scaled(900, '2', '6'), deed(25, 'b'), deed(4_000, 'c'), deed(9_000, 'd')],
+    3,
+  );
+  assert.equal(
+    lines.map(({ did, objects, count, how }) => [did, objects.map(({ name }) => name).join(), count, how]),
+    [
+      ['scaled', 'web', 1, 'from 2 to 4'],
+      ['created', 'a,b', 2, undefined],
+      ['created', 'c', 1, undefined],
+    ],
+  );
+  assert.is(told([scaled(1, '4', '2'), scaled(9, '2', '4')], 1)[0]?.how, 'and back to 2');
+});
+
+test.run();

@@ -1,0 +1,20 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { differences } from '../../../../src/api/history/object-history.ts';
+import type { KubeObject } from '../../../../src/machinery/types.ts';
+
+const settings = (spec: object) =>
+  ({ apiVersion: 'kontiki.io/v1', kind: 'ClusterSettings', metadata: { name: 'cluster' }, spec }) as KubeObject;
+
+test('changes of the settings of the cluster are told without tokens and secret addresses', () => {
+  const receiver = { type: 'slack', url: 'https://hooks.example.com/services/secret' };
+  const before = settings({ openId: { clientId: 'a', clientSecret: 'old' }, alerts: { receivers: [] } });
+  const after = settings({ openId: { clientId: 'b', clientSecret: 'new' }, alerts: { receivers: [receiver] } });
+  assert.equal(differences(before, after), [
+    { path: 'spec.openId.clientId', before: 'a', after: 'b' },
+    { path: 'spec.openId.clientSecret', before: '…', after: '…' },
+    { path: 'spec.alerts.receivers[slack]', after: { type: 'slack', url: 'https://hooks.example.com/…' } },
+  ]);
+});
+
+test.run();

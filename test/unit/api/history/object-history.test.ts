@@ -1,0 +1,44 @@
+/** What people are told of an object when a part of the history is missing. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { type NamedObject, objectHistory } from '../../../../src/api/history/object-history.ts';
+import { historyText } from '../../../../src/cli/history/history-text.ts';
+import type { HistorySource, ObjectVersion } from '../../../../src/history/source.ts';
+
+const asked = { resolved: { kind: { group: '', plural: 'configmaps', namespaced: true } }, namespace: 'shop', name: 'a' };
+const named = { ...asked, title: 'configmaps/a' } as unknown as NamedObject;
+const made = (revision: number, data?: object): ObjectVersion => ({
+  ...{ revision, atMs: revision * 1_000, user: 'ann', program: 'kubectl' },
+  value: data && Buffer.from(JSON.stringify({ metadata: { name: 'a' }, data })),
+});
+const gap: ObjectVersion = { ...made(20), user: '', missing: { fromMs: 10_000, toMs: 21_000 } };
+
+function told(...versions: ObjectVersion[]) {
+  const source = {
+    async *versionsOf() {
+      yield* versions;
+    },
+  } as unknown as HistorySource;
+  return objectHistory(source, named, new URLSearchParams(), 0);
+}
+
+test('changes around a missing part are told, without guesses, and the part is named', async () => {
+  const history = await told(made(30, { x: '3' }), made(21, { x: '2' }), gap, made(10, { x: '1' }));
+  assert.equal(
+    history.changes.map(({ revision, type, fields }) => [revision, type, fields.length]),
+    [
+      [30, 'changed', 1],
+      [21, 'changed', 0],
+      [10, 'created', 0],
+    ],
+  );
+  assert.match(historyText(history), /Changes from 1970-01-01 .* to 1970-01-01 .* are missing: this part .* is corrupt/);
+});
+
+test('an object of which nothing else is known is missed by name', async () => {
+  const refusal = await told(gap).then(String, (error: Error) => error.message);
+  const part = 'from 1970-01-01T00:00:10.000Z to 1970-01-01T00:00:21.000Z';
+  assert.is(refusal, `no history found for configmaps/a in namespace shop; the history has a gap ${part}`);
+});
+
+test.run();

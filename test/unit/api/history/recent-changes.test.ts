@@ -1,0 +1,75 @@
+/** What people did stays in the list of recent changes while programs write all the time. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { RecentChanges } from '../../../../src/api/history/recent-changes.ts';
+import { kinds } from '../../../../src/api/kinds/index.ts';
+import { KindTable } from '../../../../src/api/objects/kind-table.ts';
+import type { KeyChange, Wanted } from '../../../../src/history/latest.ts';
+
+const bot = 'system:serviceaccount:ops:bot';
+
+/** A history with two changes a second. */
+class Past {
+  #changes: KeyChange[] = [];
+  readonly #recent: RecentChanges;
+
+  constructor() {
+    const [allow, store] = [{ decide: () => ({ allowed: true }) }, { local: this, get: () => undefined }];
+    const source = { latest: async (wanted: Wanted) => this.#latest(wanted) };
+    const context = { source, table: new KindTable(kinds), store, authorizer: allow };
+    this.#recent = new RecentChanges(context as unknown as ConstructorParameters<typeof RecentChanges>[0]);
+  }
+
+  get revision(): number {
+    return this.#changes.length;
+  }
+
+  change(user: string, name: string, data?: object): void {
+    const key = `/registry/core/configmaps/shop/${name}`;
+    const before = this.#changes.findLast((one) => one.key === key)?.value;
+    const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace: 'shop', uid: name }, data };
+    const revision = this.revision + 1;
+    const atMs = 1e12 + revision * 500;
+    this.#changes.push({ key, revision, atMs, user, program: 'x', value: Buffer.from(JSON.stringify(object)), before });
+  }
+
+  #latest({ afterRevision, isWanted, most }: Wanted): KeyChange[] {
+    const found = this.#changes.slice(afterRevision).reverse();
+    return found.filter((change) => isWanted({ ...change, writes: [] }, change.key)).slice(0, most);
+  }
+
+  async lines(): Promise<string[]> {
+    const { changes } = await this.#recent.answer({ name: 'ann', groups: [] } as never, new URLSearchParams());
+    return changes.map(({ user, did, objects, count, how }) => [user, did, objects[0]?.name, count, how].join(' '));
+  }
+}
+
+test('a program that writes one object all day is one line, whether the list is read meanwhile or only then', async () => {
+  for (const isRead of [true, false]) {
+    const past = new Past();
+    past.change('ann', 'web');
+    past.change('ann', 'state', { n: 'ann' });
+    past.change('ann', 'state', { n: 'other' });
+    for (let n = 0; n < 1_000; n++) {
+      past.change(bot, 'state', { n });
+      if (isRead && n % 10 === 0) await past.lines();
+    }
+    assert.equal(await past.lines(), [`${bot} changed state 1 (data.n)`, 'ann changed state 1 (data.n)', 'ann created state 2 ']);
+  }
+});
+
+test('a program that makes one object after the other pushes out only its own', async () => {
+  for (const isRead of [true, false]) {
+    const past = new Past();
+    past.change('ann', 'web');
+    for (let n = 0; n < 1_500; n++) {
+      past.change(bot, `job-${n}`);
+      if (isRead && n % 10 === 0) await past.lines();
+    }
+    const [of, ...others] = await past.lines();
+    assert.match(of ?? '', /^system:serviceaccount:ops:bot created job-1499 \d{3} $/);
+    assert.equal(others, ['ann created web 1 ']);
+  }
+});
+
+test.run();

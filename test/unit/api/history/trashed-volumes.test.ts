@@ -1,0 +1,142 @@
+/** Restoring PVCs from the trash, against the whole API and an agent that only lists its trash. */
+import { randomUUID } from 'node:crypto';
+import { createServer } from 'node:http';
+import { duplexPair } from 'node:stream';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { kinds } from '../../../../src/api/kinds/index.ts';
+import type { HistoryMoment, Restoration } from '../../../../src/history/client/responses.ts';
+import type { RestorationRun } from '../../../../src/history/client/restore-text.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import { ifFound, serviceUnavailable } from '../../../../src/machinery/status.ts';
+import type { DeletedVolumes } from '../../../../src/machinery/volumes/deleted-volumes.ts';
+import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
+import { fromTrash } from '../../../../src/machinery/volumes/trash.ts';
+import { type ListeningApi, listeningApi } from '../listening.ts';
+import { MemoryCluster } from '../memory-cluster.ts';
+import { recordedHistory } from './recorded-history.ts';
+
+interface Context {
+  it: ListeningApi;
+  /** `trash` is undefined while the node is down. */
+  node: { trash: object[] | undefined };
+}
+
+const test = suite<Context>('volumes in the trash');
+const namespace = 'default';
+const entry = { handle: 'disk', volume: 'disk', claim: 'default/data', deletedAt: '2100-01-01T00:00:00.000Z' };
+const modes = { accessModes: ['ReadWriteOnce'], storageClassName: 'local' };
+const asAnn = { 'impersonate-user': 'ann' };
+
+async function createClaim(it: ListeningApi, name: string) {
+  const spec = { ...modes, volumeName: 'disk', resources: { requests: { storage: '1Gi' } } };
+  return it.api.client().create(r.persistentVolumeClaims, { metadata: { name }, spec }, { namespace });
+}
+async function deleteClaim(it: ListeningApi, name: string): Promise<void> {
+  await it.api.client().delete(r.persistentVolumeClaims, name, { namespace });
+  await it.api.client().patch(r.persistentVolumeClaims, name, 'merge', { metadata: { finalizers: null } }, { namespace });
+}
+
+test.before.each(async (context) => {
+  const node: Context['node'] = { trash: [entry] };
+  const agent = createServer((_, response) => response.setHeader('connection', 'close').end(JSON.stringify(node.trash)));
+  const connect = async () => {
+    if (!node.trash) throw serviceUnavailable('the node is down');
+    const [near, far] = duplexPair();
+    agent.emit('connection', far);
+    return near;
+  };
+  const store = await MemoryCluster.open();
+  const it = await listeningApi({ store, kinds, history: await recordedHistory(store), agents: { connect } });
+  Object.assign(context, { it, node });
+  const client = it.api.client();
+  await client.create(r.nodes, { metadata: { name: 'one' } });
+  const { uid } = (await createClaim(it, 'data')).metadata;
+  const place = { csi: localSource('disk', 'one'), nodeAffinity: onNode('one'), persistentVolumeReclaimPolicy: 'Delete' };
+  await client.create(r.persistentVolumes, {
+    metadata: { name: 'disk', annotations: { [localSize]: '1073741824' } },
+    spec: { ...modes, ...place, capacity: { storage: '1Gi' }, claimRef: { namespace, name: 'data', uid } },
+  });
+  await deleteClaim(it, 'data');
+  await client.patch(r.persistentVolumes, 'disk', 'merge', { metadata: { finalizers: null } });
+  await client.delete(r.persistentVolumes, 'disk');
+});
+test.after.each(({ it }) => it.close());
+
+/** The address that restores the PVC as it was before its deletion. */
+async function addressOf(it: ListeningApi, name: string): Promise<string> {
+  const { revision } = (await it.request(`/kontiki/history/before-deletion?of=pvc/${name}`)).json<HistoryMoment>();
+  return `/kontiki/history/restoration?of=pvc/${name}&revision=${revision}`;
+}
+const planOf = async (it: ListeningApi, name = 'data') => (await it.request(await addressOf(it, name))).json<Restoration>();
+const claimOf = (it: ListeningApi) => ifFound(it.api.client().get(r.persistentVolumeClaims, 'data', { namespace }));
+
+/** Restores the PVC while the agent answers the new volume with `patch`. */
+async function restored(it: ListeningApi, patch: object, headers = {}): Promise<RestorationRun> {
+  const address = `${await addressOf(it, 'data')}&id=${randomUUID()}`;
+  for (let isAnswered = false; ; ) {
+    const answer = await it.request(address, { method: 'POST', headers });
+    assert.is(answer.code, 200, answer.text);
+    const run = answer.json<RestorationRun>();
+    if (run.state !== 'running') return run;
+    if (isAnswered || run.written === 0) continue;
+    assert.is(await claimOf(it), undefined, 'the PVC waits for its data');
+    await it.api.client().patch(r.persistentVolumes, 'disk', 'merge', patch, { subresource: 'status' });
+    isAnswered = true;
+  }
+}
+
+test('a user with rights in one namespace sees its trash and gets the data back', async ({ it }) => {
+  const visible = async () =>
+    (await it.request('/kontiki/history/deleted-volumes', { headers: asAnn })).json<DeletedVolumes>().items;
+  assert.equal(await visible(), []);
+  const post = (path: string, body: object) =>
+    it.request(`/apis/rbac.authorization.k8s.io/v1/namespaces/default/${path}`, { method: 'POST', body: JSON.stringify(body) });
+  await post('roles', {
+    metadata: { name: 'pvc' },
+    rules: [{ apiGroups: [''], resources: ['persistentvolumeclaims'], verbs: ['*'] }],
+  });
+  const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'Role', name: 'pvc' };
+  await post('rolebindings', { metadata: { name: 'ann' }, roleRef, subjects: [{ kind: 'User', name: 'ann' }] });
+  assert.equal(await visible(), [{ ...entry, machine: 'one' }]);
+  const run = await restored(it, { metadata: { annotations: { [localSize]: '1073741824' } } }, asAnn);
+  const { metadata, spec } = await it.api.client().get(r.persistentVolumes, 'disk');
+  assert.equal([run.state, metadata.annotations?.[fromTrash], (await claimOf(it))?.spec?.volumeName], ['done', 'disk', 'disk']);
+  assert.is.not(spec?.csi?.volumeHandle, 'disk');
+});
+
+test('data that leaves the trash after the plan was made fails the restore', async ({ it }) => {
+  const run = await restored(it, { status: { phase: 'Failed', message: 'erased' } });
+  assert.equal([run.state, run.failure], ['failed', { reason: 'Refused', object: 'persistentvolumes/disk', message: 'erased' }]);
+  assert.is(await claimOf(it), undefined);
+  assert.ok((await it.api.client().get(r.persistentVolumes, 'disk')).metadata.deletionTimestamp);
+});
+
+test('a node that is down refuses the restore; data that is gone is reported', async ({ it, node }) => {
+  node.trash = undefined;
+  assert.equal((await planOf(it)).clashes, [
+    { object: 'persistentvolumeclaims/data', reason: 'volume', value: 'one', isRefused: true },
+  ]);
+  assert.is((await it.request(await addressOf(it, 'data'), { method: 'POST' })).code, 409);
+  assert.is(await claimOf(it), undefined);
+  node.trash = [];
+  const { steps, withoutData } = await planOf(it);
+  assert.equal([steps.map(({ title }) => title), withoutData], [['persistentvolumeclaims/data'], ['data']]);
+});
+
+test('a later PVC that only named the volume does not get its data', async ({ it }) => {
+  await createClaim(it, 'data');
+  await deleteClaim(it, 'data');
+  assert.equal(
+    (await planOf(it)).steps.map(({ title }) => title),
+    ['persistentvolumeclaims/data'],
+  );
+});
+
+test('without a time, only a deleted object is restored', async ({ it }) => {
+  await createClaim(it, 'data');
+  const codeOf = async (name: string) => (await it.request(`/kontiki/history/before-deletion?of=pvc/${name}`)).code;
+  assert.equal([await codeOf('data'), await codeOf('unknown')], [409, 404]);
+});
+
+test.run();

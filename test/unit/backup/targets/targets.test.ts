@@ -1,0 +1,287 @@
+/** Where backups are kept: folders, and buckets of an S3 server that checks every signature. */
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { requireEncryptionChoice } from '../../../../src/backup/encryption-choice.ts';
+import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
+import { type BackupTarget, openTarget } from '../../../../src/backup/targets/index.ts';
+import { S3Target } from '../../../../src/backup/targets/s3.ts';
+import { S3Client } from '../../../../src/backup/targets/s3-client.ts';
+import { readCredentials, withoutKeys } from '../../../../src/backup/targets/s3-credentials.ts';
+import { errorMessage } from '../../../../src/lib/errors.ts';
+import { accessKey, type S3Manners, type S3Server, signatureOf, startS3Server } from '../../../support/s3-server.ts';
+
+const instant = {
+  wallMs: () => Date.now(),
+  monotonicMs: () => 0,
+  setTimer: (_: number, then: () => void) => {
+    setImmediate(then);
+    return { cancel: () => undefined };
+  },
+};
+const credentials = { accessKeyId: accessKey.id, secretAccessKey: accessKey.secret };
+const sizeOf = async (written: AsyncIterable<Uint8Array>) => (await all(written)).length;
+
+async function all(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  for await (const piece of bytes) pieces.push(piece);
+  return Buffer.concat(pieces);
+}
+
+async function* pieces(...texts: string[]): AsyncGenerator<Uint8Array> {
+  for (const text of texts) yield Buffer.from(text);
+}
+
+async function refused(work: Promise<unknown>): Promise<string> {
+  return work.then(
+    () => 'no error',
+    (error) => `${error.code}: ${errorMessage(error)}`,
+  );
+}
+
+async function withFolder(work: (folder: string) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-place-'));
+  await work(folder).finally(() => rmSync(folder, { recursive: true }));
+}
+
+async function withServer(
+  work: (server: S3Server, place: S3Target) => Promise<void>,
+  secret = accessKey.secret,
+  manners: S3Manners = {},
+): Promise<void> {
+  const server = await startS3Server(manners);
+  const settings = { endpoint: server.url, addressing: 'auto' as const };
+  const client = new S3Client({
+    bucket: 'backups',
+    settings,
+    credentials: { ...credentials, secretAccessKey: secret },
+    clock: instant,
+  });
+  await work(server, new S3Target({ client, prefix: 'of us/', partBytes: 4 })).finally(() => server.close());
+}
+
+test('a new bucket gets nothing that others can read before somebody has decided, and one with backups goes on', () =>
+  withServer(async (_, place) => {
+    const settings = (to: string) => ({ to, onRootDisk: false, s3: { addressing: 'auto' as const } });
+    const ask = () => refused(requireEncryptionChoice(settings('s3://backups/of us'), place));
+    assert.match(await ask(), /^Undecided: .*kontiki backup key create/);
+    assert.is(await refused(requireEncryptionChoice(settings('/nas'), place)), 'no error');
+    await place.write('a', pieces('content'), sizeOf);
+    assert.is(await ask(), 'no error');
+  }));
+
+/** What holds for every place. */
+async function keeps(place: BackupTarget): Promise<void> {
+  assert.equal(await place.list(''), []);
+  for (const name of ['b', 'a', 'c & d', 'sub/e', 'f'])
+    assert.is(await place.write(name, pieces('con', 'tent', ' of ', name), sizeOf), 11 + name.length);
+  assert.equal(await place.list(''), [
+    { name: 'a', bytes: 12 },
+    { name: 'b', bytes: 12 },
+    { name: 'c & d', bytes: 16 },
+    { name: 'f', bytes: 12 },
+  ]);
+  assert.equal(await place.list('sub'), [{ name: 'e', bytes: 16 }]);
+  assert.equal([await place.folders(''), await place.folders('sub')], [['sub'], []]);
+  assert.is((await all(place.read('sub/e'))).toString(), 'content of sub/e');
+  assert.match(await refused(all(place.read('g'))), /^NoSuchBackup: /);
+  const bad = async () => {
+    throw new Error('damaged');
+  };
+  assert.match(await refused(place.write('g', pieces('x'), bad)), /damaged/);
+  const broken = async function* () {
+    yield* pieces('long enough', 'for two');
+    throw new Error('broken off');
+  };
+  assert.match(await refused(place.write('h', broken(), sizeOf)), /broken off/);
+  for (const name of ['a', 'a', 'b', 'c & d']) await place.remove(name);
+  assert.equal(await place.list(''), [{ name: 'f', bytes: 12 }]);
+}
+
+test('a folder keeps what was written whole, for its owner alone', async () => {
+  await withFolder(async (folder) => {
+    const place = new DirectoryTarget({ folder, onRootDisk: true });
+    await keeps(place);
+    assert.is(statSync(join(folder, 'f')).mode & 0o777, 0o600);
+    for (const name of ['mine.0123abcd.partial', 'yours.0123abcd.partial']) writeFileSync(join(folder, name), '');
+    assert.is((await place.list('')).length, 1);
+    await place.tidy('', (name) => name === 'mine');
+    assert.equal(readdirSync(folder).sort(), ['f', 'sub', 'yours.0123abcd.partial']);
+  });
+});
+
+test('a disk that is not mounted is noticed, whether its folder is missing or empty', async () => {
+  await withFolder(async (folder) => {
+    const { dev } = statSync(folder);
+    const on = (rootDevice: number, name = '', onRootDisk = false) =>
+      refused(
+        new DirectoryTarget({ folder: join(folder, name), onRootDisk, rootDevice: async () => rootDevice }).checkWritable(),
+      );
+    assert.match(
+      await on(dev, 'missing'),
+      /^NoPlace: directory .*missing does not exist: mount the backup disk, or create the directory with mkdir/,
+    );
+    assert.match(await on(dev), /^OnRootDisk: .* mount the backup disk there, or set backup.onRootDisk: true/);
+    assert.equal([await on(dev, '', true), await on(dev + 1)], ['no error', 'no error']);
+  });
+});
+
+test('a bucket keeps what was written whole, in one piece or in parts, listed by pages', async () => {
+  await withServer(async (server, place) => {
+    await place.checkWritable();
+    await keeps(place);
+    assert.equal([...server.objects.keys()].sort(), ['backups/of us/f', 'backups/of us/sub/e']);
+    assert.is(server.uploads.size, 0);
+    for (const key of ['of us/mine', 'of us/yours']) server.uploads.set(key, { key, parts: new Map() });
+    await place.tidy('', (name) => name === 'mine');
+    assert.equal([...server.uploads.keys()], ['of us/yours']);
+  });
+});
+
+const others: Record<string, S3Manners> = {
+  'with an object lock': { demandsChecksum: true },
+  'that demands equal parts': { demandsEqualParts: true },
+  'that does not know unfinished uploads': { uploadList: 'ignored' },
+  'whose unfinished uploads the account may not see': { uploadList: 'denied' },
+};
+for (const [which, manners] of Object.entries(others)) {
+  test(`backups are kept in a bucket ${which}`, async () => {
+    await withServer(
+      async (server, place) => {
+        await keeps(place);
+        // Pieces of a pipe, which fit no part.
+        await place.write('long', pieces('a', 'bcdef', 'ghijklmno', 'pq'), sizeOf);
+        await place.tidy('', () => true);
+        assert.is((await all(place.read('long'))).toString(), 'abcdefghijklmnopq');
+        assert.equal((await place.list('')).length, 2);
+        assert.is(server.uploads.size, 0);
+      },
+      accessKey.secret,
+      manners,
+    );
+  });
+}
+
+test('what a server ignores of a question does no harm', async () => {
+  await withServer(
+    async (server, place) => {
+      for (const name of ['a', 'sub/b']) await place.write(name, pieces('0123456789'), sizeOf);
+      assert.equal(await place.list(''), [{ name: 'a', bytes: 10 }]);
+      let left = 1;
+      server.disturb = (_, response) => {
+        if (left-- < 1) return false;
+        response.writeHead(200, { 'content-length': 10, etag: '"781e5e245d69b566979b86e28d23f2c7"' });
+        response.write('0123', () => response.destroy());
+        return true;
+      };
+      assert.match(await refused(all(place.read('a'))), /^Server: .* the download of a cannot be resumed$/);
+    },
+    accessKey.secret,
+    { ignoresDelimiter: true, ignoresRange: true },
+  );
+});
+
+test('slashes too many in the name of a bucket change nothing', async () => {
+  const server = await startS3Server();
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-place-'));
+  const credentialsFile = join(folder, 'credentials');
+  writeFileSync(credentialsFile, `aws_access_key_id=${accessKey.id}\naws_secret_access_key=${accessKey.secret}`, { mode: 0o600 });
+  const open = (to: string) =>
+    openTarget({ to, onRootDisk: false, s3: { endpoint: server.url, addressing: 'auto', credentialsFile } }, instant);
+  try {
+    await (await open('s3://backups//team//kontiki/')).write('a', pieces('content'), sizeOf);
+    assert.equal([...server.objects.keys()], ['backups/team/kontiki/a']);
+    for (const to of ['s3://backups/team//kontiki', 's3://backups/team/kontiki'])
+      assert.equal(await (await open(to)).list(''), [{ name: 'a', bytes: 7 }]);
+  } finally {
+    rmSync(folder, { recursive: true });
+    await server.close();
+  }
+});
+
+test('a busy server is asked again, a connection that breaks is gone on with, and no secret is told', async () => {
+  await withServer(async (server, place) => {
+    let left = 3;
+    server.disturb = (_, response) => left-- > 0 && !!response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
+    await place.write('a', pieces('0123456789'), sizeOf);
+    left = 1;
+    server.disturb = (request, response) => {
+      if (request.method !== 'GET' || left-- < 1) return false;
+      response.writeHead(200, { 'content-length': 10, etag: '"781e5e245d69b566979b86e28d23f2c7"' });
+      response.write('0123', () => response.destroy());
+      return true;
+    };
+    assert.is((await all(place.read('a'))).toString(), '0123456789');
+    server.disturb = (_, response) => !!response.writeHead(501).end();
+    await place.tidy('', () => true);
+    server.disturb = (_, response) => !!response.writeHead(503).end();
+    assert.match(await refused(place.list('')), /^Server: http:\S+ responded with 503$/);
+  });
+  await withServer(async (_, place) => {
+    assert.match(
+      await refused(place.list('')),
+      /^Server: .* 403: SignatureDoesNotMatch: It & is SignatureDoesNotMatch; check the secret/,
+    );
+  }, 'wrong');
+});
+
+test('a bucket may stand in the host, which its address then names', async () => {
+  const server = await startS3Server();
+  const settings = { endpoint: server.url.replace('127.0.0.1', 's3.test'), addressing: 'host' as const };
+  const lookup = (name: string, _: unknown, found: (error: null, addresses: { address: string; family: number }[]) => void) =>
+    found(null, name === 'backups.s3.test' ? [{ address: '127.0.0.1', family: 4 }] : []);
+  const client = new S3Client({ bucket: 'backups', settings, credentials, clock: instant, lookup: lookup as never });
+  await keeps(new S3Target({ client, prefix: '' })).finally(() => server.close());
+  assert.ok(server.requests.includes('PUT /f'));
+});
+
+test('signatures are those of the example in the documentation', () => {
+  const headers = {
+    host: 'examplebucket.s3.amazonaws.com',
+    range: 'bytes=0-9',
+    'x-amz-content-sha256': 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855',
+    'x-amz-date': '20130524T000000Z',
+    authorization:
+      'AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request, SignedHeaders=host;range;x-amz-content-sha256;x-amz-date, Signature=',
+  };
+  assert.is(
+    signatureOf({ method: 'GET', url: '/test.txt', headers }, 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY'),
+    'f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41',
+  );
+});
+
+test('keys in the settings are for processes to read, and not for whoever lists them', async () => {
+  const s3 = { addressing: 'auto' as const, accessKeyId: 'id', secretAccessKey: 'secret', credentialsFile: '/none' };
+  const { task, env } = withoutKeys({ keep: 1, place: { to: 's3://b', onRootDisk: false, s3 } });
+  assert.equal(task, { keep: 1, place: { to: 's3://b', onRootDisk: false, s3: { addressing: 'auto' } } });
+  const [found, direct] = [
+    await readCredentials(task.place.s3, { AWS_SESSION_TOKEN: 'old', ...env }),
+    await readCredentials(s3, {}),
+  ];
+  assert.equal([found, direct], Array(2).fill({ accessKeyId: 'id', secretAccessKey: 'secret' }));
+});
+
+test('credentials come from a file that not everybody may read, or from the environment', async () => {
+  await withFolder(async (folder) => {
+    const file = join(folder, 'credentials');
+    writeFileSync(file, '[other]\naws_access_key_id = no\n[default]\naws_access_key_id = id\naws_secret_access_key=se=cret \n', {
+      mode: 0o600,
+    });
+    assert.equal(await readCredentials({ credentialsFile: file }, {}), { accessKeyId: 'id', secretAccessKey: 'se=cret' });
+    assert.match(await refused(readCredentials({ credentialsFile: file }, { AWS_PROFILE: 'other' })), /lacks credentials/);
+    chmodSync(file, 0o644);
+    assert.match(await refused(readCredentials({ credentialsFile: file }, {})), /world-readable: run chmod 600/);
+    mkdirSync(join(folder, 'empty'));
+    assert.match(await refused(readCredentials({}, {})), /backup.s3.credentialsFile/);
+    const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' };
+    assert.equal(await readCredentials({}, env), { accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'c' });
+  });
+  assert.match(
+    await refused(openTarget({ to: 's3://', onRootDisk: false, s3: { addressing: 'auto' } }, instant)),
+    /has no bucket name/,
+  );
+});
+
+test.run();
