@@ -5,7 +5,13 @@
 import { dirname, join } from 'node:path';
 
 const directories: string[] = [
-  // One per line.
+  'agent/eviction/',
+  'agent/lease-watch.ts',
+  'agent/mirror/',
+  'agent/node-status/',
+  'agent/pod-facts/',
+  'agent/pods/',
+  'agent/policies/',
   'gossip/',
   'peer/',
 ];
@@ -13,10 +19,10 @@ const directories: string[] = [
 const systemModules =
   /^node:(fs|fs\/promises|net|dgram|dns|dns\/promises|child_process|worker_threads|os|timers|timers\/promises|v8)$/;
 /** What those modules export without touching the system. */
-const pureImports = /^import \{(\s*(type \w+|isIP|isIPv4|isIPv6|BlockList),?)+\s*\}/;
+const pureImports = /^import \{(\s*(type \w+|constants|isIP|isIPv4|isIPv6|BlockList),?)+\s*\}/;
 const systemNames = new RegExp(
   [
-    /AbortSignal\.timeout|Date\.now|new Date\(\)|performance\.now|(?<![.\w])set(Timeout|Interval|Immediate)\(/,
+    /AbortSignal\.timeout|Date\.now|new Date\(\)|performance\.now|(?<![.\w])set(Timeout|Interval)\(/,
     /\b(systemClock|daemonClock|withSleep|systemRandom|Math\.random|randomUUID|getRandomValues|generateKeyPair(Sync)?)\b/,
     /(?<![.\w])(fetch\(|process\.(pid|env|exit|kill|hrtime|uptime|on|once|execPath|execve|argv)\b)/,
   ]

@@ -2,6 +2,7 @@
  * Composes the agent. Each function of composition/ makes one group of its parts from the groups before it. A new part is made there, and
  * started and stopped here. What the machine's Node says of it goes to `keeper.start`, which runs when all parts exist.
  */
+
 import { delay } from '../lib/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { deviceClaimNamesOf } from '../machinery/devices/pod-claims.ts';
@@ -15,6 +16,7 @@ import { composeNetworking } from './composition/networking.ts';
 import { composePods } from './composition/pods.ts';
 import { composeServing } from './composition/serving.ts';
 import { composeVolumes } from './composition/volumes.ts';
+import { mountsBelow } from './host/mounts.ts';
 import { ProbeService } from './network-probe/probe-service.ts';
 import { loseDevice } from './pods/device-loss.ts';
 import { loseVolume } from './pods/volume-loss.ts';
@@ -95,7 +97,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       claimDrivers.onRegistered = tryAgain;
       claims.onReleased = tryAgain;
       await manager.start();
-      mirrors.onLost = (volume, failure) => void loseVolume(manager.all(), volume, failure, logger);
+      mirrors.onLost = (volume, failure) => void loseVolume(manager.all(), volume, failure, { logger, mountsBelow });
       claimDrivers.onHealth = () => {
         for (const podUid of claims.podUids) manager.get(podUid)?.publish();
       };

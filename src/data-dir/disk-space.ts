@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { giveUpOldLogs } from '../agent/pod-facts/log-rotation.ts';
+import { giveUpOldLogs } from '../agent/pod-facts/linux/log-rotation.ts';
 import { volumesFolder } from '../agent/volumes/local/stored-volumes.ts';
 import { yieldTrashSync } from '../agent/volumes/local/trash-files.ts';
 import { errorMessage } from '../lib/errors.ts';

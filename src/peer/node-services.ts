@@ -2,7 +2,7 @@
 import { BlockList, isIPv6 } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type Asker, imagesService } from '../agent/images/sharing/messages.ts';
-import { replicationService } from '../agent/mirror/peer-link.ts';
+import { replicationService } from '../agent/mirror/process-calls.ts';
 import type { StateMachine } from '../consensus/types.ts';
 import { frameTypes } from '../gossip/frame-types.ts';
 import type { Host } from '../host/host.ts';

@@ -1,4 +1,4 @@
-import { replicationSocketIn } from '../agent/mirror/peer-link.ts';
+import { replicationSocketIn } from '../agent/mirror/process-calls.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../data-dir/identity.ts';
 

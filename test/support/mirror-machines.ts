@@ -6,13 +6,13 @@ import { mkdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { socketRpc } from '../../src/agent/mirror/agent-line.ts';
-import { nodeFlags } from '../../src/agent/mirror/mirror-process.ts';
+import { nodeFlags } from '../../src/agent/mirror/linux/mirror-process.ts';
+import { keyFor } from '../../src/agent/mirror/linux/secure-channel.ts';
 import type { ProcessOptions } from '../../src/agent/mirror/process-calls.ts';
-import { keyFor } from '../../src/agent/mirror/secure-channel.ts';
 import type { ThreadRpc } from '../../src/lib/thread-rpc.ts';
 import { type Copies, type CopiesChange, changedCopies, firstCopy } from '../../src/machinery/volumes/copies.ts';
 
-const program = new URL('../../src/agent/mirror/main.ts', import.meta.url).pathname;
+const program = new URL('../../src/agent/mirror/linux/main.ts', import.meta.url).pathname;
 
 interface Machine {
   options: ProcessOptions;

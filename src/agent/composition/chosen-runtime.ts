@@ -24,7 +24,8 @@ import { createImageStore } from '../images/image-store.ts';
 import type { LentImages } from '../images/sharing/lent-images.ts';
 import { OtherMachines } from '../images/sharing/other-machines.ts';
 import type { ImageStore } from '../images/types.ts';
-import { type PodPaths, type PodRecord, podPaths, readRecord } from '../pod-facts/record.ts';
+import { readRecord } from '../pod-facts/linux/record-files.ts';
+import { type PodPaths, type PodRecord, podPaths } from '../pod-facts/record.ts';
 import { ContainerRuntime } from '../runtime/container-runtime.ts';
 
 export interface RuntimePlace {

@@ -1,5 +1,5 @@
 /** What runs containers: the built-in runtime, or the one at `agent.runtimeEndpoint`. */
-import type { ExitWatch } from '../pods/containers/exit-watch.ts';
+import type { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
 import { ContainerRuntime } from '../runtime/container-runtime.ts';
 import { NamespaceSandboxes } from '../runtime/sandboxes.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';

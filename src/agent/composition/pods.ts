@@ -1,20 +1,22 @@
 /** The pods of this machine, with what limits, measures, evicts and ends them. */
+
 import { abortable } from '../../lib/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { DiskMeter } from '../eviction/disk-meter.ts';
+import { readSignals } from '../eviction/linux/signals.ts';
 import { PodMeter } from '../eviction/pod-meter.ts';
 import { PressureRelief } from '../eviction/pressure-relief.ts';
-import { readSignals } from '../eviction/signals.ts';
 import { exhaustedSetting } from '../host/inotify.ts';
 import { readProcessors } from '../host/processors.ts';
 import { scalarsOf } from '../node-status/node-object.ts';
 import { ProcessorLedger } from '../pod-facts/own-processors.ts';
 import { CpuManager } from '../pods/admission/cpu-manager.ts';
-import { UserNamespaceCheck } from '../pods/admission/user-namespace.ts';
-import { UserRanges } from '../pods/admission/user-ranges.ts';
-import { ExitWatch } from '../pods/containers/exit-watch.ts';
-import { machineFacts } from '../pods/containers/machine-facts.ts';
+import { UserNamespaceCheck } from '../pods/admission/linux/user-namespace.ts';
+import { UserRanges } from '../pods/admission/linux/user-ranges.ts';
+import { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
+import { machineFacts } from '../pods/containers/linux/machine-facts.ts';
 import { departed } from '../pods/departure.ts';
+import { withLinuxParts } from '../pods/linux/index.ts';
 import { PodManager } from '../pods/pod-manager.ts';
 import { serviceLinks } from '../pods/service-links.ts';
 import { SwitchOff } from '../pods/switch-off.ts';
@@ -57,7 +59,7 @@ export async function composePods(
   const signing: { key?: string } = {};
   const cpuManager = new CpuManager(basis, await processorLedger(basis, tellPeople));
   const manager = new PodManager(
-    {
+    withLinuxParts({
       ...basis,
       tokenKey: () => signing.key,
       networkReady: (signal) => abortable(keeper.networkStarted, signal),
@@ -94,7 +96,7 @@ export async function composePods(
       claims,
       clusterDns: () => dns.servers,
       serviceLinks: (namespace, all) => serviceLinks(services.list(), namespace, all),
-    },
+    }),
     random,
   );
   images.setUsers(() => manager.imageUsers());

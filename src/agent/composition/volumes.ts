@@ -1,9 +1,11 @@
 /** The volumes of this machine: local ones with their backups, and those of storage drivers. */
+
 import { join } from 'node:path';
 import { abortable } from '../../lib/deferred.ts';
 import { nodeReader, recipientReader, replicaStateReader, settingsReader, wayReader } from '../api-questions.ts';
 import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
-import { MirrorProcess, mirrorPort } from '../mirror/mirror-process.ts';
+import { MirrorProcess, mirrorPort } from '../mirror/linux/mirror-process.ts';
+import { linuxReplicaFiles } from '../mirror/linux/replica-files.ts';
 import { Mirrors } from '../mirror/mirrors.ts';
 import { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
 import { Drivers } from '../volumes/csi/drivers.ts';
@@ -42,6 +44,7 @@ export function composeVolumes(
     logger,
   });
   const mirrors = new Mirrors({
+    files: linuxReplicaFiles,
     nodeName,
     process,
     client,

@@ -7,7 +7,7 @@ import { type GrpcError, isGrpcError } from '../../protocols/grpc/grpc-error.ts'
 import { AgentError } from '../errors.ts';
 import { processStart } from '../host/process-identity.ts';
 import type { CgroupLimits, Executor } from '../host/types.ts';
-import { putLogAside } from '../pod-facts/log-rotation.ts';
+import { putLogAside } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from '../runtime/cdi/cdi-devices.ts';
 import type { ContainerEdits } from '../runtime/container-edits.ts';

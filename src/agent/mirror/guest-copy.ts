@@ -2,8 +2,8 @@
  * This machine's copy as another machine writes to it. It leaves the disk the room that this machine needs: a volume that is used elsewhere must
  * not end its daemon, or get its pods evicted. A disk that has lost writes has no copy any more.
  */
-import type { CopyFiles } from './copy-files.ts';
-import type { VolumeCopy } from './volume-copy.ts';
+
+import type { StoredCopy, VolumeCopy } from './volume-copy.ts';
 
 export interface Disk {
   /** How many bytes must stay free. */
@@ -16,13 +16,13 @@ export interface Disk {
 const lookBytes = 8 << 20;
 
 export class GuestCopy implements VolumeCopy {
-  readonly #copy: CopyFiles;
+  readonly #copy: StoredCopy;
   readonly #disk: Disk;
   #unseen = 0;
   /** What the copy took of the disk at the last look. */
   #taken: number | undefined;
 
-  constructor(copy: CopyFiles, disk: Disk) {
+  constructor(copy: StoredCopy, disk: Disk) {
     this.#copy = copy;
     this.#disk = disk;
   }

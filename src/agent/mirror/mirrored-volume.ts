@@ -1,36 +1,35 @@
 /** One mirrored volume on this machine: its copy, whoever writes to that from another machine, or its place here while this machine writes. */
-import { randomBytes } from 'node:crypto';
-import { mkdir, open, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { type Random, randomBytes } from '../../lib/random.ts';
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
 import { AgentError } from '../errors.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
-import type { CopyFiles } from './copy-files.ts';
 import type { CopyChannel } from './copy-link.ts';
 import { Follower } from './follower.ts';
-import { FuseFile, type ServedFile } from './fuse-file.ts';
 import { GuestCopy } from './guest-copy.ts';
 import { isUsable } from './history.ts';
 import type { Channel, FromCopy, ToCopy } from './messages.ts';
 import type { ServedVolume } from './process-calls.ts';
+import type { MountedFile, MountPoint, ServedFile } from './served-file.ts';
+import type { StoredCopy } from './volume-copy.ts';
 import { Writer } from './writer.ts';
 
 export interface MirroredVolumeOptions {
   machine: string;
   file: string;
-  copy: CopyFiles;
+  copy: StoredCopy;
   /** The bytes that stay free of the disk that the copy is on. */
   keepFree: number;
-  /** Where volumes are put. */
-  folder: string;
+  mountPoint: MountPoint;
   change(change: CopiesChange): Promise<Copies>;
   connect(machine: string, term: number, signal: AbortSignal): Promise<CopyChannel>;
   bytesPerSecond: number;
   clock: Clock;
+  random: Random;
   logger: Logger;
 }
 
@@ -40,11 +39,11 @@ const restMs = 1_000;
 const keepMs = 10_000;
 
 export class MirroredVolume {
-  readonly copy: CopyFiles;
+  readonly copy: StoredCopy;
   readonly #options: MirroredVolumeOptions;
   readonly #turns = new InTurn();
   readonly #follower: Follower;
-  #served: { writer: Writer; place: FuseFile; isFenced?: boolean } | undefined;
+  #served: { writer: Writer; place: MountedFile; isFenced?: boolean } | undefined;
   #keptUntilMs = 0;
 
   constructor(options: MirroredVolumeOptions) {
@@ -76,7 +75,7 @@ export class MirroredVolume {
    */
   serve(copies: Copies): Promise<void> {
     return this.#turns.run('place', async () => {
-      const { file, folder, copy, machine, connect } = this.#options;
+      const { file, random, copy, machine, connect } = this.#options;
       const { line } = copy.regions.state;
       if (this.#served?.writer.copies.term === copies.term) return;
       if (this.#served) throw new AgentError('Volume', `the previous writer term of ${file} is still active on this node`);
@@ -88,14 +87,11 @@ export class MirroredVolume {
       const writer = new Writer({
         ...this.#options,
         copies,
-        timeline: randomBytes(8).toString('hex'),
+        timeline: randomBytes(random, 8).toString('hex'),
         connect: (other, signal) => connect(other, copies.term, signal),
       });
-      const path = join(folder, file);
       try {
-        await mkdir(folder, { recursive: true, mode: 0o700 });
-        await makePlace(path);
-        const place = await FuseFile.mount(path, servedBy(writer, copy), this.#options.logger);
+        const place = await this.#options.mountPoint.mount(servedBy(writer, copy));
         this.#served = { writer, place };
         this.#keptUntilMs = this.#options.clock.monotonicMs() + keepMs;
         place.onIdle = () => void this.#restSoon(place);
@@ -151,7 +147,7 @@ export class MirroredVolume {
         if (errorCode(error) === 'EBUSY') return false;
         throw error;
       }
-      await unlink(join(this.#options.folder, this.#options.file));
+      await this.#options.mountPoint.remove();
       this.#served = undefined;
       if (!writer.isStopped)
         await writer
@@ -176,7 +172,7 @@ export class MirroredVolume {
   }
 
   /** Tries again and again: whoever only looks at the file keeps it in place, too, and nothing tells when that is over. */
-  async #restSoon(place: FuseFile): Promise<void> {
+  async #restSoon(place: MountedFile): Promise<void> {
     const { clock, logger } = this.#options;
     try {
       for (;;) {
@@ -191,17 +187,7 @@ export class MirroredVolume {
   }
 }
 
-/** The empty file that the volume covers. When the machine fails, it stays. */
-async function makePlace(path: string): Promise<void> {
-  const file = await open(path, 'a', 0o600);
-  try {
-    if ((await file.stat()).size > 0) throw new AgentError('Volume', `another volume exists at ${path}`);
-  } finally {
-    await file.close();
-  }
-}
-
-function servedBy(writer: Writer, copy: CopyFiles): ServedFile {
+function servedBy(writer: Writer, copy: StoredCopy): ServedFile {
   return {
     attributes: async () => ({ size: copy.size, ...(await copy.facts()) }),
     read: (at, length) => writer.read(at, length),

@@ -2,10 +2,9 @@
  * What the agent does for replicated volumes: has a process keep their replicas, begins a term when a volume is needed here, and passes the
  * requests of the process to the cluster. See README.md.
  */
-import { type FileHandle, open, stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { ignoring } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
@@ -21,17 +20,18 @@ import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import type { CopyState } from './history.ts';
-import type { MirrorProcess } from './mirror-process.ts';
 import type { AgentCalls, ServedVolume, Way } from './process-calls.ts';
+import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { fileOf, Replicas } from './replicas.ts';
 import { Scrubber } from './scrubber.ts';
 import { isAsRecorded } from './start-plan.ts';
-import { hasPlainFile, isReplaced, startTerm, type TermStartOptions } from './term-start.ts';
+import { isReplaced, startTerm, type TermStartOptions } from './term-start.ts';
 import { VolumeRecords, type VolumeRecordsOptions } from './volume-record.ts';
 
 export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOptions, 'takeFile'> {
   nodeName: string;
-  process: MirrorProcess;
+  process: ReplicaProcess;
+  files: ReplicaFiles;
   /** Asks another node's agent for its way: see `way`. */
   askWay(node: string, volume: string, term: number, signal: AbortSignal): Promise<Way>;
   /** Never throws, never waits. */
@@ -149,7 +149,7 @@ export class Mirrors {
   }
 
   async #has(file: string, copies: Copies): Promise<boolean> {
-    if (await hasPlainFile(this.#options.process, file)) return true;
+    if (await this.#replicas.hasPlainFile(file)) return true;
     const state = await this.#replicas.stateOf(file);
     if (!state) return copies.equal === true && copies.current.length === 1 && this.#replicas.hasData(file);
     return isAsRecorded(state, copies) && !isReplaced(state, copies);
@@ -204,13 +204,12 @@ export class Mirrors {
   }
 
   /** It may be taken from its place before it is open. Then there is no file, or the one that was covered by it. */
-  async #open(volume: PersistentVolume): Promise<FileHandle> {
-    const { process, clock, signal } = this.#options;
+  async #open(volume: PersistentVolume): Promise<AsyncDisposable> {
+    const { process, files, clock, signal } = this.#options;
     for (let left = openTriesMax; left > 0; left--) {
       await startTerm(this.#start, volume);
-      const file = await open(join(process.places, fileOf(volume))).catch(ignoring('ENOENT'));
-      if (file && (await file.stat()).dev !== (await stat(process.places)).dev) return file;
-      await file?.close();
+      const file = await files.openMounted(join(process.places, fileOf(volume)));
+      if (file) return file;
       await delay(clock, openRetryMs, signal);
     }
     throw new AgentError('Volume', 'the replicated volume is not mounted on this node, although the mount succeeded');

@@ -1,4 +1,5 @@
 /** What the agent and the process with its mirrored volumes ask of each other, over a Unix socket. */
+import { join } from 'node:path';
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { CopyState } from './history.ts';
@@ -90,3 +91,9 @@ export interface ProcessOptions {
   keepFree: number;
   logLevel: 'debug' | 'info' | 'warn' | 'error';
 }
+
+/** The service of the transport. Its first byte says that the replication process has accepted the stream. */
+export const replicationService = 'replication';
+
+/** Where the daemon passes such streams. `dataDir` is the agent's. */
+export const replicationSocketIn = (dataDir: string): string => join(dataDir, 'copies.sock');

@@ -1,25 +1,22 @@
 /** This node's replicas, as files: what they hold, and what becomes of those that their volume no longer uses. */
-import { existsSync } from 'node:fs';
-import { mkdir, rename, stat } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
-import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { removeData } from '../../lib/removal.ts';
-import { sync } from '../../lib/sync.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import type { CopyState } from './history.ts';
-import type { MirrorProcess } from './mirror-process.ts';
+import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { isGivenUp, planUnnamed } from './start-plan.ts';
 import type { VolumeRecords } from './volume-record.ts';
 
 export interface ReplicasOptions {
   nodeName: string;
-  process: MirrorProcess;
+  process: ReplicaProcess;
+  files: ReplicaFiles;
   records: VolumeRecords;
   warn(volume: PersistentVolume, reason: string, message: string): void;
   clock: Clock;
@@ -45,13 +42,21 @@ export class Replicas {
   }
 
   async hasData(file: string): Promise<boolean> {
-    const found = await stat(join(this.#options.process.folder, file)).catch(ignoring('ENOENT'));
-    return found !== undefined && found.size > 0;
+    const { process, files } = this.#options;
+    return ((await files.sizeOf(join(process.folder, file))) ?? 0) > 0;
+  }
+
+  /** Whether the mount point holds the file of which the replicas are made, or the served volume. Otherwise it is empty or missing. */
+  async hasPlainFile(file: string): Promise<boolean> {
+    const { process, files } = this.#options;
+    // The mount of a process that has died answers every request with an error.
+    return ((await files.sizeOf(join(process.places, file)).catch(() => undefined)) ?? 0) > 0;
   }
 
   /** Whether anything of a replica is on the disk. It starts no process. */
   async hasFiles(file: string): Promise<boolean> {
-    return existsSync(join(this.#options.process.folder, `${file}.json`)) || this.hasData(file);
+    const { process, files } = this.#options;
+    return (await files.sizeOf(join(process.folder, `${file}.json`))) !== undefined || this.hasData(file);
   }
 
   /** See Mirrors.remove. */
@@ -66,15 +71,13 @@ export class Replicas {
 
   /** Keeps the replica among the volumes without a PersistentVolume, which only a person deletes. `why` reads like "the replica …". */
   async orphan(volume: PersistentVolume, why: string): Promise<void> {
-    const { process, nodeName, warn, clock, logger } = this.#options;
+    const { process, files, nodeName, warn, clock, logger } = this.#options;
     const file = fileOf(volume);
     const time = new Date(clock.wallMs()).toISOString().replaceAll(/\D/g, '');
     const target = join(process.places, file.replace(/\.[^.]+$/, `-orphan-${time}$&`));
     await this.remove(file, async (path) => {
       if (!(await this.hasData(file))) return;
-      await mkdir(process.places, { recursive: true, mode: 0o700 });
-      await rename(path, target);
-      await Promise.all([sync(process.places), sync(process.folder)]);
+      await files.move(path, target);
       logger.warn({ volume: volume.metadata.name, file: target }, 'kept an orphaned replica');
       const fix = 'run kontiki volume import to create a PVC from it, or kontiki volume purge to delete it';
       warn(volume, 'ReplicaOrphaned', `The replica on ${nodeName} ${why}. It is kept as ${target}: ${fix}`);
@@ -93,7 +96,7 @@ export class Replicas {
 
   /** Deals with a replica that the volume's record does not name. */
   async release(known: PersistentVolume): Promise<void> {
-    const { nodeName, records, logger } = this.#options;
+    const { nodeName, files, records, logger } = this.#options;
     const { name } = known.metadata;
     const file = fileOf(known);
     const own = await this.stateOf(file);
@@ -111,7 +114,7 @@ export class Replicas {
     const next = planUnnamed(own, copies, survey);
     if (next.step === 'orphan') return this.orphan(volume, unnamed);
     if (next.step === 'delete') {
-      await this.remove(file, (path) => removeData(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));
+      await this.remove(file, (path) => files.remove(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));
     }
   }
 }

@@ -1,6 +1,5 @@
 /** Begins a term on this node: makes the first replica of a new volume, reconciles the record with the disks, and serves the volume. */
-import { stat } from 'node:fs/promises';
-import { join } from 'node:path';
+
 import type { Clock } from '../../lib/clock.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, changedCopies, holdersOf } from '../../machinery/volumes/copies.ts';
@@ -8,14 +7,14 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { listed } from '../../machinery/words.ts';
 import { AgentError } from '../errors.ts';
 import type { CopyState } from './history.ts';
-import type { MirrorProcess } from './mirror-process.ts';
+import type { ReplicaProcess } from './replica-host.ts';
 import { fileOf, type Replicas } from './replicas.ts';
 import { type Obstacle, obstacleOf, planStart } from './start-plan.ts';
 import type { VolumeRecords } from './volume-record.ts';
 
 export interface TermStartOptions {
   nodeName: string;
-  process: MirrorProcess;
+  process: ReplicaProcess;
   records: VolumeRecords;
   replicas: Replicas;
   /** Moves the file that a volume was made in, or has had until it was mirrored, to the replicas. False while it is in use or not there. */
@@ -75,20 +74,13 @@ async function adoptNewFile(
   const file = fileOf(volume);
   const state = await replicas.stateOf(file);
   if (state && state.line >= copies.line) return;
-  if (await hasPlainFile(process, file)) {
+  if (await replicas.hasPlainFile(file)) {
     await replicas.orphan(volume, 'was replaced by an imported file');
     if (!(await takeFile(localVolumeOf(volume)!.handle)))
       throw new AgentError('Volume', 'pods that started before the volume was replicated are still using it');
   } else if (state || !copies.equal || copies.current.length > 1 || !(await replicas.hasData(file))) return;
   // Also reached when the node failed between the two steps, or the only replica has lost its state after a clean end.
   await process.call('adopt', { file, line: copies.line, term: copies.term });
-}
-
-/** The file of which a volume's replicas are made, or the volume while it is served. An empty file covers that place. */
-export async function hasPlainFile(process: MirrorProcess, file: string): Promise<boolean> {
-  // The place of a process that has died answers every request with an error.
-  const found = await stat(join(process.places, file)).catch(() => undefined);
-  return found !== undefined && found.size > 0;
 }
 
 /** A person has given the volume another content, which is in a file on this node: see `importedCopy`. */

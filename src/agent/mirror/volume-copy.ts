@@ -17,3 +17,14 @@ export interface VolumeCopy {
   /** What is read next comes from the disk, not from the kernel's cache. */
   dropCache(): Promise<void>;
 }
+
+/** A replica in a file on this node's disk. */
+export interface StoredCopy extends VolumeCopy {
+  /** The bytes that it takes on the disk, and when it last changed. */
+  facts(): Promise<{ taken: number; modifiedMs: number }>;
+  /** The free bytes of its disk. */
+  free(): Promise<number>;
+  /** Whether the open file is still the one in the directory, and not shorter than it was. A shorter one is marked as lost. */
+  isInPlace(): Promise<boolean>;
+  close(): Promise<void>;
+}

@@ -1,6 +1,6 @@
 /** The agent's access to the records of replicated volumes, and to the disks of the other nodes that they name. */
 
-import { type Clock, delay } from '../../lib/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { conditionOf } from '../../machinery/conditions.ts';
@@ -83,7 +83,7 @@ export class VolumeRecords {
     const ask = async (node: string) => {
       if (((await this.readiness(node)) ?? 'Unknown') === 'Unknown') return;
       try {
-        found.set(node, await askState(node, name, AbortSignal.any([signal, AbortSignal.timeout(surveyTimeoutMs)])));
+        found.set(node, await askState(node, name, timeoutSignal(this.#options.clock, surveyTimeoutMs, signal)));
       } catch (error) {
         logger.debug({ volume: name, node, error }, 'failed to get replica state from a node');
       }

@@ -5,13 +5,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import { mkdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
-import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { readJson } from '../../machinery/bodies/exact-json.ts';
+import { join } from 'node:path';
 import type { Container, Pod, PodStatus } from '../../machinery/types.ts';
-import { AgentError } from '../errors.ts';
 import type { PodDevices } from './pod-devices.ts';
 import type { ProcessUser } from './user.ts';
 
@@ -199,30 +194,6 @@ export function podPaths(dataDir: string, podUid: string) {
   };
 }
 export type PodPaths = ReturnType<typeof podPaths>;
-
-/** Replaces the record atomically. */
-export async function writeRecord(file: string, record: PodRecord): Promise<void> {
-  const text = JSON.stringify(record);
-  const write = () => writeReplacing(file, text);
-  await write().catch(async (error) => {
-    if (errorCode(error) !== 'ENOENT') throw error;
-    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-    await write();
-  });
-}
-
-/** AgentError 'CorruptState' when the file is not a valid record; undefined when it does not exist. */
-export async function readRecord(file: string): Promise<PodRecord | undefined> {
-  const text = await readOptional(file);
-  if (text === undefined) return undefined;
-  try {
-    const record = readJson(text) as PodRecord;
-    if (record.version !== 1 || typeof record.pod?.metadata?.uid !== 'string') throw new Error('not a pod record');
-    return record;
-  } catch (error) {
-    throw new AgentError('CorruptState', `${file}: ${errorMessage(error)}`, { file }, error);
-  }
-}
 
 /** The addresses of a pod with its own network. */
 export const addressesIn = ({ ip, ips = ip ? [ip] : [] }: PodRecord): readonly string[] => ips;

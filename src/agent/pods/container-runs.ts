@@ -7,22 +7,22 @@ import { hasOwnUsers } from '../pod-facts/own-users.ts';
 import { type PodPlan, staysExited } from '../pod-facts/plan.ts';
 import { containersOf, ephemeralOf, type PodContext } from '../pod-facts/pod-context.ts';
 import { type ContainerRun, containerId, leaseLostExit, type RecordOf, type RunOf, restartingAll } from '../pod-facts/record.ts';
-import { endOrphans } from '../runtime/exec.ts';
 import { fieldPathOf, type LaunchParts, launchContainer, noteEnd, noteStart, releaseRun } from './containers/container-launch.ts';
 import { ContainerWaiting } from './containers/container-waiting.ts';
-import type { ExitWatch } from './containers/exit-watch.ts';
 import { ImagePuller, pullPolicyOf } from './containers/image-puller.ts';
 import { StartWaits } from './containers/start-waits.ts';
 import type { PodSetup } from './pod-setup.ts';
 import { runPostStart } from './probes/hooks.ts';
 import { PodProbes, type ProbeParts } from './probes/probes.ts';
-import { RunObserver } from './status/observe.ts';
+import { type ObserveParts, RunObserver } from './status/observe.ts';
 import { ContainerStopper, type StopParts } from './stop.ts';
 
 type OwnRun = RunOf<'pods/container-runs.ts'>;
 
-export interface RunParts extends LaunchParts, StopParts, ProbeParts {
-  exits: ExitWatch;
+export interface RunParts extends LaunchParts, StopParts, ProbeParts, ObserveParts {
+  exits: { on(id: string, listener: () => void): void; off(id: string): void };
+  /** Kills the exec processes that an earlier agent left in this bundle. */
+  endOrphans(bundle: string): Promise<void>;
 }
 
 export interface ContainerRunsOptions {
@@ -71,9 +71,9 @@ export class ContainerRuns {
     this.#parts = options.parts;
     const { parts } = options;
     const { paths, waker, address, publish } = options.context;
-    const { images, events, clock, runtime } = parts;
+    const { images, events, clock } = parts;
     this.waits = new StartWaits(options.context, parts);
-    this.#observer = new RunObserver(runtime, paths, clock);
+    this.#observer = new RunObserver(parts, paths);
     this.#puller = new ImagePuller({ images, events, clock, secret: options.objects.secret });
     this.probes = new PodProbes({
       parts,
@@ -110,7 +110,7 @@ export class ContainerRuns {
       const run = record.containers[container.name]?.current;
       if (run?.state === 'creating') await this.#resume(container, run);
       if (run?.state !== 'running') continue;
-      await endOrphans(paths.bundle(container.name, run.attempt));
+      await parts.endOrphans(paths.bundle(container.name, run.attempt));
       parts.exits.on(run.id, () => waker.wake());
       if (!run.inPostStart) this.probes.begin(pod, container, run, { adopted: true });
     }

@@ -1,26 +1,33 @@
 /** A pod's host name, and what all its containers share: /dev/shm, /etc/hosts, /etc/hostname, /etc/resolv.conf. */
 
-import { access, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { familyOf } from '../../lib/addresses.ts';
 import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { machineResolver } from '../dns/machine-resolver.ts';
-import { clusterDomain, type Resolver, resolverOf } from '../dns/pod-resolver.ts';
+import { clusterDomain } from '../dns/pod-resolver.ts';
 import { AgentError } from '../errors.ts';
 import type { IdMapping } from '../host/user-namespaces.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { bindMount, type OciMount } from '../runtime/spec.ts';
 
+export interface PodFilesRequest {
+  paths: PodPaths;
+  nodeName: string;
+  nodeIp: string | undefined;
+  mapping: IdMapping | undefined;
+  ips: readonly string[];
+  clusterDns: readonly string[];
+  resolvConf: string | undefined;
+}
+
 /** Written last: if it exists, all of the pod's files do. */
-const lastFile = 'resolv.conf';
-const podFiles = ['hosts', 'hostname', lastFile];
+export const lastFile = 'resolv.conf';
+export const podFiles = ['hosts', 'hostname', lastFile];
 
 /** The kernel's limit for host names. */
 const nameLengthMax = 64;
 
 /** The pod's host name; on the host network the machine's. */
-function hostnameOf(pod: Pod, nodeName: string): string {
+export function hostnameOf(pod: Pod, nodeName: string): string {
   const spec = pod.spec!;
   if (spec.hostNetwork) return nodeName;
   const override = spec.hostnameOverride || composeOptionsOf(pod, spec.containers[0]?.name ?? '').hostname;
@@ -29,7 +36,7 @@ function hostnameOf(pod: Pod, nodeName: string): string {
 }
 
 /** The pod's host name with its domain, if the pod has a subdomain. An overridden name is complete. */
-function fullNameOf(pod: Pod, nodeName: string): string {
+export function fullNameOf(pod: Pod, nodeName: string): string {
   const { subdomain, hostNetwork, hostnameOverride } = pod.spec!;
   const domain =
     subdomain && !hostNetwork && !hostnameOverride ? `.${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}` : '';
@@ -46,40 +53,6 @@ export function kernelHostnameOf(pod: Pod, nodeName: string): string {
   throw new AgentError('Sandbox', `${what}, FQDN ${name} is too long (${limits})`);
 }
 
-/** Whether all of the pod's files were written. */
-export const podFilesStand = ({ files }: PodPaths): Promise<boolean> =>
-  access(join(files, lastFile)).then(
-    () => true,
-    () => false,
-  );
-
-/** Writes the files that containers mount, and returns problems with resolv.conf. */
-export async function writePodFiles(
-  pod: Pod,
-  {
-    paths,
-    nodeName,
-    nodeIp,
-    mapping,
-  }: { paths: PodPaths; nodeName: string; nodeIp: string | undefined; mapping: IdMapping | undefined },
-  ips: readonly string[],
-  { clusterDns, resolvConf = '/etc/resolv.conf' }: { clusterDns: readonly string[]; resolvConf: string | undefined },
-): Promise<Resolver['complaints']> {
-  await mkdir(paths.files, { recursive: true, mode: 0o755 });
-  const hostsFile = pod.spec?.hostNetwork ? await readFile('/etc/hosts', 'utf8').catch(() => '') : '';
-  const names = [...new Set([fullNameOf(pod, nodeName), hostnameOf(pod, nodeName)])];
-  await writeFile(join(paths.files, 'hosts'), hostsText(pod, names, ips, hostsFile) + nodeAliasLines(pod, nodeIp), {
-    mode: 0o644,
-  });
-  await writeFile(join(paths.files, 'hostname'), `${kernelHostnameOf(pod, nodeName)}\n`, { mode: 0o644 });
-  const machine = await machineResolver(resolvConf, { hostNetwork: pod.spec?.hostNetwork });
-  const { text, complaints } = resolverOf(pod, machine, clusterDns, ips.map(familyOf));
-  await writeFile(join(paths.files, lastFile), text, { mode: 0o644 });
-  if (mapping) for (const name of podFiles) await chown(join(paths.files, name), mapping.firstId, mapping.firstId);
-  return complaints;
-}
-
-/** Pure. */
 export function hostsText(pod: Pod, names: readonly string[], ips: readonly string[], machineHosts: string): string {
   const spec = pod.spec!;
   const lines = spec.hostNetwork
@@ -100,7 +73,7 @@ export function hostsText(pod: Pod, names: readonly string[], ips: readonly stri
 }
 
 /** The lines for Compose's `host-gateway`. */
-function nodeAliasLines(pod: Pod, nodeIp: string | undefined): string {
+export function nodeAliasLines(pod: Pod, nodeIp: string | undefined): string {
   const names = pod.spec!.containers.flatMap(({ name }) => composeOptionsOf(pod, name).nodeAliases ?? []);
   return nodeIp === undefined ? '' : names.map((name) => `${nodeIp}\t${name}\n`).join('');
 }

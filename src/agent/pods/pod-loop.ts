@@ -33,10 +33,10 @@ export async function repeatSteps({
   while (!signal.aborted) {
     const seen = waker.count;
     try {
-      const beganMs = performance.now();
+      const beganMs = clock.monotonicMs();
       const operation_type = terminating() ? 'terminate' : 'sync';
       const next = await step();
-      took('podWorker', { operation_type }, (performance.now() - beganMs) / 1_000);
+      took('podWorker', { operation_type }, (clock.monotonicMs() - beganMs) / 1_000);
       if (next === 'gone') return;
       backoff.reset();
       await waker.sleep(seen, next, signal);

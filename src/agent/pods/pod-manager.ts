@@ -2,9 +2,7 @@
  * The pods of this machine, with one worker for each. Pods are read from disk after a restart, and a watch on the API reports changes.
  * Remains without a pod are removed, but only once the API has listed the pods.
  */
-import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
-import { ignoring } from '../../lib/errors.ts';
+
 import type { Random } from '../../lib/random.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import { isMirrorPod } from '../../machinery/pods/mirror-pods.ts';
@@ -14,21 +12,28 @@ import { isAgentError } from '../errors.ts';
 import { preempt } from '../eviction/preemption.ts';
 import type { EvictablePod } from '../eviction/pressure-relief.ts';
 import type { ImageUser } from '../images/types.ts';
-import { podPaths, readRecord } from '../pod-facts/record.ts';
+import { type PodRecord, podPaths } from '../pod-facts/record.ts';
 import { imageVolumeId, imageVolumesOf } from './containers/image-volumes.ts';
 import { type StaticPodParts, StaticPods } from './static/static-pods.ts';
-import { releaseLeftover, removePodDirectory } from './teardown.ts';
 import { PodWorker, type PodWorkerParts } from './worker.ts';
 
 /** Recently removed pods, which a late event must not bring back. */
 const finishedMax = 1_000;
 const leftoverRetryMs = 10_000;
 
+interface StoredPods {
+  listPods(dataDir: string): Promise<string[]>;
+  /** AgentError 'CorruptState' when the file is not a valid record; undefined when it does not exist. */
+  readRecord(file: string): Promise<PodRecord | undefined>;
+  /** Stops a pod without a usable record, and removes everything but its volumes and logs. */
+  releaseLeftover(uid: string): Promise<void>;
+}
+
 /** Composed in ../composition/pods.ts. */
-export type PodManagerParts = Omit<PodWorkerParts, 'preempt'> & StaticPodParts;
+export type PodManagerParts = Omit<PodWorkerParts, 'preempt'> & StaticPodParts & StoredPods;
 
 export class PodManager {
-  readonly #parts: PodWorkerParts & StaticPodParts;
+  readonly #parts: PodWorkerParts & PodManagerParts;
   readonly #informer: Informer<Pod>;
   readonly #workers = new Map<string, PodWorker>();
   readonly #finished = new Set<string>();
@@ -158,9 +163,9 @@ export class PodManager {
   async #adoptAll(): Promise<string[]> {
     const { options, logger } = this.#parts;
     const unusable: string[] = [];
-    for (const uid of await podFolders(options.dataDir)) {
+    for (const uid of await this.#parts.listPods(options.dataDir)) {
       try {
-        const record = await readRecord(podPaths(options.dataDir, uid).state);
+        const record = await this.#parts.readRecord(podPaths(options.dataDir, uid).state);
         if (record?.pod.metadata.uid === uid) this.#add(new PodWorker({ pod: record.pod, record, parts: this.#parts }));
         else unusable.push(uid);
       } catch (error) {
@@ -192,7 +197,7 @@ export class PodManager {
 
   /** The pod's emptyDirs and logs stay until both the API and the directory of static pods are known not to have it. */
   async #removeLeftover(uid: string): Promise<void> {
-    const { logger, clock, executor, options } = this.#parts;
+    const { logger, clock, options } = this.#parts;
     const isLeft = () => !this.#stop.signal.aborted && !this.#workers.has(uid);
     const retry = (error: unknown) => {
       logger.warn({ error, uid }, 'failed to clean up an orphaned pod; retrying');
@@ -202,19 +207,14 @@ export class PodManager {
     };
     logger.info({ uid }, 'cleaning up an orphaned pod');
     try {
-      await releaseLeftover(this.#parts, uid, options.dataDir);
+      await this.#parts.releaseLeftover(uid);
     } catch (error) {
       return retry(error);
     }
     Promise.all([this.#listed.promise, this.#static.started])
-      .then(() => (isLeft() ? removePodDirectory(executor, podPaths(options.dataDir, uid), logger) : undefined))
+      .then(() => (isLeft() ? this.#parts.removePodDirectory(podPaths(options.dataDir, uid), { isOrphan: true }) : undefined))
       .catch(retry);
   }
-}
-
-async function podFolders(dataDir: string): Promise<string[]> {
-  const entries = (await readdir(join(dataDir, 'pods'), { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
 function imageUserOf({ pod, record }: PodWorker): ImageUser {

@@ -14,11 +14,11 @@ import type { Node, Pod, PodSpec } from '../../machinery/types.ts';
 import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { ClaimedDevices } from '../devices/claims/claimed-devices.ts';
+import type { Resolver } from '../dns/pod-resolver.ts';
 import { isAgentError } from '../errors.ts';
 import { findingOf } from '../findings.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import type { LeaseGuard } from '../host/lease-guard.ts';
-import { unmountBelow } from '../host/mounts.ts';
 import { took } from '../host/own-work.ts';
 import type { CgroupLimits } from '../host/types.ts';
 import type { Mirrors } from '../mirror/mirrors.ts';
@@ -28,7 +28,7 @@ import type { Objects, PodObjects } from '../pod-facts/objects.ts';
 import { hasOwnUsers, mappingOf } from '../pod-facts/own-users.ts';
 import type { PodContext } from '../pod-facts/pod-context.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
-import type { RecordOf } from '../pod-facts/record.ts';
+import type { PodPaths, PodRecord, RecordOf } from '../pod-facts/record.ts';
 import { inForce, looser } from '../pod-facts/resize.ts';
 import type { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import type { HostPorts } from '../ports/host-ports.ts';
@@ -38,19 +38,25 @@ import type { KubeletFolder } from '../volumes/csi/kubelet-folder.ts';
 import type { LocalDisk } from '../volumes/local/local-disk.ts';
 import { PodCertificates } from '../volumes/pod-certificates.ts';
 import { PodTokens } from '../volumes/pod-tokens.ts';
-import { PodVolumes } from '../volumes/pod-volumes.ts';
+import type { PodVolumes } from '../volumes/pod-volumes.ts';
 import type { CpuManager } from './admission/cpu-manager.ts';
+import type { UserRanges } from './admission/linux/user-ranges.ts';
 import { type HandlerParts, runtimeHandler } from './admission/runtime-handler.ts';
-import type { UserRanges } from './admission/user-ranges.ts';
+import type { ReleaseParts } from './containers/container-launch.ts';
 import { imageVolumeId } from './containers/image-volumes.ts';
 import type { LeaseGate } from './lease-gate.ts';
-import { kernelHostnameOf, podFilesStand, writePodFiles } from './pod-files.ts';
-import { type TeardownParts, tearDownPod } from './teardown.ts';
+import { kernelHostnameOf, type PodFilesRequest } from './pod-files.ts';
 
 /** The most processes and threads in a pod. Then fork fails there. */
 export const pidsMax = 32_768;
 
-export interface SetupParts extends TeardownParts, HandlerParts {
+export interface SetupParts extends HandlerParts, ReleaseParts {
+  podFilesStand(paths: PodPaths): Promise<boolean>;
+  /** Returns problems with resolv.conf. */
+  writePodFiles(pod: Pod, request: PodFilesRequest): Promise<Resolver['complaints']>;
+  newPodVolumes(options: ConstructorParameters<typeof PodVolumes>[0]): PodVolumes;
+  /** Removes everything but the record and the logs. Nothing of the pod may be running. */
+  tearDownPod(pod: Pod, paths: PodPaths, record: PodRecord): Promise<void>;
   options: Pick<AgentOptions, 'nodeName' | 'resolvConf' | 'runtime'>;
   clock: Clock;
   events: PodEvents;
@@ -120,7 +126,7 @@ export class PodSetup {
       token: (volume: string, path: string) => tokens.get(volume, path),
       certificate: (volume: string, index: number) => certificates.get(volume, index),
     };
-    this.volumes = new PodVolumes({
+    this.volumes = parts.newPodVolumes({
       paths,
       executor,
       clock,
@@ -151,7 +157,7 @@ export class PodSetup {
   async look(): Promise<void> {
     const { record, paths, pod } = this.#context;
     const hasAddress = pod().spec?.hostNetwork === true || record.ip !== undefined;
-    const mayStand = !record.ended && record.hadSandbox && hasAddress && (await podFilesStand(paths));
+    const mayStand = !record.ended && record.hadSandbox && hasAddress && (await this.#parts.podFilesStand(paths));
     this.#ready = mayStand && (await this.#parts.sandboxes.stands(pod(), paths, record));
   }
 
@@ -228,9 +234,9 @@ export class PodSetup {
     const qos = pod().status?.qosClass ?? qosClassOf(pod().spec!);
     const requested = make((spec) => podCgroupLimits(spec, pidsMax));
     const limits = record.ownProcessors ? unthrottled(requested) : requested;
-    const beganMs = performance.now();
+    const beganMs = parts.clock.monotonicMs();
     this.#cgroupParent = await parts.cgroups.ensurePod(uid, qos as 'Burstable', limits);
-    took('cgroups', { operation_type: 'create' }, (performance.now() - beganMs) / 1_000);
+    took('cgroups', { operation_type: 'create' }, (parts.clock.monotonicMs() - beganMs) / 1_000);
     this.#guard();
   }
 
@@ -296,16 +302,16 @@ export class PodSetup {
 
   /** Unmounts volumes that other machines may attach from now on. They are mounted again before the pod starts. Nothing of it may run. */
   async letVolumesGo(): Promise<void> {
-    const { driverVolumes, mirrors, localDisk, executor } = this.#parts;
+    const { driverVolumes, mirrors, localDisk, unmountBelow } = this.#parts;
     const { uid, paths } = this.#context;
     const pod = this.#context.pod();
     const isMirrored = mirrors?.isNeededBy(pod) === true;
     if (!isMirrored && !driverVolumes.hasAttached(uid)) return;
-    for (const folder of [paths.subPaths, paths.mapped]) await unmountBelow(folder, executor);
+    for (const folder of [paths.subPaths, paths.mapped]) await unmountBelow(folder);
     await driverVolumes.release(uid, { forNow: true });
     if (!isMirrored) return;
     const claimed = (pod.spec?.volumes ?? []).filter((volume) => claimNameOf(pod, volume) !== undefined);
-    for (const { name } of claimed) await unmountBelow(join(paths.volumes, name), executor);
+    for (const { name } of claimed) await unmountBelow(join(paths.volumes, name));
     await localDisk.devices.release();
     await localDisk.room.release();
   }
@@ -315,7 +321,7 @@ export class PodSetup {
     const parts = this.#parts;
     const { paths, record, pod } = this.#context;
     this.#certificates.release();
-    await tearDownPod(parts, pod(), paths, record);
+    await parts.tearDownPod(pod(), paths, record);
     this.#ready = false;
     this.#cgroupParent = undefined;
   }
@@ -342,8 +348,12 @@ export class PodSetup {
       await parts.hostPorts.lead(uid, setup.ips);
     }
     const nodeIp = parts.node().status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
-    const place = { paths, nodeName, nodeIp, mapping: mappingOf(pod, record, paths) };
-    const complaints = await writePodFiles(pod, place, setup?.ips ?? this.#context.addresses(), {
+    const complaints = await parts.writePodFiles(pod, {
+      paths,
+      nodeName,
+      nodeIp,
+      mapping: mappingOf(pod, record, paths),
+      ips: setup?.ips ?? this.#context.addresses(),
       clusterDns: parts.clusterDns(),
       resolvConf: options.resolvConf,
     });

@@ -1,14 +1,18 @@
 /** Writes a pod's record to disk: one write at a time, with waiting ones combined. */
-import { type PodRecord, writeRecord } from '../pod-facts/record.ts';
+import type { PodRecord } from '../pod-facts/record.ts';
+
+export type WriteRecord = (file: string, record: PodRecord) => Promise<void>;
 
 export class RecordFile {
   readonly #file: string;
   readonly #record: PodRecord;
+  readonly #write: WriteRecord;
   #writing: Promise<void> | undefined;
   #waiting: Promise<void> | undefined;
   #closed = false;
 
-  constructor(file: string, record: PodRecord) {
+  constructor(file: string, record: PodRecord, write: WriteRecord) {
+    this.#write = write;
     this.#file = file;
     this.#record = record;
   }
@@ -33,7 +37,7 @@ export class RecordFile {
   }
 
   #start(): Promise<void> {
-    const writing = writeRecord(this.#file, this.#record).finally(() => {
+    const writing = this.#write(this.#file, this.#record).finally(() => {
       if (this.#writing === writing) this.#writing = undefined;
     });
     this.#writing = writing;

@@ -6,7 +6,7 @@
 import { constants } from 'node:os';
 import type { Logger } from '../../lib/logger.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
-import { heeds } from '../host/process-identity.ts';
+import type { ProcessIdentity } from '../host/process-identity.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { ContainerRun, PodPaths } from '../pod-facts/record.ts';
 import { lostExit } from '../pod-facts/record.ts';
@@ -17,6 +17,8 @@ import { type HookParts, runPreStop } from './probes/hooks.ts';
 export interface StopParts extends HookParts, ReleaseParts {
   events: PodEvents;
   logger: Logger;
+  /** Whether the signal can have any effect on the process. */
+  heeds(process: ProcessIdentity, signal: number): Promise<boolean>;
 }
 
 export interface ContainerStopperOptions {
@@ -85,7 +87,7 @@ export class ContainerStopper {
       if (options.killAtMs() > clock.monotonicMs()) await this.#preStop(pod, container, run, options);
       if (options.before) await this.#inTime(options.before, options);
       const signal = signalNumber(run.stopSignal);
-      const listens = await heeds(process, signal);
+      const listens = await parts.heeds(process, signal);
       await parts.runtime.signal(process, signal);
       const leastMs = listens ? clock.monotonicMs() + leastGraceMs : 0;
       await this.#ended(container, run, () => Math.max(options.killAtMs(), leastMs), options.signal);

@@ -4,7 +4,7 @@
  * goes in any case. The others start again with the machine; Kubernetes would leave them as failed.
  */
 
-import { type Clock, delay } from '../../lib/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { isReady } from '../../machinery/conditions.ts';
@@ -124,7 +124,7 @@ export class SwitchOff {
   async #move({ metadata }: Pod, gracePeriodSeconds: number, seconds: number): Promise<boolean> {
     const { client, logger } = this.#parts;
     const { name, namespace, uid } = metadata;
-    const signal = AbortSignal.timeout(seconds * 1_000);
+    const signal = timeoutSignal(this.#parts.clock, seconds * 1_000);
     try {
       await client.delete(pods, name, { namespace, gracePeriodSeconds, preconditions: { uid: uid! }, signal });
       return true;

@@ -4,7 +4,6 @@ import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
-import { mountsBelow } from '../host/mounts.ts';
 import type { VolumeFailure } from '../mirror/mirrors.ts';
 import type { PodWorker } from './worker.ts';
 
@@ -15,7 +14,7 @@ export async function loseVolume(
   workers: readonly Worker[],
   { spec }: PersistentVolume,
   failure: VolumeFailure,
-  logger: Logger,
+  { logger, mountsBelow }: { logger: Logger; mountsBelow(dir: string): Promise<readonly unknown[]> },
 ): Promise<void> {
   const { namespace, name } = spec?.claimRef ?? {};
   for (const { pod, paths, evict } of workers) {

@@ -7,7 +7,6 @@
  */
 
 import { abortable } from '../../lib/deferred.ts';
-import { routinely } from '../../lib/removal.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -33,10 +32,9 @@ import { Interruption } from './interruption.ts';
 import type { LeaseGate } from './lease-gate.ts';
 import { repeatSteps } from './pod-loop.ts';
 import { PodSetup, type SetupParts } from './pod-setup.ts';
-import { RecordFile } from './record-file.ts';
+import { RecordFile, type WriteRecord } from './record-file.ts';
 import { PodResizer, type ResizeParts } from './resizer.ts';
 import { type StatusParts, StatusTarget } from './status/status-target.ts';
-import { removePodDirectory } from './teardown.ts';
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -53,6 +51,9 @@ export type PodWorkerParts = SetupParts &
     nodeKnown(signal: AbortSignal): Promise<void>;
     /** Resolves when services lead no new connections to the pod. */
     departed(pod: Pod, signal: AbortSignal): Promise<void>;
+    writeRecord: WriteRecord;
+    /** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
+    removePodDirectory(paths: PodPaths, options: { isOrphan: boolean }): Promise<void>;
     meter: PodMeter;
     gate: LeaseGate;
     /** True once the machine is being switched off: nothing starts any more. */
@@ -113,7 +114,7 @@ export class PodWorker implements PodContext, EvictablePod {
     if (isStatic) this.#own.static = true;
     if (record && !record.ended) adoptReservations(parts, pod, record);
     this.paths = podPaths(parts.options.dataDir, this.uid);
-    this.#file = new RecordFile(this.paths.state, this.record);
+    this.#file = new RecordFile(this.paths.state, this.record, parts.writeRecord);
     this.waker = new Waker(parts.clock);
     this.#deletion = new Deletion(parts);
     this.#target = new StatusTarget(parts, this.#stop.signal, this.record.static ? undefined : pod);
@@ -442,7 +443,7 @@ export class PodWorker implements PodContext, EvictablePod {
     }
     this.#objects.release();
     await this.#file.close();
-    await removePodDirectory(this.#parts.executor, this.paths, routinely(this.#parts.logger));
+    await this.#parts.removePodDirectory(this.paths, { isOrphan: false });
     return 'gone';
   }
 

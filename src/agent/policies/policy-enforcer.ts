@@ -2,7 +2,9 @@
  * Applies the cluster's network policies to this machine's pods. It follows the policies. Once one is in the namespace of its pods, it also
  * follows namespaces, the labels of its pods, and the pods that their policies name. A pod's first process starts only after its policies are in effect.
  */
+
 import type { Clock } from '../../lib/clock.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -107,7 +109,7 @@ export class PolicyEnforcer {
   /** A policy that was made just before the pod may come here after it. Without an answer what is known counts. */
   async #catchUp(namespace: string): Promise<void> {
     const { client, logger } = this.#options;
-    const signal = AbortSignal.any([this.#options.signal, AbortSignal.timeout(answerMsMax)]);
+    const signal = timeoutSignal(this.#options.clock, answerMsMax, this.#options.signal);
     try {
       // The machine that told of the pod need not ask the others.
       const { items } = await client.list(r.networkPolicies, { namespace, resourceVersion: '0', signal });

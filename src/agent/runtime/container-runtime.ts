@@ -13,7 +13,7 @@ import { unmountBelow } from '../host/mounts.ts';
 import { endProcesses } from '../host/orphans.ts';
 import { processStart, signalProcess } from '../host/process-identity.ts';
 import type { CgroupLimits, RuntimeName } from '../host/types.ts';
-import { rotateLog } from '../pod-facts/log-rotation.ts';
+import { rotateLog } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from './cdi/cdi-devices.ts';
 import { CompiledFilters } from './compiled-filters.ts';

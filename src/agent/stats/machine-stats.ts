@@ -1,6 +1,6 @@
 /** The usage of the whole machine, from files in /proc (proc(5)). Reading starts no process; the parsers are pure. */
 import { readFile } from 'node:fs/promises';
-import { pidsOf } from '../eviction/signals.ts';
+import { pidsOf } from '../eviction/linux/signals.ts';
 import { nanosPerTick } from '../host/cgroup-details.ts';
 import type { CgroupUsage } from '../host/cgroup-usage.ts';
 import { readKernelFile } from '../host/kernel-file.ts';

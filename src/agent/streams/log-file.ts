@@ -8,7 +8,7 @@ import { basename, dirname } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { errorCode, ignoring } from '../../lib/errors.ts';
 import { exhaustedSetting } from '../host/inotify.ts';
-import { asideOf } from '../pod-facts/log-rotation.ts';
+import { asideOf } from '../pod-facts/linux/log-rotation.ts';
 import { Waker } from '../pod-facts/waker.ts';
 import { parseLogLine } from './cri-log.ts';
 

@@ -1,11 +1,13 @@
 /** The agent goes and comes back; the API goes and comes back; containers do not notice. */
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { processStart } from '../../../src/agent/host/process-identity.ts';
+import { isAlive, processStart } from '../../../src/agent/host/process-identity.ts';
 import { type PodRecord, podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { terminationMessage } from '../../../src/agent/pods/containers/linux/termination-message.ts';
 import { RunObserver } from '../../../src/agent/pods/status/observe.ts';
 import { ContainerRuntime } from '../../../src/agent/runtime/container-runtime.ts';
 import { configMaps, pods, services } from '../../../src/machinery/resources.ts';
@@ -93,7 +95,7 @@ test('an exit code is awaited as long as its monitor lives', async () => {
   const clock = new ManualClock();
   const { executor, cgroups, options } = lab;
   const runtime = new ContainerRuntime({ executor, cgroups, ...options });
-  const observer = new RunObserver(runtime, podPaths(lab.dataDir, metadata.uid!), clock);
+  const observer = new RunObserver({ runtime, clock, isAlive, terminationMessage }, podPaths(lab.dataDir, metadata.uid!));
   const look = () => observer.observe(spec!.containers[0]!, run);
   process.kill(monitor, 'SIGSTOP');
   try {

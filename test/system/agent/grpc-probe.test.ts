@@ -5,7 +5,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { mock } from 'node:test';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeAnswer, encodeRequest, grpcProbe } from '../../../src/agent/pods/probes/grpc-probe.ts';
+import { decodeAnswer, encodeRequest, grpcProbe } from '../../../src/agent/pods/probes/linux/grpc-probe.ts';
 import { image, Lab } from './support/lab.ts';
 
 const statuses: Record<string, number> = { '': 1, up: 1, down: 2 };

@@ -25,7 +25,7 @@ test('exits of containers are seen, and the loss of the watch is told with the s
   const output = withoutInotify(`
     import { writeFileSync } from 'node:fs';
     import { exhaustedSetting } from '${process.cwd()}/src/agent/host/inotify.ts';
-    import { ExitWatch } from '${process.cwd()}/src/agent/pods/containers/exit-watch.ts';
+    import { ExitWatch } from '${process.cwd()}/src/agent/pods/containers/linux/exit-watch.ts';
     const exits = new ExitWatch();
     exits.on('early', () => writeFileSync('${folder}/late', '0'));
     exits.on('late', () => { console.log('both seen'); exits.stop(); });

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asideOf, logBytesMax, rotateLog } from '../../../src/agent/pod-facts/log-rotation.ts';
+import { asideOf, logBytesMax, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { ContainerRuntime } from '../../../src/agent/runtime/container-runtime.ts';
 

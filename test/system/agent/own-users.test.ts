@@ -1,4 +1,5 @@
 /** Pods with user ids of their own (`hostUsers: false`): what root is there and on the machine, volumes, restarts of the agent. */
+
 import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,9 +8,10 @@ import * as assert from 'uvu/assert';
 import { AgentError } from '../../../src/agent/errors.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { whyNoUserNamespaces } from '../../../src/agent/host/user-namespaces.ts';
-import { podPaths, readRecord } from '../../../src/agent/pod-facts/record.ts';
-import { UserNamespaceCheck } from '../../../src/agent/pods/admission/user-namespace.ts';
-import { parseSubordinateIds, UserRanges } from '../../../src/agent/pods/admission/user-ranges.ts';
+import { readRecord } from '../../../src/agent/pod-facts/linux/record-files.ts';
+import { podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { UserNamespaceCheck } from '../../../src/agent/pods/admission/linux/user-namespace.ts';
+import { parseSubordinateIds, UserRanges } from '../../../src/agent/pods/admission/linux/user-ranges.ts';
 import { configMaps, secrets } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { image, Lab, mountsOf, until } from './support/lab.ts';

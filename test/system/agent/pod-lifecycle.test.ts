@@ -1,11 +1,13 @@
 /** A pod's whole life on a real machine: namespaces, runc, conmon. */
+
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { rotateLog } from '../../../src/agent/pod-facts/log-rotation.ts';
-import { podPaths, readRecord } from '../../../src/agent/pod-facts/record.ts';
+import { rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
+import { readRecord } from '../../../src/agent/pod-facts/linux/record-files.ts';
+import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { nodes, pods } from '../../../src/machinery/resources.ts';
 import type { Pod, PodStatus } from '../../../src/machinery/types.ts';
 import { getText, Session } from './support/agent-client.ts';

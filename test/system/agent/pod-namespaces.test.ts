@@ -1,8 +1,10 @@
 /** Which namespaces a pod's containers have for themselves, share with each other, or share with the machine. */
+
 import { readlinkSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { podPaths, readRecord } from '../../../src/agent/pod-facts/record.ts';
+import { readRecord } from '../../../src/agent/pod-facts/linux/record-files.ts';
+import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { image, Lab, until } from './support/lab.ts';
 
 let lab: Lab;

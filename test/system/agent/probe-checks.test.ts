@@ -7,7 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ProbeResult } from '../../../src/agent/pod-facts/probe-counts.ts';
 import { type HookParts, runPostStart } from '../../../src/agent/pods/probes/hooks.ts';
-import { httpProbe, portComplaint, portNumber, tcpProbe } from '../../../src/agent/pods/probes/probe-checks.ts';
+import { httpProbe, tcpProbe } from '../../../src/agent/pods/probes/linux/probe-checks.ts';
+import { portComplaint, portNumber } from '../../../src/agent/pods/probes/network-checks.ts';
 
 import { systemClock } from '../../../src/lib/clock.ts';
 import type { Container } from '../../../src/machinery/types.ts';

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asideOf, rotateLog } from '../../../src/agent/pod-facts/log-rotation.ts';
+import { asideOf, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { endOrphans } from '../../../src/agent/runtime/exec.ts';
 import { readLog } from '../../../src/agent/streams/log-file.ts';

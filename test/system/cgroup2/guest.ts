@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { readSignals } from '../../../src/agent/eviction/signals.ts';
+import { readSignals } from '../../../src/agent/eviction/linux/signals.ts';
 import { createCgroups } from '../../../src/agent/host/cgroups.ts';
 import { cpuWeight } from '../../../src/agent/host/cpu-weight.ts';
 import type { Summary } from '../../../src/agent/host/usage-types.ts';

@@ -12,7 +12,7 @@ import {
   type AnonymousVolumesContext,
   populateNamedVolumes,
   withAnonymousVolumes,
-} from '../../../src/agent/pods/containers/compose-volumes.ts';
+} from '../../../src/agent/pods/containers/linux/compose-volumes.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 

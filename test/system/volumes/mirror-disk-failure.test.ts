@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FuseFile } from '../../../src/agent/mirror/fuse-file.ts';
+import { FuseFile } from '../../../src/agent/mirror/linux/fuse-file.ts';
 import type { ServedVolume } from '../../../src/agent/mirror/process-calls.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';

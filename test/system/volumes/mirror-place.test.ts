@@ -1,4 +1,5 @@
 /** When a mirrored volume that nobody has open leaves its place. */
+
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -7,9 +8,11 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CopyFiles } from '../../../src/agent/mirror/copy-files.ts';
+import { CopyFiles } from '../../../src/agent/mirror/linux/copy-files.ts';
+import { fuseMountPoint } from '../../../src/agent/mirror/linux/fuse-places.ts';
 import { MirroredVolume } from '../../../src/agent/mirror/mirrored-volume.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { systemRandom } from '../../../src/lib/random.ts';
 import { changedCopies, firstCopy } from '../../../src/machinery/volumes/copies.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 
@@ -25,7 +28,8 @@ test.before.each(async (context) => {
   context.clock = new ManualClock(undefined, settle);
   let copies = changedCopies(firstCopy('a', 2), { type: 'begin', machine: 'a', at: new Date().toISOString() })!;
   context.volume = new MirroredVolume({
-    ...{ machine: 'a', file, folder: context.dir, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
+    ...{ machine: 'a', file, random: systemRandom, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
+    mountPoint: fuseMountPoint(join(context.dir, file), silentLogger),
     copy: (await CopyFiles.open(join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
     change: async (change) => (copies = changedCopies(copies, change) ?? copies),
     connect: () => Promise.reject(new Error('there is no other machine')),

@@ -1,4 +1,5 @@
 /** Two agents meet PersistentVolumes that are older than their disks, as after `kontiki snapshot restore`. Each disk is a small tmpfs. */
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +12,8 @@ import { createExecutor } from '../../../src/agent/host/executor.ts';
 import { LastingProcess } from '../../../src/agent/host/lasting-process.ts';
 import { removeTree } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
-import { MirrorProcess } from '../../../src/agent/mirror/mirror-process.ts';
+import { MirrorProcess } from '../../../src/agent/mirror/linux/mirror-process.ts';
+import { linuxReplicaFiles } from '../../../src/agent/mirror/linux/replica-files.ts';
 import { Mirrors } from '../../../src/agent/mirror/mirrors.ts';
 import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
 import { LocalVolumes } from '../../../src/agent/volumes/local/local-volumes.ts';
@@ -67,6 +69,7 @@ function startAgent(nodeName: string): void {
   const places = { volumes: folder, copies: join(dataDir, 'volume-copies') };
   const process = new MirrorProcess({ ...parts, ...places, machine: nodeName, address: '127.0.0.1', port: 0 });
   const mirrors = new Mirrors({
+    files: linuxReplicaFiles,
     ...parts,
     process,
     signal,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asideOf } from '../../../src/agent/pod-facts/log-rotation.ts';
+import { asideOf } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { diskPressure, nextDiskLookMs, voterDisks, watchDiskSpace } from '../../../src/cluster/state/disk-pressure.ts';
 import { parseConfig } from '../../../src/config/config.ts';

@@ -14,7 +14,6 @@ import type { HostPorts } from '../../ports/host-ports.ts';
 import type { PodRuntime } from '../../runtime/types.ts';
 import { admit } from './admission.ts';
 import type { Refusal } from './refusal.ts';
-import type { UserNamespaceCheck } from './user-namespace.ts';
 
 /** The kubelet's reason for what the scheduler could not foresee. */
 const unexpected = 'UnexpectedAdmissionError';
@@ -26,7 +25,7 @@ export interface AdmissionParts {
   hostPorts: HostPorts;
   /** See AdmissionContext. */
   portHolderOf?(pod: Pod): PortHolder | undefined;
-  userNamespaces: UserNamespaceCheck;
+  userNamespaces: { refusal(pod: Pod): Promise<Refusal | undefined> };
   devices: Pick<DeviceManager, 'admit'>;
   runtime: Pick<PodRuntime, 'lacks'>;
   /** This machine's Node as last seen. */

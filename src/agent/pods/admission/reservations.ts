@@ -7,7 +7,7 @@ import { addressesIn, type PodRecord } from '../../pod-facts/record.ts';
 import type { PolicyEnforcer } from '../../policies/policy-enforcer.ts';
 import type { HostPorts } from '../../ports/host-ports.ts';
 import type { CpuManager } from './cpu-manager.ts';
-import type { UserRanges } from './user-ranges.ts';
+import type { UserRanges } from './linux/user-ranges.ts';
 
 export interface ReservationParts {
   ledger: Ledger;

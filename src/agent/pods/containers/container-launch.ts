@@ -3,59 +3,33 @@
  * recorded, so that a missing ConfigMap does not count as a restart. After that, every outcome belongs to the run.
  */
 
-import { chmod, chown, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { removeScratch } from '../../../lib/removal.ts';
 import { composeOptionsOf } from '../../../machinery/pods/compose-options.ts';
-import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { AgentError, isAgentError, isExecutorAway } from '../../errors.ts';
+import { isAgentError, isExecutorAway } from '../../errors.ts';
 import { findingOf } from '../../findings.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
-import { lockedFlagsAt, unmountBelow } from '../../host/mounts.ts';
 import { runtimeOperation } from '../../host/own-work.ts';
-import type { CgroupLimits, Executor } from '../../host/types.ts';
+import type { Executor } from '../../host/types.ts';
 import type { Image, ImageStore } from '../../images/types.ts';
 import type { MachineNetwork } from '../../network/types.ts';
 import { raiseBackOff } from '../../pod-facts/back-off.ts';
-import { containerCgroupLimits, oomScoreAdjust, unthrottled } from '../../pod-facts/needs.ts';
 import type { PodObjects } from '../../pod-facts/objects.ts';
 import { mappingOf } from '../../pod-facts/own-users.ts';
-import { ephemeralOf } from '../../pod-facts/pod-context.ts';
 import type { PodEvents } from '../../pod-facts/pod-events.ts';
 import type { FieldValues } from '../../pod-facts/pod-fields.ts';
 import { containerId, isOwnEnd, type PodPaths, type RecordOf, type RunExit, type RunOf } from '../../pod-facts/record.ts';
-import { resolveUser, type UserFiles, userByNumbers } from '../../pod-facts/user.ts';
 import type { AppArmor } from '../../runtime/apparmor.ts';
-import { containerCapabilities } from '../../runtime/capabilities.ts';
-import { containerCommand } from '../../runtime/command.ts';
-import {
-  applyEdits,
-  type ContainerEdits,
-  cdiDevicesOf,
-  type EditSource,
-  editedVariables,
-} from '../../runtime/container-edits.ts';
-import { containerEnvironment } from '../../runtime/env.ts';
-import { usersSeen, withHome } from '../../runtime/home.ts';
-import { kernelSecurity } from '../../runtime/kernel-security.ts';
-import { lxcfsMounts } from '../../runtime/lxcfs.ts';
-import { hasRawText, withStarter } from '../../runtime/raw-text.ts';
-import { readInRoot } from '../../runtime/root-path.ts';
-import { namespacesOf } from '../../runtime/sandboxes.ts';
+import type { EditSource } from '../../runtime/container-edits.ts';
 import type { SeccompProfiles } from '../../runtime/seccomp.ts';
-import { bindMount, buildSpec, type HostDevice, type OciMount, type OciSpec } from '../../runtime/spec.ts';
-import { startProgram } from '../../runtime/start-program.ts';
+import type { HostDevice, OciSpec } from '../../runtime/spec.ts';
 import type { PodRuntime, SandboxRequest, StartedContainer } from '../../runtime/types.ts';
 import type { PodVolumes } from '../../volumes/pod-volumes.ts';
 import type { CpuManager } from '../admission/cpu-manager.ts';
-import { kernelHostnameOf, podMounts } from '../pod-files.ts';
-import { awaitDependencies, chownFiles, deviceEdits } from './compose-options.ts';
-import { type AnonymousVolumesContext, answerInspection, populateNamedVolumes, withAnonymousVolumes } from './compose-volumes.ts';
+import { answerInspection, awaitDependencies } from './compose-waits.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { mountImageVolumes } from './image-volumes.ts';
@@ -68,9 +42,12 @@ export interface ReleaseParts {
   executor: Executor;
   images: ImageStore;
   runtime: PodRuntime;
+  unmountBelow(dir: string): Promise<void>;
 }
 
 export interface LaunchParts extends ReleaseParts {
+  prepareSpec(context: LaunchContext, container: Container, attempt: number, image: Image, id: string): Promise<OciSpec>;
+  removeOldRun(paths: PodPaths, container: string, attempt: number): Promise<void>;
   options: Pick<AgentOptions, 'nodeName' | 'lxcfs'>;
   clock: Clock;
   events: PodEvents;
@@ -104,8 +81,6 @@ export interface LaunchContext extends Omit<SandboxRequest, 'hostname'> {
 }
 
 const configRetryMs = 10_000;
-const targetRetryMs = 1_000;
-const defaultTerminationPath = '/dev/termination-log';
 const startErrorCode = 128;
 
 /** `spec.containers{name}`, for events. */
@@ -139,9 +114,9 @@ export async function launchContainer(context: LaunchContext, container: Contain
   if (begun?.state === 'creating') await releaseRun(context, container.name, begun);
   let spec: OciSpec;
   try {
-    spec = await describe(context, container, attempt, image, id);
+    spec = await parts.prepareSpec(context, container, attempt, image, id);
   } catch (error) {
-    await unmountBelow(context.paths.subPathsOf(container.name, attempt), parts.executor);
+    await parts.unmountBelow(context.paths.subPathsOf(container.name, attempt));
     signal.throwIfAborted();
     if (error instanceof ContainerWaiting || isExecutorAway(error)) throw error;
     const message = errorMessage(error);
@@ -196,7 +171,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
     await releaseRun(context, container.name, run);
   }
   await context.save();
-  await removeOldRun(context, container.name, attempt - 2);
+  await parts.removeOldRun(context.paths, container.name, attempt - 2);
 }
 
 /** Its program runs now. */
@@ -227,184 +202,12 @@ export async function releaseRun(
   container: string,
   run: OwnRun,
 ): Promise<void> {
-  const { runtime, images, executor } = context.parts;
+  const { runtime, images } = context.parts;
   if (run.released) return;
   if (run.state === 'creating') await runtime.abandon(context.paths.uid, run.id);
   else await runtimeOperation('remove_container', () => runtime.delete(run.id, context.paths.uid));
   await images.removeRoot(run.id);
-  await unmountBelow(context.paths.subPathsOf(container, run.attempt), executor);
+  await context.parts.unmountBelow(context.paths.subPathsOf(container, run.attempt));
   // An interrupted run is created again under the same id.
   if (run.state === 'exited') run.released = true;
-}
-
-/** Logs are kept for the current and the previous run. */
-async function removeOldRun({ paths }: LaunchContext, container: string, attempt: number): Promise<void> {
-  if (attempt < 0) return;
-  await removeScratch(paths.bundle(container, attempt));
-  for (const suffix of ['', '.1']) await rm(paths.log(container, attempt) + suffix, { force: true });
-}
-
-async function describe(
-  context: LaunchContext,
-  container: Container,
-  attempt: number,
-  image: Image,
-  id: string,
-): Promise<OciSpec> {
-  const { parts, pod, record, paths, objects, values } = context;
-  const { options, events } = parts;
-  const security = container.securityContext ?? {};
-  const podSecurity = pod.spec?.securityContext ?? {};
-  const mapping = mappingOf(pod, record, paths);
-  const rootfs = await parts.images.mountRoot(id, image, mapping ? { mapping } : {});
-  const compose = composeOptionsOf(pod, container.name);
-  const edits = [...(await editsOf(context, container)), ...(await deviceEdits(pod, compose))];
-  const netDevices = edits.flatMap(({ netDevices = [] }) => netDevices);
-  await parts.network.lend(pod, paths.netns, netDevices);
-  const environment = containerEnvironment({
-    pod,
-    container,
-    imageEnv: image.config.env,
-    hostname: kernelHostnameOf(pod, options.nodeName),
-    sources: objects,
-    values,
-    file: await context.volumes.envFiles(pod, container),
-    links: parts.serviceLinks(pod.metadata.namespace ?? '', pod.spec?.enableServiceLinks !== false),
-  });
-  const variables = editedVariables(environment.variables, edits);
-  if (environment.skipped.length) {
-    const message = `Keys [${environment.skipped.join(', ')}] were skipped since they are considered invalid environment variable names.`;
-    events.record(pod, 'Warning', 'InvalidEnvironmentVariableNames', message);
-  }
-  const request = {
-    imageUser: compose.user ?? image.config.user,
-    groupNames: compose.groups ?? [],
-    image: container.image ?? '',
-    container: container.name,
-    podLabel: podLabel(pod),
-    runAsUser: security.runAsUser ?? podSecurity.runAsUser,
-    runAsGroup: security.runAsGroup ?? podSecurity.runAsGroup,
-    runAsNonRoot: security.runAsNonRoot ?? podSecurity.runAsNonRoot,
-    supplementalGroups: podSecurity.supplementalGroups ?? [],
-    strictGroups: podSecurity.supplementalGroupsPolicy === 'Strict',
-    fsGroup: podSecurity.fsGroup,
-  };
-  const files = rootfs === undefined ? undefined : await userFilesIn(rootfs);
-  if (!files && compose.user?.includes(':'))
-    throw new AgentError('ContainerConfig', `a CRI runtime cannot look up the group of ${compose.user}; use its numeric ID`);
-  const user = files ? resolveUser({ ...request, ...files }) : userByNumbers(request);
-  const args = containerCommand(container, image.config, variables);
-  const bundle = paths.bundle(container.name, attempt);
-  await removeScratch(bundle);
-  await mkdir(bundle, { recursive: true, mode: 0o700 });
-  const terminationLog = join(bundle, 'termination-log');
-  await writeFile(terminationLog, '');
-  // The container's user may be anyone and must be able to write here, whatever the umask.
-  await chmod(terminationLog, 0o666);
-  if (mapping) await chown(terminationLog, mapping.firstId, mapping.firstId);
-  const seeding: AnonymousVolumesContext = {
-    pod,
-    image,
-    rootfs,
-    firstId: mapping?.firstId ?? 0,
-    directoryOf: (volume) => context.volumes.filesOf(pod, volume),
-    executor: parts.executor,
-    warn: (reason, message) => events.record(pod, 'Warning', reason, message, fieldPathOf(pod, container.name)),
-    signal: context.signal,
-  };
-  const mounting = await withAnonymousVolumes(seeding, container);
-  await populateNamedVolumes(seeding, container);
-  await chownFiles(pod, compose, (volume) => context.volumes.folderOf(volume));
-  const own = await context.volumes.containerMounts(pod, mounting, variables, paths.subPathsOf(container.name, attempt));
-  const taken = new Set(own.map(({ destination }) => destination));
-  const terminationPath = container.terminationMessagePath ?? defaultTerminationPath;
-  const mounts = [
-    ...(options.lxcfs ? await lxcfsMounts(options.lxcfs, taken) : []),
-    ...podMounts(pod, paths, taken, security.readOnlyRootFilesystem === true),
-    ...own,
-    ...(terminationPath ? [bindMount(terminationLog, terminationPath, { readOnly: false })] : []),
-  ];
-  const qos = pod.status?.qosClass ?? qosClassOf(pod.spec!);
-  const { add = [], drop = [] } = security.capabilities ?? {};
-  const privileged = security.privileged === true;
-  const capabilities = new Set(containerCapabilities({ privileged, add, drop }, parts.bounding));
-  const wanted = security.seccompProfile ?? podSecurity.seccompProfile;
-  const seccomp = privileged ? undefined : await parts.seccomp.filter(wanted, capabilities);
-  const defaultAppArmorProfile = await parts.appArmor.defaultProfile();
-  const described = buildSpec({
-    pod,
-    container,
-    rootfs: rootfs ?? '',
-    args,
-    env: files ? withHome(variables, user.uid, await usersSeen(files.passwd, mounts)) : variables,
-    cwd: container.workingDir || image.config.workingDir,
-    user,
-    namespaces: { ...namespacesOf(pod, paths), ...targetNamespace(context, container) },
-    ...(mapping ? { firstUserId: mapping.firstId } : {}),
-    mounts,
-    limits: limitsOf(context, container),
-    cgroupsPath: `${context.cgroupParent}/${id}`,
-    cgroupVersion: parts.cgroups.version,
-    hugePages: parts.hugePages,
-    oomScoreAdj: oomScoreAdjust(qos, pod.spec!, container, parts.machineMemoryBytes),
-    bounding: parts.bounding,
-    hostDevices: privileged ? await parts.hostDevices() : [],
-    volumeDevices: await context.volumes.containerDevices(pod, container),
-    ...(defaultAppArmorProfile ? { defaultAppArmorProfile } : {}),
-    selinux: kernelSecurity.selinux,
-    ...(seccomp ? { seccomp } : {}),
-  });
-  const spec = await withRawVariables(applyEdits(described, edits), bundle);
-  return mapping ? { ...spec, mounts: await withLockedFlags(spec.mounts) } : spec;
-}
-
-function limitsOf({ parts, pod, record }: LaunchContext, container: Container): CgroupLimits {
-  const limits = containerCgroupLimits(container, pod.spec!);
-  const processors = parts.cpuManager.processorsOf(pod.metadata.uid!, container.name);
-  if (processors === undefined) return limits;
-  return { ...(record.ownProcessors?.[container.name] ? unthrottled(limits) : limits), processors };
-}
-
-async function editsOf({ parts, pod, signal }: LaunchContext, container: Container): Promise<ContainerEdits[]> {
-  const edits = (await Promise.all(parts.editSources.map((source) => source(pod, container, signal)))).flat();
-  return [...edits, ...(await parts.runtime.cdiEdits(cdiDevicesOf(edits)))];
-}
-
-async function userFilesIn(rootfs: string): Promise<UserFiles> {
-  const [passwd = '', group = ''] = await Promise.all(['/etc/passwd', '/etc/group'].map((path) => readInRoot(rootfs, path)));
-  return { passwd, group };
-}
-
-/** Another runtime than the built-in one gets text: what is none in a variable is replaced. */
-async function withRawVariables(spec: OciSpec, bundle: string): Promise<OciSpec> {
-  if (!hasRawText(spec)) return spec;
-  const { env, args } = spec.process;
-  const asText = (text: string) => text.toWellFormed();
-  if (!spec.root.path) return { ...spec, process: { ...spec.process, env: env.map(asText), args: args.map(asText) } };
-  const file = join(bundle, 'start');
-  await writeFile(file, startProgram(process.arch));
-  await chmod(file, 0o755);
-  return withStarter(spec, file);
-}
-
-/** The kernel does not allow other changes to a mount in a pod with its own user ids. */
-async function withLockedFlags(mounts: OciMount[]): Promise<OciMount[]> {
-  const table = await readFile('/proc/self/mountinfo', 'utf8');
-  return Promise.all(
-    mounts.map(async (mount) => {
-      if (mount.type !== 'bind') return mount;
-      const flags = lockedFlagsAt(table, await realpath(mount.source));
-      return { ...mount, options: [...new Set([...mount.options, ...flags])] };
-    }),
-  );
-}
-
-/** A debug container can see the processes of another container; in a shared process namespace it sees all anyway. */
-function targetNamespace({ pod, record, parts }: LaunchContext, { name }: Container): { pid?: string } {
-  const target = ephemeralOf(pod.spec).find((container) => container.name === name)?.targetContainerName;
-  if (!target || pod.spec?.shareProcessNamespace || pod.spec?.hostPID) return {};
-  const run = record.containers[target]?.current;
-  if (run?.state === 'running') return { pid: `/proc/${run.pid}/ns/pid` };
-  const message = `unable to find target container "${target}": it is not running`;
-  throw new ContainerWaiting('CreateContainerError', message, parts.clock.wallMs() + targetRetryMs);
 }

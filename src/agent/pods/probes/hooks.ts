@@ -1,10 +1,11 @@
 /** Lifecycle hooks (exec, httpGet, sleep): postStart right after the start, preStop before the stop signal. */
+
 import { type Clock, delay } from '../../../lib/clock.ts';
 import type { Container } from '../../../machinery/types.ts';
 import type { PodRuntime } from '../../runtime/types.ts';
-import { httpAnswer } from './probe-checks.ts';
+import type { HttpGet, NetworkChecks } from './network-checks.ts';
 
-export interface HookParts {
+export interface HookParts extends Pick<NetworkChecks, 'httpHook'> {
   clock: Clock;
   runtime: PodRuntime;
 }
@@ -16,9 +17,6 @@ export interface HookContext {
 }
 
 type Handler = NonNullable<NonNullable<Container['lifecycle']>['postStart']>;
-
-/** Only the pod's grace period and deletion limit a hook. A timer cannot wait longer than this. */
-const hookTimeoutMs = 2 ** 31 - 1;
 
 /** The error; undefined when the hook succeeded or there is none. Rejects only with the signal's reason. */
 export function runPostStart(parts: HookParts, container: Container, context: HookContext): Promise<string | undefined> {
@@ -45,15 +43,15 @@ async function runHook(
     return exitCode === 0 ? undefined : failed('Exec', line, `command '${line}' exited with ${exitCode}: ${output.trim()}`);
   }
   if (handler.httpGet) {
-    const ask = (get: NonNullable<Handler['httpGet']>) => httpAnswer('lifecycle', get, container, address, hookTimeoutMs, signal);
+    const ask = (get: HttpGet) => parts.httpHook(get, container, address, signal);
     let answer = await ask(handler.httpGet);
-    if ('failure' in answer && answer.isWithoutTls) {
+    if (answer?.isWithoutTls) {
       // Older kubelets never used TLS here, and manifests rely on that. Credentials are not sent unencrypted.
       const httpHeaders = handler.httpGet.httpHeaders?.filter(({ name }) => name.toLowerCase() !== 'authorization') ?? [];
       answer = await ask({ ...handler.httpGet, scheme: 'HTTP', httpHeaders });
     }
     // Any response counts as success.
-    return 'failure' in answer ? failed('HTTP', handler.httpGet.path ?? '/', answer.failure) : undefined;
+    return answer && failed('HTTP', handler.httpGet.path ?? '/', answer.failure);
   }
   const seconds = (handler as { sleep?: { seconds: number } }).sleep?.seconds;
   if (seconds !== undefined) {

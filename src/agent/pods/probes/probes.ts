@@ -14,11 +14,10 @@ import { countProbe } from '../../pod-facts/probe-counts.ts';
 import type { ContainerRun, PodPaths, RunOf } from '../../pod-facts/record.ts';
 import { expandVariables } from '../../runtime/expand.ts';
 import { fieldPathOf } from '../containers/container-launch.ts';
-import { grpcProbe } from './grpc-probe.ts';
 import type { HookParts } from './hooks.ts';
-import { httpProbe, portComplaint, portNumber, tcpProbe } from './probe-checks.ts';
+import { type NetworkChecks, portComplaint, portNumber } from './network-checks.ts';
 
-export interface ProbeParts extends HookParts {
+export interface ProbeParts extends HookParts, NetworkChecks {
   executor: Executor;
   events: PodEvents;
   logger: Logger;
@@ -206,14 +205,14 @@ export class PodProbes {
     const timeoutMs = (probe.timeoutSeconds ?? 1) * 1_000;
     const complaint = portComplaint(((probe.httpGet ?? probe.tcpSocket)?.port ?? 1) as string | number, container);
     if (complaint) return { ok: false, unknown: true, message: complaint };
-    if (probe.httpGet) return httpProbe(probe.httpGet, container, address(), timeoutMs, signal);
+    if (probe.httpGet) return parts.httpProbe(probe.httpGet, container, address(), timeoutMs, signal);
     if (probe.tcpSocket) {
       const { host, port } = probe.tcpSocket;
-      return tcpProbe(host || address(), portNumber(port as string | number, container), timeoutMs, signal);
+      return parts.tcpProbe(host || address(), portNumber(port as string | number, container), timeoutMs, signal);
     }
     if (probe.grpc) {
       const { port, service } = probe.grpc;
-      return grpcProbe({ host: address(), port, service: service ?? '' }, timeoutMs, signal);
+      return parts.grpcProbe({ host: address(), port, service: service ?? '' }, timeoutMs, signal);
     }
     if (!probe.exec) return { ok: false, message: 'this probe type is not supported' };
     await execPlace(signal);

@@ -13,10 +13,15 @@ import type { Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
 import { type ProblemParts, StandingProblems } from '../standing-problems.ts';
 import type { PodWorker } from '../worker.ts';
-import { StaticFolder } from './static-folder.ts';
+
+export interface StaticPodSource {
+  read(): Promise<Pod[]>;
+  readonly problems: readonly string[];
+}
 
 export interface StaticPodParts extends ProblemParts {
   client: Client;
+  staticFolder(path: string): StaticPodSource;
   options: Pick<AgentOptions, 'nodeName' | 'staticPodPath'>;
   /** Resolves when this machine's Node was seen in the API. */
   nodeKnown(signal: AbortSignal): Promise<void>;
@@ -55,12 +60,12 @@ export class StaticPods {
     this.#host = host;
     this.#refusedMirrors = new StandingProblems(parts, 'FailedMirrorPod');
     const { options, clock, logger } = parts;
-    const { staticPodPath: path, nodeName } = options;
+    const { staticPodPath: path } = options;
     if (!path) {
       this.#wanted = new Map();
       return;
     }
-    const folder = new StaticFolder({ path, nodeName, clock, logger });
+    const folder = parts.staticFolder(path);
     const problems = new StandingProblems(parts, 'InvalidStaticPod');
     this.#reading = new RepeatingTask({
       clock,

@@ -5,11 +5,10 @@
 
 import type { Clock } from '../../../lib/clock.ts';
 import type { Container } from '../../../machinery/types.ts';
-import { isAlive } from '../../host/process-identity.ts';
+import type { ProcessIdentity } from '../../host/process-identity.ts';
 import type { ContainerRun, PodPaths, RunExit } from '../../pod-facts/record.ts';
 import { lostExit } from '../../pod-facts/record.ts';
 import type { MonitorExit, PodRuntime } from '../../runtime/types.ts';
-import { terminationMessage } from '../containers/termination-message.ts';
 
 /** When the process is gone, its monitor usually writes the exit code within this time, or has died. */
 const monitorGraceMs = 3_000;
@@ -22,26 +21,32 @@ export interface Observation {
   pending: boolean;
 }
 
+export interface ObserveParts {
+  runtime: PodRuntime;
+  clock: Clock;
+  isAlive(process: ProcessIdentity): Promise<boolean>;
+  terminationMessage(paths: PodPaths, container: Container, run: ContainerRun, exitCode: number): Promise<string>;
+}
+
 export class RunObserver {
-  readonly #runtime: PodRuntime;
+  readonly #parts: ObserveParts;
   readonly #paths: PodPaths;
-  readonly #clock: Clock;
   /** When a run was first seen without process and exit file (monotonic time). */
   readonly #missingSinceMs = new Map<string, number>();
 
-  constructor(runtime: PodRuntime, paths: PodPaths, clock: Clock) {
-    this.#runtime = runtime;
+  constructor(parts: ObserveParts, paths: PodPaths) {
+    this.#parts = parts;
     this.#paths = paths;
-    this.#clock = clock;
   }
 
   async observe(container: Container, run: ContainerRun): Promise<Observation> {
+    const { runtime, clock, isAlive, terminationMessage } = this.#parts;
     const bundle = this.#paths.bundle(container.name, run.attempt);
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const missingMs = nowMs - (this.#missingSinceMs.get(run.id) ?? nowMs);
     // Asked before the exit code is read, since the monitor may write that and end meanwhile.
-    const awaited = missingMs < monitorGraceMs || (missingMs < slowMonitorMs && (await this.#runtime.isMonitored(run.id)));
-    const ended = await this.#runtime.readExit(this.#paths.uid, run.id, bundle);
+    const awaited = missingMs < monitorGraceMs || (missingMs < slowMonitorMs && (await runtime.isMonitored(run.id)));
+    const ended = await runtime.readExit(this.#paths.uid, run.id, bundle);
     if (ended) {
       this.#missingSinceMs.delete(run.id);
       const message = await terminationMessage(this.#paths, container, run, ended.code);
@@ -53,7 +58,7 @@ export class RunObserver {
     this.#missingSinceMs.set(run.id, nowMs - missingMs);
     if (awaited) return { pending: true };
     this.#missingSinceMs.delete(run.id);
-    return { exit: lostExit(this.#clock.wallMs()), pending: false };
+    return { exit: lostExit(clock.wallMs()), pending: false };
   }
 }
 

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CopyFiles } from '../../../../src/agent/mirror/copy-files.ts';
 import { branch, isUsable } from '../../../../src/agent/mirror/history.ts';
+import { CopyFiles } from '../../../../src/agent/mirror/linux/copy-files.ts';
 import { regionBytes } from '../../../../src/agent/mirror/regions.ts';
 
 const test = suite<{ dir: string; path: string }>("a replica's files");

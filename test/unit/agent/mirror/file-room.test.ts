@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { giveRoom, takeRoom } from '../../../../src/agent/mirror/file-room.ts';
+import { giveRoom, takeRoom } from '../../../../src/agent/mirror/linux/file-room.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 
 const mebibyte = 1 << 20;

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CopyFiles } from '../../../../src/agent/mirror/copy-files.ts';
 import { GuestCopy } from '../../../../src/agent/mirror/guest-copy.ts';
+import { CopyFiles } from '../../../../src/agent/mirror/linux/copy-files.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 
 const mebibyte = 1 << 20;

@@ -1,6 +1,8 @@
 /** What the agent does about a writer, given the record in the cluster. The replica process only remembers. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Mirrors } from '../../../../src/agent/mirror/mirrors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type Copies, changedCopies } from '../../../../src/machinery/volumes/copies.ts';
@@ -19,6 +21,7 @@ async function stops(inInformer: Copies, inCluster: Copies): Promise<boolean> {
   const called: string[] = [];
   const call = async (name: string) => called.push(name) && answers[name];
   const mirrors = new Mirrors({
+    files: linuxReplicaFiles,
     nodeName: 'a',
     process: { hasCopies: true, places: '/nonexistent', answer() {}, call, served: async () => served },
     client: { get: async () => replicatedVolume('data', inCluster) },

@@ -9,13 +9,13 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { socketRpc } from '../../../../src/agent/mirror/agent-line.ts';
-import { nodeFlags } from '../../../../src/agent/mirror/mirror-process.ts';
+import { nodeFlags } from '../../../../src/agent/mirror/linux/mirror-process.ts';
 import type { ProcessOptions } from '../../../../src/agent/mirror/process-calls.ts';
 import type { ThreadRpc } from '../../../../src/lib/thread-rpc.ts';
 import { firstCopy } from '../../../../src/machinery/volumes/copies.ts';
 
 const test = suite('the process with the replicas');
-const program = fileURLToPath(new URL('../../../../src/agent/mirror/main.ts', import.meta.url));
+const program = fileURLToPath(new URL('../../../../src/agent/mirror/linux/main.ts', import.meta.url));
 let [dir, copies] = ['', ''];
 let child: ChildProcess;
 let rpc: ThreadRpc;

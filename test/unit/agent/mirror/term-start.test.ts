@@ -1,4 +1,5 @@
 /** The start of a term on node a, with a real directory, and a record and a replica process in memory. */
+
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isAgentError } from '../../../../src/agent/errors.ts';
 import type { CopyState } from '../../../../src/agent/mirror/history.ts';
+import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Replicas } from '../../../../src/agent/mirror/replicas.ts';
 import { startTerm } from '../../../../src/agent/mirror/term-start.ts';
 import { importedCopy } from '../../../../src/cli/volumes/volume-copies-text.ts';
@@ -43,7 +45,7 @@ async function start(dir: string, copies: Copies, state?: CopyState): Promise<Co
     survey: async () => new Map([['b', undefined]]),
   };
   const shared = { nodeName: 'a', process: process as never, records: records as never, warn() {}, clock: new ManualClock() };
-  const replicas = new Replicas({ ...shared, logger: silentLogger });
+  const replicas = new Replicas({ files: linuxReplicaFiles, ...shared, logger: silentLogger });
   const takeFile = async () => {
     renameSync(join(places, file), join(folder, file));
     return true;

@@ -1,4 +1,5 @@
 /** How a pod ended reaches the API whatever happens to the agent or to its commands then. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +8,8 @@ import * as assert from 'uvu/assert';
 import { Ledger } from '../../../../src/agent/pod-facts/ledger.ts';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
 import type { ContainerRecord, PodRecord } from '../../../../src/agent/pod-facts/record.ts';
-import { UserRanges } from '../../../../src/agent/pods/admission/user-ranges.ts';
+import { UserRanges } from '../../../../src/agent/pods/admission/linux/user-ranges.ts';
+import { withLinuxParts } from '../../../../src/agent/pods/linux/index.ts';
 import { PodWorker, type PodWorkerParts } from '../../../../src/agent/pods/worker.ts';
 import { HostPorts } from '../../../../src/agent/ports/host-ports.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
@@ -26,7 +28,7 @@ function machine() {
   const api = new FakeApi();
   const nothing = async () => undefined;
   const network = { detach: nothing, setHostPorts: nothing as () => Promise<void> };
-  const parts = {
+  const parts = withLinuxParts({
     options: { dataDir, nodeName: 'n', nodeIp: '10.0.0.1' },
     client: api,
     clock,
@@ -51,7 +53,7 @@ function machine() {
     cgroups: { removePod: nothing },
     sandboxes: { remove: nothing },
     claims: { release: nothing, healthOf: () => undefined },
-  } as unknown as PodWorkerParts;
+  } as never) as unknown as PodWorkerParts;
   return { api, network, parts };
 }
 

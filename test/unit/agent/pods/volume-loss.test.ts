@@ -1,5 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { mountsBelow } from '../../../../src/agent/host/mounts.ts';
 import { loseVolume } from '../../../../src/agent/pods/volume-loss.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 
@@ -17,7 +18,10 @@ async function evicted(failure: 'process' | 'behind'): Promise<string[]> {
   const owners = [{ controller: true }];
   const workers = [worker('db-0', 'data', owners), worker('bare', 'data', []), worker('other', 'logs', owners)];
   workers.push(worker('pinned-by-node-name', 'data', owners, false));
-  await loseVolume(workers as never, { spec: { claimRef: { namespace: 'shop', name: 'data' } } } as never, failure, silentLogger);
+  await loseVolume(workers as never, { spec: { claimRef: { namespace: 'shop', name: 'data' } } } as never, failure, {
+    logger: silentLogger,
+    mountsBelow,
+  });
   return names;
 }
 

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { Zone } from '../../../../../src/agent/dns/zone.ts';
 import { staysExited } from '../../../../../src/agent/pod-facts/plan.ts';
 import { type ContainerRun, leaseLostExit, lostExit } from '../../../../../src/agent/pod-facts/record.ts';
-import { chownFiles, deviceEdits } from '../../../../../src/agent/pods/containers/compose-options.ts';
+import { chownFiles, deviceEdits } from '../../../../../src/agent/pods/containers/linux/compose-options.ts';
 import { provideHostFile } from '../../../../../src/agent/volumes/host-file.ts';
 import { composeOptionsOf } from '../../../../../src/machinery/pods/compose-options.ts';
 import type { Pod, Service } from '../../../../../src/machinery/types.ts';

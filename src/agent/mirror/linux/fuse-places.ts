@@ -1,0 +1,45 @@
+/** The mount points of replicated volumes. */
+
+import { execFile } from 'node:child_process';
+import { mkdir, open, readFile, rm, unlink } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { promisify } from 'node:util';
+import type { Logger } from '../../../lib/logger.ts';
+import { AgentError } from '../../errors.ts';
+import type { MountPoint } from '../served-file.ts';
+import { FuseFile, mirrorSource } from './fuse-file.ts';
+
+const run = promisify(execFile);
+
+export function fuseMountPoint(path: string, logger: Logger): MountPoint {
+  return {
+    async mount(served) {
+      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      await makePlace(path);
+      return FuseFile.mount(path, served, logger);
+    },
+    remove: () => unlink(path),
+  };
+}
+
+/** The empty file that the volume covers. When the machine fails, it stays. */
+async function makePlace(path: string): Promise<void> {
+  const file = await open(path, 'a', 0o600);
+  try {
+    if ((await file.stat()).size > 0) throw new AgentError('Volume', `another volume exists at ${path}`);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Unmounts the volumes of a process that has died. Until then every access to them fails. */
+export async function tidyPlaces(folder: string): Promise<void> {
+  for (const line of (await readFile('/proc/self/mountinfo', 'utf8')).split('\n')) {
+    const fields = line.split(' ');
+    const place = (fields[4] ?? '').replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
+    if (dirname(place) !== folder || fields[fields.indexOf('-') + 2] !== mirrorSource) continue;
+    // Pods may still have it open; they get errors.
+    await run('umount', ['-i', '-l', place]);
+    await rm(place, { force: true });
+  }
+}

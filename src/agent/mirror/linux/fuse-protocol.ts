@@ -1,0 +1,134 @@
+/** The kernel's FUSE protocol, version 7, as far as a file system of a single file needs it (linux/fuse.h). Pure. */
+import { constants } from 'node:os';
+import { errorCode } from '../../../lib/errors.ts';
+
+export const operations = {
+  forget: 2,
+  getattr: 3,
+  setattr: 4,
+  open: 14,
+  read: 15,
+  write: 16,
+  statfs: 17,
+  release: 18,
+  fsync: 20,
+  flush: 25,
+  init: 26,
+  interrupt: 36,
+  batchForget: 42,
+  fallocate: 43,
+} as const;
+
+/** The largest request: the pages that the kernel may send at once, and the heads before them. */
+export const dataBytesMax = 1 << 20;
+export const requestBytesMax = dataBytesMax + 4_096;
+const pageBytes = 4_096;
+const keepSize = 1;
+export const punchHole = 2;
+const zeroRange = 16;
+
+export interface Request {
+  operation: number;
+  /** Answers name it. */
+  unique: bigint;
+  /** What follows the head, which is the operation's own. */
+  body: Buffer;
+}
+
+export function requestIn(bytes: Buffer): Request {
+  return { operation: bytes.readUInt32LE(4), unique: bytes.readBigUInt64LE(8), body: bytes.subarray(40) };
+}
+
+export function answer(unique: bigint, parts: readonly Uint8Array[], errno = 0): Uint8Array[] {
+  const head = Buffer.alloc(16);
+  head.writeUInt32LE(
+    parts.reduce((sum, { length }) => sum + length, head.length),
+    0,
+  );
+  head.writeInt32LE(-errno, 4);
+  head.writeBigUInt64LE(unique, 8);
+  return [head, ...parts];
+}
+
+/** The number by which the kernel knows an error; an input/output error for others. */
+export function errnoOf(error: unknown): number {
+  const code = errorCode(error) as keyof typeof constants.errno | undefined;
+  return (code && constants.errno[code]) || constants.errno.EIO;
+}
+
+export function initAnswer(body: Buffer): Buffer {
+  const [asyncRead, bigWrites, asyncDirect, maxPages] = [1 << 0, 1 << 5, 1 << 15, 1 << 22];
+  const offered = body.readUInt32LE(12);
+  const out = Buffer.alloc(64);
+  out.writeUInt32LE(7, 0);
+  out.writeUInt32LE(36, 4);
+  out.writeUInt32LE(dataBytesMax, 8);
+  out.writeUInt32LE((offered & (asyncRead | bigWrites | asyncDirect | maxPages)) >>> 0, 12);
+  // How many requests may wait in the background, and from when on the kernel calls that congested.
+  out.writeUInt16LE(64, 16);
+  out.writeUInt16LE(48, 18);
+  out.writeUInt32LE(dataBytesMax, 20);
+  out.writeUInt32LE(1, 24);
+  out.writeUInt16LE(dataBytesMax / pageBytes, 28);
+  return out;
+}
+
+export interface Attributes {
+  size: number;
+  /** Bytes on the disk. */
+  taken: number;
+  modifiedMs: number;
+}
+
+/** Valid for no time, so the kernel asks again each time. */
+export function attributes({ size, taken, modifiedMs }: Attributes): Buffer {
+  const out = Buffer.alloc(16 + 88);
+  const fields = out.subarray(16);
+  fields.writeBigUInt64LE(1n, 0);
+  fields.writeBigUInt64LE(BigInt(size), 8);
+  fields.writeBigUInt64LE(BigInt(Math.ceil(taken / 512)), 16);
+  fields.writeBigUInt64LE(BigInt(Math.floor(modifiedMs / 1_000)), 32);
+  fields.writeUInt32LE((modifiedMs % 1_000) * 1e6, 52);
+  fields.writeUInt32LE(0o100600, 60);
+  fields.writeUInt32LE(1, 64);
+  fields.writeUInt32LE(pageBytes, 80);
+  return out;
+}
+
+/** The kernel keeps nothing of the file in its cache: the file system on it has a cache of its own. */
+export function openAnswer(): Buffer {
+  const [direct, parallelWrites] = [1 << 0, 1 << 6];
+  const out = Buffer.alloc(16);
+  out.writeUInt32LE(direct | parallelWrites, 8);
+  return out;
+}
+
+/** Undefined when only times or owners shall change. */
+export function newSize(body: Buffer): number | undefined {
+  const size = 1 << 3;
+  return body.readUInt32LE(0) & size ? Number(body.readBigUInt64LE(16)) : undefined;
+}
+
+export const readRange = (body: Buffer) => ({ at: Number(body.readBigUInt64LE(8)), length: body.readUInt32LE(16) });
+
+export function writtenData(body: Buffer): { at: number; data: Buffer } {
+  const length = body.readUInt32LE(16);
+  return { at: Number(body.readBigUInt64LE(8)), data: body.subarray(40, 40 + length) };
+}
+
+export function writeAnswer(length: number): Buffer {
+  const out = Buffer.alloc(8);
+  out.writeUInt32LE(length, 0);
+  return out;
+}
+
+/** `grows`: the file is to reach to the end of this part, if it is shorter. */
+export function allocation(body: Buffer): { at: number; length: number; isHole: boolean; grows: boolean } {
+  const mode = body.readUInt32LE(24);
+  return {
+    at: Number(body.readBigUInt64LE(8)),
+    length: Number(body.readBigUInt64LE(16)),
+    isHole: (mode & (punchHole | zeroRange)) !== 0,
+    grows: (mode & keepSize) === 0,
+  };
+}

@@ -1,0 +1,212 @@
+/** The agent's side of the process with mirrored volumes: starts it when this machine gets the first copy, and finds it again. */
+
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
+import { delay, systemClock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { lowBytesOf } from '../../../lib/low-disk.ts';
+import type { ThreadRpc } from '../../../lib/thread-rpc.ts';
+import { version } from '../../../lib/version.ts';
+import { AgentError } from '../../errors.ts';
+import { LastingProcess } from '../../host/lasting-process.ts';
+import { callNumbers } from '../../host/system-calls.ts';
+import type { Executor } from '../../host/types.ts';
+import { socketRpc } from '../agent-line.ts';
+import type { AgentCalls, ProcessCalls, ProcessOptions, ServedVolume, Way } from '../process-calls.ts';
+import { replicationSocketIn } from '../process-calls.ts';
+import type { Answer, ReplicaProcess } from '../replica-host.ts';
+import { keyFor } from './secure-channel.ts';
+
+export interface MirrorProcessOptions {
+  machine: string;
+  /** The address by which other machines reach this one. */
+  address: string;
+  port: number;
+  /** Where the daemon opens streams to other nodes. Left out: only TCP is used. */
+  streamsSocket?: string | undefined;
+  /** The agent's folder. */
+  dataDir: string;
+  /** The folder in which volumes are put, and that of their copies. */
+  volumes: string;
+  copies: string;
+  executor: Executor;
+  /** How many bytes of a disk with this capacity must stay free. */
+  keepFree(capacity: number): number;
+  logger: Logger;
+}
+
+const answerTimeoutSeconds = 30;
+const [endLookMs, endLooksMax] = [20, 250];
+
+/** Where other machines reach the copies, unless another program has it. */
+export const mirrorPort = 10_260;
+
+/** Node.js has a thread for each volume that waits for the kernel's next request, and some for all files. */
+const threads = 192;
+const bytesPerSecond = 100 << 20;
+export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=512', '--disable-warning=ExperimentalWarning'];
+/**
+ * Memory that this process needs must never wait for what is written through it, and it is not killed for others. Some machines forbid that.
+ */
+const prelude = `
+  $ENV{UV_THREADPOOL_SIZE} = ${threads};
+  # What held large pieces of volumes goes back to the machine at once.
+  $ENV{MALLOC_MMAP_THRESHOLD_} = 65536;
+  $ENV{MALLOC_ARENA_MAX} = 2;
+  syscall(shift(@ARGV) + 0, 57, 1, 0, 0, 0);
+  if (open(my $score, '>', '/proc/self/oom_score_adj')) { print $score -999; close $score }
+  exec @ARGV or die "$ARGV[0]: $!\\n"`;
+
+/** The program is beside this file in the sources; a bundle of its own in a build. */
+const program = () => {
+  const built = fileURLToPath(new URL('./mirror.js', import.meta.url));
+  return existsSync(built) ? built : fileURLToPath(new URL('./main.ts', import.meta.url));
+};
+
+export class MirrorProcess implements ReplicaProcess {
+  readonly #options: MirrorProcessOptions;
+  readonly #process: LastingProcess;
+  readonly #copies: string;
+  onEnd: (() => void) | undefined;
+  #answers: AgentCalls | undefined;
+  #connected: Promise<ThreadRpc> | undefined;
+  /** The process is of another version. */
+  #isOutdated = false;
+
+  constructor(options: MirrorProcessOptions) {
+    this.#options = options;
+    this.#process = new LastingProcess({ executor: options.executor, file: join(options.dataDir, 'mirror.json') });
+    this.#copies = options.copies;
+  }
+
+  get hasCopies(): boolean {
+    return this.#connected !== undefined || (existsSync(this.#copies) && readdirSync(this.#copies).length > 0);
+  }
+
+  get folder(): string {
+    return this.#copies;
+  }
+
+  get places(): string {
+    return this.#options.volumes;
+  }
+
+  answer(answers: AgentCalls): void {
+    this.#answers = answers;
+  }
+
+  async call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>> {
+    const rpc = await this.#connect();
+    return rpc.call<Answer<M>>(method, argument);
+  }
+
+  /** The volumes that this node writes. A process that does not answer is killed, so that they fail over. An idle, outdated one is replaced. */
+  async served(): Promise<ServedVolume[]> {
+    // Seconds are counted, not measured, so that an agent that was frozen does not blame the process.
+    let seconds = 0;
+    const timer = setInterval(() => {
+      if (++seconds !== answerTimeoutSeconds) return;
+      this.#options.logger.error({ seconds }, 'the replication process is not responding; killing it');
+      this.#process
+        .signal('SIGKILL')
+        .catch((error) => this.#options.logger.error({ error }, 'failed to kill the replication process'));
+    }, 1_000);
+    try {
+      const served = await this.call('served', undefined);
+      if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
+      return served;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  async way(file: string, term: number): Promise<Way> {
+    const { port } = await this.call('about', undefined);
+    return { host: this.#options.address, port, key: keyFor(await this.#secret(), { file, term }) };
+  }
+
+  #connect(): Promise<ThreadRpc> {
+    this.#connected ??= this.#find().catch((error) => {
+      this.#connected = undefined;
+      throw error;
+    });
+    return this.#connected;
+  }
+
+  /** One of another version goes on while pods use its volumes. */
+  async #find(): Promise<ThreadRpc> {
+    if (await this.#process.isAlive()) {
+      const rpc = await this.#open();
+      const about = await rpc.call<Answer<'about'>>('about', undefined);
+      this.#isOutdated = about.version !== version;
+      if (!this.#isOutdated || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) return rpc;
+      await this.#end();
+    }
+    this.#isOutdated = false;
+    await this.#start();
+    return this.#open();
+  }
+
+  /** Two of them would write to the same copies. */
+  async #end(): Promise<void> {
+    await this.#process.signal('SIGTERM');
+    for (let left = endLooksMax; await this.#process.isAlive(); left--) {
+      if (left === 0) throw new AgentError('CommandFailed', 'timed out waiting for the previous replication process to exit');
+      await delay(systemClock, endLookMs);
+    }
+  }
+
+  async #start(): Promise<void> {
+    const { machine, address, port, volumes, keepFree, streamsSocket, dataDir } = this.#options;
+    const { blocks, bsize } = await statfs(dataDir);
+    const options: ProcessOptions = {
+      version,
+      machine,
+      address,
+      port,
+      volumes,
+      copies: this.#copies,
+      socket: this.#socketPath,
+      peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
+      secret: await this.#secret(),
+      bytesPerSecond,
+      keepFree: Math.floor(Math.max(keepFree(blocks * bsize), lowBytesOf(blocks * bsize))),
+      logLevel: 'info',
+    };
+    const args = ['-e', prelude, String(callNumbers().prctl), process.execPath, ...nodeFlags, program(), JSON.stringify(options)];
+    await this.#process.keep('perl', args, version);
+  }
+
+  async #open(): Promise<ThreadRpc> {
+    const socket = connect(this.#socketPath);
+    await new Promise<void>((resolve, reject) => socket.once('connect', resolve).once('error', reject));
+    const { change, way, log } = this.#answers!;
+    const rpc = socketRpc(socket, { change, way, log });
+    socket.once('close', async () => {
+      // Another one may be starting, in place of this one.
+      if ((await this.#connected?.catch(() => undefined)) !== rpc) return;
+      this.#connected = undefined;
+      this.onEnd?.();
+    });
+    return rpc;
+  }
+
+  get #socketPath(): string {
+    return join(this.#options.dataDir, 'mirror.sock');
+  }
+
+  /** The secret from which the keys of connections are made. Only this machine has it. */
+  async #secret(): Promise<string> {
+    const file = join(this.#options.dataDir, 'mirror-secret');
+    const known = await readOptional(file);
+    if (known) return known;
+    const secret = randomBytes(32).toString('hex');
+    await writeAtomic(file, secret);
+    return secret;
+  }
+}

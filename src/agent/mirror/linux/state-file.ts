@@ -1,0 +1,28 @@
+/** The `.json` file beside a replica: its CopyState, and what tells that the other files still belong to it. */
+
+import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
+import { isObject, tryParse } from '../../../lib/json.ts';
+import type { CopyState } from '../history.ts';
+
+interface Stored extends CopyState {
+  /** The replica's file is at least this large. */
+  size?: number;
+  /** The same as `term`, unless release 0.2.0 has written since, which keeps `history` without advancing it. */
+  historyTerm?: number;
+  /** Likewise for `common`, which that release raises when it follows a writer within the same term. */
+  historyCommon?: number;
+}
+
+/** Undefined when the file is missing or damaged. `size` is 0 where it is not known. */
+export async function readState(path: string): Promise<{ state: CopyState; size: number } | undefined> {
+  const stored = tryParse((await readOptional(path)) ?? '');
+  if (!isObject(stored) || ![stored.term, stored.line, stored.common].every(Number.isSafeInteger)) return undefined;
+  const { term, line, common, history, partial, historyTerm, historyCommon, size = 0 } = stored as unknown as Stored;
+  const isOwn = historyTerm === term && historyCommon === common;
+  return { state: { term, line, common, ...(isOwn && { history, partial }) }, size };
+}
+
+export function writeState(path: string, state: CopyState, size: number): Promise<void> {
+  const stored: Stored = { ...state, size, historyTerm: state.term, historyCommon: state.common };
+  return writeAtomic(path, JSON.stringify(stored));
+}

@@ -1,0 +1,31 @@
+/** What the agent needs from this node for replicated volumes. linux/ implements it. */
+import type { Removal } from '../../lib/removal.ts';
+import type { AgentCalls, ProcessCalls, ServedVolume, Way } from './process-calls.ts';
+
+export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
+
+/** The process that has this node's replicas. */
+export interface ReplicaProcess {
+  /** Whether this node has had any replica. Without one no process runs. */
+  readonly hasCopies: boolean;
+  /** The directory of the replicas. */
+  readonly folder: string;
+  /** The directory of the mount points of the volumes that this node writes. */
+  readonly places: string;
+  /** The process has ended. Pods may have used its volumes. */
+  onEnd: (() => void) | undefined;
+  answer(answers: AgentCalls): void;
+  call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>>;
+  served(): Promise<ServedVolume[]>;
+  way(file: string, term: number): Promise<Way>;
+}
+
+export interface ReplicaFiles {
+  /** Undefined if the file does not exist. */
+  sizeOf(path: string): Promise<number | undefined>;
+  /** Durable. Creates the directory of `to`. */
+  move(from: string, to: string): Promise<void>;
+  remove(path: string, removal: Removal): Promise<void>;
+  /** Keeps a mounted volume open. Undefined if none is mounted there. */
+  openMounted(path: string): Promise<AsyncDisposable | undefined>;
+}

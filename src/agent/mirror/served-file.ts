@@ -1,0 +1,27 @@
+/** A replicated volume as a file that pods' file systems are made in. linux/fuse-file.ts mounts it. */
+
+export interface ServedFile {
+  attributes(): Promise<{ size: number; taken: number; modifiedMs: number }>;
+  read(at: number, length: number): Promise<Uint8Array>;
+  write(at: number, data: Uint8Array): Promise<void>;
+  zero(at: number, length: number): Promise<void>;
+  allocate(at: number, length: number): Promise<void>;
+  resize(size: number): Promise<void>;
+  flush(): Promise<void>;
+}
+
+export interface MountedFile {
+  /** How many have it open. */
+  readonly users: number;
+  /** Called when the last one has closed it. */
+  onIdle: (() => void) | undefined;
+  /** Unmounts it. Rejects with the code EBUSY while it is open, or only being stat'ed. */
+  remove(): Promise<void>;
+}
+
+/** Where pods find the volume. */
+export interface MountPoint {
+  mount(served: ServedFile): Promise<MountedFile>;
+  /** Deletes the empty file that was covered. */
+  remove(): Promise<void>;
+}

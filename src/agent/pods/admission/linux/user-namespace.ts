@@ -1,0 +1,34 @@
+/** Whether this machine supports pods with their own user ids (`hostUsers: false`). */
+import type { Pod } from '../../../../machinery/types.ts';
+import type { Executor } from '../../../host/types.ts';
+import { whyNoUserNamespaces } from '../../../host/user-namespaces.ts';
+import { hasOwnUsers } from '../../../pod-facts/own-users.ts';
+import type { Refusal } from '../refusal.ts';
+
+/** Tests support for such pods once, and again as long as the test fails, since the machine may be repaired. */
+export class UserNamespaceCheck {
+  readonly #executor: Executor;
+  readonly #folder: string;
+  #works = false;
+  /** The test that runs now. */
+  #test: Promise<string | undefined> | undefined;
+
+  /** `folder` must be on the disk with images and volumes. */
+  constructor(executor: Executor, folder: string) {
+    this.#executor = executor;
+    this.#folder = folder;
+  }
+
+  /** Why the pod cannot run here; undefined when it can, or does not need this. */
+  async refusal(pod: Pod): Promise<Refusal | undefined> {
+    if (!hasOwnUsers(pod) || this.#works) return undefined;
+    this.#test ??= whyNoUserNamespaces(this.#executor, this.#folder).finally(() => {
+      this.#test = undefined;
+    });
+    const why = await this.#test;
+    this.#works = why === undefined;
+    if (this.#works) return undefined;
+    const message = `spec.hostUsers=false is not supported on this node: ${why}`;
+    return { reason: 'UnsupportedOption', message };
+  }
+}

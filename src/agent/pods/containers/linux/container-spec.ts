@@ -1,0 +1,209 @@
+/** The bundle of a container's run. */
+import { chmod, chown, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { removeScratch } from '../../../../lib/removal.ts';
+import { composeOptionsOf } from '../../../../machinery/pods/compose-options.ts';
+import { qosClassOf } from '../../../../machinery/pods/qos.ts';
+import type { Container } from '../../../../machinery/types.ts';
+import { AgentError } from '../../../errors.ts';
+import { lockedFlagsAt } from '../../../host/mounts.ts';
+import type { CgroupLimits } from '../../../host/types.ts';
+import type { Image } from '../../../images/types.ts';
+import { containerCgroupLimits, oomScoreAdjust, unthrottled } from '../../../pod-facts/needs.ts';
+import { mappingOf } from '../../../pod-facts/own-users.ts';
+import { ephemeralOf } from '../../../pod-facts/pod-context.ts';
+import type { PodPaths } from '../../../pod-facts/record.ts';
+import { resolveUser, type UserFiles, userByNumbers } from '../../../pod-facts/user.ts';
+import { containerCapabilities } from '../../../runtime/capabilities.ts';
+import { containerCommand } from '../../../runtime/command.ts';
+import { applyEdits, type ContainerEdits, cdiDevicesOf, editedVariables } from '../../../runtime/container-edits.ts';
+import { containerEnvironment } from '../../../runtime/env.ts';
+import { usersSeen, withHome } from '../../../runtime/home.ts';
+import { kernelSecurity } from '../../../runtime/kernel-security.ts';
+import { lxcfsMounts } from '../../../runtime/lxcfs.ts';
+import { hasRawText, withStarter } from '../../../runtime/raw-text.ts';
+import { readInRoot } from '../../../runtime/root-path.ts';
+import { namespacesOf } from '../../../runtime/sandboxes.ts';
+import { bindMount, buildSpec, type OciMount, type OciSpec } from '../../../runtime/spec.ts';
+import { startProgram } from '../../../runtime/start-program.ts';
+import { kernelHostnameOf, podMounts } from '../../pod-files.ts';
+import { fieldPathOf, type LaunchContext, podLabel } from '../container-launch.ts';
+import { ContainerWaiting } from '../container-waiting.ts';
+import { chownFiles, deviceEdits } from './compose-options.ts';
+import { type AnonymousVolumesContext, populateNamedVolumes, withAnonymousVolumes } from './compose-volumes.ts';
+
+const targetRetryMs = 1_000;
+const defaultTerminationPath = '/dev/termination-log';
+
+/** Logs are kept for the current and the previous run. */
+export async function removeOldRun(paths: PodPaths, container: string, attempt: number): Promise<void> {
+  if (attempt < 0) return;
+  await removeScratch(paths.bundle(container, attempt));
+  for (const suffix of ['', '.1']) await rm(paths.log(container, attempt) + suffix, { force: true });
+}
+
+/** Mounts the root and the volumes of a run, and returns its OCI spec. */
+export async function prepareSpec(
+  context: LaunchContext,
+  container: Container,
+  attempt: number,
+  image: Image,
+  id: string,
+): Promise<OciSpec> {
+  const { parts, pod, record, paths, objects, values } = context;
+  const { options, events } = parts;
+  const security = container.securityContext ?? {};
+  const podSecurity = pod.spec?.securityContext ?? {};
+  const mapping = mappingOf(pod, record, paths);
+  const rootfs = await parts.images.mountRoot(id, image, mapping ? { mapping } : {});
+  const compose = composeOptionsOf(pod, container.name);
+  const edits = [...(await editsOf(context, container)), ...(await deviceEdits(pod, compose))];
+  const netDevices = edits.flatMap(({ netDevices = [] }) => netDevices);
+  await parts.network.lend(pod, paths.netns, netDevices);
+  const environment = containerEnvironment({
+    pod,
+    container,
+    imageEnv: image.config.env,
+    hostname: kernelHostnameOf(pod, options.nodeName),
+    sources: objects,
+    values,
+    file: await context.volumes.envFiles(pod, container),
+    links: parts.serviceLinks(pod.metadata.namespace ?? '', pod.spec?.enableServiceLinks !== false),
+  });
+  const variables = editedVariables(environment.variables, edits);
+  if (environment.skipped.length) {
+    const message = `Keys [${environment.skipped.join(', ')}] were skipped since they are considered invalid environment variable names.`;
+    events.record(pod, 'Warning', 'InvalidEnvironmentVariableNames', message);
+  }
+  const request = {
+    imageUser: compose.user ?? image.config.user,
+    groupNames: compose.groups ?? [],
+    image: container.image ?? '',
+    container: container.name,
+    podLabel: podLabel(pod),
+    runAsUser: security.runAsUser ?? podSecurity.runAsUser,
+    runAsGroup: security.runAsGroup ?? podSecurity.runAsGroup,
+    runAsNonRoot: security.runAsNonRoot ?? podSecurity.runAsNonRoot,
+    supplementalGroups: podSecurity.supplementalGroups ?? [],
+    strictGroups: podSecurity.supplementalGroupsPolicy === 'Strict',
+    fsGroup: podSecurity.fsGroup,
+  };
+  const files = rootfs === undefined ? undefined : await userFilesIn(rootfs);
+  if (!files && compose.user?.includes(':'))
+    throw new AgentError('ContainerConfig', `a CRI runtime cannot look up the group of ${compose.user}; use its numeric ID`);
+  const user = files ? resolveUser({ ...request, ...files }) : userByNumbers(request);
+  const args = containerCommand(container, image.config, variables);
+  const bundle = paths.bundle(container.name, attempt);
+  await removeScratch(bundle);
+  await mkdir(bundle, { recursive: true, mode: 0o700 });
+  const terminationLog = join(bundle, 'termination-log');
+  await writeFile(terminationLog, '');
+  // The container's user may be anyone and must be able to write here, whatever the umask.
+  await chmod(terminationLog, 0o666);
+  if (mapping) await chown(terminationLog, mapping.firstId, mapping.firstId);
+  const seeding: AnonymousVolumesContext = {
+    pod,
+    image,
+    rootfs,
+    firstId: mapping?.firstId ?? 0,
+    directoryOf: (volume) => context.volumes.filesOf(pod, volume),
+    executor: parts.executor,
+    warn: (reason, message) => events.record(pod, 'Warning', reason, message, fieldPathOf(pod, container.name)),
+    signal: context.signal,
+  };
+  const mounting = await withAnonymousVolumes(seeding, container);
+  await populateNamedVolumes(seeding, container);
+  await chownFiles(pod, compose, (volume) => context.volumes.folderOf(volume));
+  const own = await context.volumes.containerMounts(pod, mounting, variables, paths.subPathsOf(container.name, attempt));
+  const taken = new Set(own.map(({ destination }) => destination));
+  const terminationPath = container.terminationMessagePath ?? defaultTerminationPath;
+  const mounts = [
+    ...(options.lxcfs ? await lxcfsMounts(options.lxcfs, taken) : []),
+    ...podMounts(pod, paths, taken, security.readOnlyRootFilesystem === true),
+    ...own,
+    ...(terminationPath ? [bindMount(terminationLog, terminationPath, { readOnly: false })] : []),
+  ];
+  const qos = pod.status?.qosClass ?? qosClassOf(pod.spec!);
+  const { add = [], drop = [] } = security.capabilities ?? {};
+  const privileged = security.privileged === true;
+  const capabilities = new Set(containerCapabilities({ privileged, add, drop }, parts.bounding));
+  const wanted = security.seccompProfile ?? podSecurity.seccompProfile;
+  const seccomp = privileged ? undefined : await parts.seccomp.filter(wanted, capabilities);
+  const defaultAppArmorProfile = await parts.appArmor.defaultProfile();
+  const described = buildSpec({
+    pod,
+    container,
+    rootfs: rootfs ?? '',
+    args,
+    env: files ? withHome(variables, user.uid, await usersSeen(files.passwd, mounts)) : variables,
+    cwd: container.workingDir || image.config.workingDir,
+    user,
+    namespaces: { ...namespacesOf(pod, paths), ...targetNamespace(context, container) },
+    ...(mapping ? { firstUserId: mapping.firstId } : {}),
+    mounts,
+    limits: limitsOf(context, container),
+    cgroupsPath: `${context.cgroupParent}/${id}`,
+    cgroupVersion: parts.cgroups.version,
+    hugePages: parts.hugePages,
+    oomScoreAdj: oomScoreAdjust(qos, pod.spec!, container, parts.machineMemoryBytes),
+    bounding: parts.bounding,
+    hostDevices: privileged ? await parts.hostDevices() : [],
+    volumeDevices: await context.volumes.containerDevices(pod, container),
+    ...(defaultAppArmorProfile ? { defaultAppArmorProfile } : {}),
+    selinux: kernelSecurity.selinux,
+    ...(seccomp ? { seccomp } : {}),
+  });
+  const spec = await withRawVariables(applyEdits(described, edits), bundle);
+  return mapping ? { ...spec, mounts: await withLockedFlags(spec.mounts) } : spec;
+}
+
+function limitsOf({ parts, pod, record }: LaunchContext, container: Container): CgroupLimits {
+  const limits = containerCgroupLimits(container, pod.spec!);
+  const processors = parts.cpuManager.processorsOf(pod.metadata.uid!, container.name);
+  if (processors === undefined) return limits;
+  return { ...(record.ownProcessors?.[container.name] ? unthrottled(limits) : limits), processors };
+}
+
+async function editsOf({ parts, pod, signal }: LaunchContext, container: Container): Promise<ContainerEdits[]> {
+  const edits = (await Promise.all(parts.editSources.map((source) => source(pod, container, signal)))).flat();
+  return [...edits, ...(await parts.runtime.cdiEdits(cdiDevicesOf(edits)))];
+}
+
+async function userFilesIn(rootfs: string): Promise<UserFiles> {
+  const [passwd = '', group = ''] = await Promise.all(['/etc/passwd', '/etc/group'].map((path) => readInRoot(rootfs, path)));
+  return { passwd, group };
+}
+
+/** Another runtime than the built-in one gets text: what is none in a variable is replaced. */
+async function withRawVariables(spec: OciSpec, bundle: string): Promise<OciSpec> {
+  if (!hasRawText(spec)) return spec;
+  const { env, args } = spec.process;
+  const asText = (text: string) => text.toWellFormed();
+  if (!spec.root.path) return { ...spec, process: { ...spec.process, env: env.map(asText), args: args.map(asText) } };
+  const file = join(bundle, 'start');
+  await writeFile(file, startProgram(process.arch));
+  await chmod(file, 0o755);
+  return withStarter(spec, file);
+}
+
+/** The kernel does not allow other changes to a mount in a pod with its own user ids. */
+async function withLockedFlags(mounts: OciMount[]): Promise<OciMount[]> {
+  const table = await readFile('/proc/self/mountinfo', 'utf8');
+  return Promise.all(
+    mounts.map(async (mount) => {
+      if (mount.type !== 'bind') return mount;
+      const flags = lockedFlagsAt(table, await realpath(mount.source));
+      return { ...mount, options: [...new Set([...mount.options, ...flags])] };
+    }),
+  );
+}
+
+/** A debug container can see the processes of another container; in a shared process namespace it sees all anyway. */
+function targetNamespace({ pod, record, parts }: LaunchContext, { name }: Container): { pid?: string } {
+  const target = ephemeralOf(pod.spec).find((container) => container.name === name)?.targetContainerName;
+  if (!target || pod.spec?.shareProcessNamespace || pod.spec?.hostPID) return {};
+  const run = record.containers[target]?.current;
+  if (run?.state === 'running') return { pid: `/proc/${run.pid}/ns/pid` };
+  const message = `unable to find target container "${target}": it is not running`;
+  throw new ContainerWaiting('CreateContainerError', message, parts.clock.wallMs() + targetRetryMs);
+}

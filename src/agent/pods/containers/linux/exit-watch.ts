@@ -1,0 +1,79 @@
+/**
+ * Reports at once when a monitor has written a container's exit file. If the kernel cannot watch the folder, it is polled instead. Workers
+ * also check regularly, so missed events do no harm.
+ */
+import { type FSWatcher, watch } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { type Clock, systemClock, type Timer } from '../../../../lib/clock.ts';
+import { RepeatingTask } from '../../../../lib/repeating-task.ts';
+
+const lookMs = 500;
+/** How often the watch is tried again and its failure reported. */
+const retryMs = 600_000;
+
+export class ExitWatch {
+  readonly #clock: Clock;
+  readonly #listeners = new Map<string, () => void>();
+  #watcher: FSWatcher | undefined;
+  #looking: RepeatingTask | undefined;
+  #retry: Timer | undefined;
+
+  constructor(clock: Clock = systemClock) {
+    this.#clock = clock;
+  }
+
+  /** `onError`: there is no watch now, so exits are noticed up to half a second late. */
+  start(exitDir: string, onError: (error: unknown) => void): void {
+    const lost = (error: unknown) => {
+      this.#watcher?.close();
+      this.#watcher = undefined;
+      onError(error);
+      this.#look(exitDir, onError);
+      this.#retry = this.#clock.setTimer(retryMs, () => this.start(exitDir, onError));
+    };
+    try {
+      this.#watcher = watch(exitDir, (_event, name) => {
+        if (name) this.#listeners.get(name)?.();
+      });
+      this.#watcher.on('error', lost);
+      void this.#looking?.stop();
+      this.#looking = undefined;
+    } catch (error) {
+      lost(error);
+    }
+  }
+
+  /** One listener for each container id. */
+  on(id: string, listener: () => void): void {
+    this.#listeners.set(id, listener);
+  }
+
+  /** Passes on an end that the runtime itself has reported. */
+  tell(id: string): void {
+    this.#listeners.get(id)?.();
+  }
+
+  off(id: string): void {
+    this.#listeners.delete(id);
+  }
+
+  stop(): void {
+    this.#retry?.cancel();
+    void this.#looking?.stop();
+    this.#watcher?.close();
+    this.#looking = undefined;
+    this.#watcher = undefined;
+  }
+
+  #look(exitDir: string, onError: (error: unknown) => void): void {
+    if (this.#looking) return;
+    let known = new Set<string>();
+    const run = async () => {
+      const names = new Set(await readdir(exitDir));
+      for (const name of names) if (!known.has(name)) this.#listeners.get(name)?.();
+      known = names;
+    };
+    this.#looking = new RepeatingTask({ clock: this.#clock, intervalMs: lookMs, run, onError });
+    this.#looking.start();
+  }
+}

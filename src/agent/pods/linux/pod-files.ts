@@ -1,0 +1,42 @@
+/** Writes a pod's /etc/hosts, /etc/hostname and /etc/resolv.conf. */
+import { access, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { familyOf } from '../../../lib/addresses.ts';
+import type { Pod } from '../../../machinery/types.ts';
+import { machineResolver } from '../../dns/machine-resolver.ts';
+import { type Resolver, resolverOf } from '../../dns/pod-resolver.ts';
+import type { PodPaths } from '../../pod-facts/record.ts';
+import {
+  fullNameOf,
+  hostnameOf,
+  hostsText,
+  kernelHostnameOf,
+  lastFile,
+  nodeAliasLines,
+  type PodFilesRequest,
+  podFiles,
+} from '../pod-files.ts';
+
+/** Whether all of the pod's files were written. */
+export const podFilesStand = ({ files }: PodPaths): Promise<boolean> =>
+  access(join(files, lastFile)).then(
+    () => true,
+    () => false,
+  );
+
+/** Writes the files that containers mount, and returns problems with resolv.conf. */
+export async function writePodFiles(pod: Pod, request: PodFilesRequest): Promise<Resolver['complaints']> {
+  const { paths, nodeName, nodeIp, mapping, ips, clusterDns, resolvConf = '/etc/resolv.conf' } = request;
+  await mkdir(paths.files, { recursive: true, mode: 0o755 });
+  const hostsFile = pod.spec?.hostNetwork ? await readFile('/etc/hosts', 'utf8').catch(() => '') : '';
+  const names = [...new Set([fullNameOf(pod, nodeName), hostnameOf(pod, nodeName)])];
+  await writeFile(join(paths.files, 'hosts'), hostsText(pod, names, ips, hostsFile) + nodeAliasLines(pod, nodeIp), {
+    mode: 0o644,
+  });
+  await writeFile(join(paths.files, 'hostname'), `${kernelHostnameOf(pod, nodeName)}\n`, { mode: 0o644 });
+  const machine = await machineResolver(resolvConf, { hostNetwork: pod.spec?.hostNetwork });
+  const { text, complaints } = resolverOf(pod, machine, clusterDns, ips.map(familyOf));
+  await writeFile(join(paths.files, lastFile), text, { mode: 0o644 });
+  if (mapping) for (const name of podFiles) await chown(join(paths.files, name), mapping.firstId, mapping.firstId);
+  return complaints;
+}

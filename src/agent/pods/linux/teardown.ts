@@ -1,0 +1,99 @@
+/** Removes what the agent has created for a pod. Every step is idempotent, so an interrupted teardown can be repeated. */
+
+import { readdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { ignoring } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { destroy, type Removal, routinely } from '../../../lib/removal.ts';
+import type { Pod } from '../../../machinery/types.ts';
+import type { ClaimedDevices } from '../../devices/claims/claimed-devices.ts';
+import type { Cgroups } from '../../host/cgroups.ts';
+import { deleteAll } from '../../host/deletion.ts';
+import type { LeaseGuard } from '../../host/lease-guard.ts';
+import { removeTree, unmountBelow } from '../../host/mounts.ts';
+import type { Executor } from '../../host/types.ts';
+import type { PodNetwork } from '../../network/types.ts';
+import { containersOf } from '../../pod-facts/pod-context.ts';
+import { containerId, type PodPaths, type PodRecord, podPaths } from '../../pod-facts/record.ts';
+import type { Sandboxes } from '../../runtime/types.ts';
+import type { DriverVolumes } from '../../volumes/csi/driver-volumes.ts';
+import type { LocalDisk } from '../../volumes/local/local-disk.ts';
+import { type ReleaseParts, releaseRun } from '../containers/container-launch.ts';
+import { imageVolumeId, imageVolumePrefix, imageVolumesOf } from '../containers/image-volumes.ts';
+
+interface LeftoverParts extends ReleaseParts {
+  driverVolumes: Pick<DriverVolumes, 'release'>;
+  localDisk: Pick<LocalDisk, 'devices' | 'room'>;
+  cgroups: Pick<Cgroups, 'removePod'>;
+  claims: Pick<ClaimedDevices, 'release'>;
+  /** Missing on a machine without a lease. */
+  leaseGuard: Pick<LeaseGuard, 'release'> | undefined;
+}
+
+export interface TeardownParts extends LeftoverParts {
+  logger: Logger;
+  network: Pick<PodNetwork, 'detach'>;
+  sandboxes: Pick<Sandboxes, 'remove'>;
+}
+
+/** Removes everything but the folder with record and logs. Nothing of the pod may be running. */
+export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPaths, record: PodRecord): Promise<void> {
+  const { network, cgroups, executor, images } = parts;
+  const uid = pod.metadata.uid!;
+  for (const { name } of containersOf(pod)) {
+    const state = record.containers[name];
+    for (const run of [state?.last, state?.current]) if (run) await releaseRun({ parts, paths }, name, run);
+    // A root may have been mounted for a run that was never recorded.
+    const next = state?.current ? state.current.attempt + 1 : 0;
+    await images.removeRoot(containerId(uid, name, next));
+  }
+  for (const { name } of imageVolumesOf(pod)) await images.removeRoot(imageVolumeId(uid, name));
+  // While its network still exists, which a container runtime removes: network cards in it belong to the machine.
+  if (record.hadSandbox && !pod.spec?.hostNetwork) await network.detach(uid);
+  await parts.sandboxes.remove(pod, paths, record);
+  // Everything mounted below the folder belongs to the pod's containers and volumes, so all is unmounted together.
+  await unmountBelow(paths.dir, executor);
+  if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
+  await letGoOfVolumes(parts);
+  await parts.driverVolumes.release(uid);
+  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(executor, dir);
+  const reason = { type: 'retention', setting: 'an emptyDir is deleted when its pod terminates' } as const;
+  await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(executor, paths.volumes));
+  await cgroups.removePod(uid);
+  parts.leaseGuard?.release(uid);
+  // Last, since it may have to wait for a driver.
+  await parts.claims.release(uid);
+}
+
+/** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
+export function removePodDirectory(executor: Executor, { dir, uid }: PodPaths, logger: Removal['logger']): Promise<void> {
+  return destroy(dir, { reason: { type: 'object-deleted', kind: 'Pod', name: uid }, logger }, () => removeTree(dir, executor));
+}
+
+/**
+ * Stops a pod without a usable record, and removes everything but its volumes and logs. Records are not synced, so a power failure can take one
+ * from a pod that is still wanted. The runtime finds the containers by the folder of their bundles. The pod network removes the pod's
+ * address and devices in its next sweep.
+ */
+export async function releaseLeftover(parts: LeftoverParts, podUid: string, dataDir: string): Promise<void> {
+  const { runtime, images, cgroups, executor } = parts;
+  const paths = podPaths(dataDir, podUid);
+  const { dir } = paths;
+  for (const id of await runtime.deleteBelow(dir)) await images.removeRoot(id);
+  await images.removeRootsOf(imageVolumePrefix(podUid));
+  await unmountBelow(dir, executor);
+  await parts.localDisk.devices.release();
+  await letGoOfVolumes(parts);
+  await parts.driverVolumes.release(podUid);
+  for (const entry of (await readdir(dir, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? []) {
+    const path = join(dir, entry.name);
+    const holdsLogs = entry.isDirectory() && !entry.name.startsWith('_');
+    if (!holdsLogs && path !== paths.volumes) await deleteAll(executor, path);
+  }
+  await cgroups.removePod(podUid);
+  parts.leaseGuard?.release(podUid);
+  await parts.claims.release(podUid);
+}
+
+/** One that does not let go is no reason to keep this pod: the agent tries again. */
+const letGoOfVolumes = ({ localDisk }: LeftoverParts) => localDisk.room.release().catch(() => undefined);

@@ -1,0 +1,134 @@
+/** A gRPC probe: calls Check of the health service (grpc.health.v1) over unencrypted HTTP/2. */
+
+import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
+import { errorMessage } from '../../../../lib/errors.ts';
+import { unescaped } from '../../../../lib/escapes.ts';
+import { kubernetesMinor } from '../../../../lib/version.ts';
+import { StatusError } from '../../../../machinery/status.ts';
+import { http2 } from '../../../../protocols/grpc/http2.ts';
+import { decode, encode, int, string } from '../../../../protocols/grpc/wire.ts';
+import type { ProbeResult } from '../../../pod-facts/probe-counts.ts';
+import type { GrpcTarget } from '../network-checks.ts';
+
+/** HealthCheckResponse.ServingStatus. */
+const servingStatuses = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
+const serving = 1;
+/** The response is one small number; a longer one is not from a health service. */
+const answerBytesMax = 4 * 1024;
+const prefixBytes = 5;
+/** gRPC status codes. */
+const codes = { ok: '0', deadlineExceeded: '4', unimplemented: '12' } as const;
+
+/** Succeeds if the service reports SERVING. Rejects only with the signal's reason. */
+export function grpcProbe(target: GrpcTarget, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
+  const { host, port, service } = target;
+  if (signal.aborted) return Promise.reject(signal.reason);
+  if (!host || !(port > 0 && port < 65_536)) return Promise.resolve({ ok: false, message: 'no address' });
+  const address = `${host.includes(':') ? `[${host}]` : host}:${port}`;
+  const within = `${timeoutMs / 1000}s`;
+  return new Promise((resolve, reject) => {
+    const session = http2().connect(`http://${address}`);
+    let connected = false;
+    const finish = () => {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', onAbort);
+      session.destroy();
+    };
+    const end = (result: ProbeResult) => {
+      finish();
+      resolve(result);
+    };
+    const failed = (message: string) => end({ ok: false, message });
+    const onAbort = () => {
+      finish();
+      reject(signal.reason);
+    };
+    const timer = setTimeout(() => {
+      if (connected) failed(`timeout: health rpc did not complete within ${within}`);
+      else failed(`timeout: failed to connect service "${address}" within ${within}: context deadline exceeded`);
+    }, timeoutMs);
+    signal.addEventListener('abort', onAbort, { once: true });
+    session.on('connect', () => {
+      connected = true;
+      call(session, address, service, within, end);
+    });
+    session.on('error', (error) => {
+      if (connected) failed(`error: health rpc probe failed: ${errorMessage(error)}`);
+      else failed(`error: failed to connect to service at "${address}": ${errorMessage(error)}`);
+    });
+  });
+}
+
+function call(
+  session: ClientHttp2Session,
+  address: string,
+  service: string,
+  within: string,
+  end: (result: ProbeResult) => void,
+): void {
+  const stream = session.request({
+    ':method': 'POST',
+    ':path': '/grpc.health.v1.Health/Check',
+    ':authority': address,
+    'content-type': 'application/grpc',
+    'user-agent': `kube-probe/1.${kubernetesMinor}`,
+    te: 'trailers',
+  });
+  let headers: IncomingHttpHeaders = {};
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  stream.on('response', (received) => {
+    headers = { ...received };
+  });
+  stream.on('trailers', (received) => {
+    headers = { ...headers, ...received };
+  });
+  stream.on('data', (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes <= answerBytesMax) chunks.push(chunk);
+    else stream.close(http2().constants.NGHTTP2_CANCEL);
+  });
+  stream.on('error', (error) => end({ ok: false, message: `error: health rpc probe failed: ${errorMessage(error)}` }));
+  stream.on('close', () => end(judge(headers, Buffer.concat(chunks), within)));
+  stream.end(encodeRequest(service));
+}
+
+function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): ProbeResult {
+  const code = headers['grpc-status'];
+  const message = unescaped(String(headers['grpc-message'] ?? ''));
+  if (code === codes.unimplemented) {
+    const protocol = 'this server does not implement the grpc health protocol (grpc.health.v1.Health)';
+    return { ok: false, message: `error: ${protocol}: ${message}` };
+  }
+  if (code === codes.deadlineExceeded) return { ok: false, message: `timeout: health rpc did not complete within ${within}` };
+  if (code !== codes.ok) {
+    const why =
+      code === undefined ? `no gRPC response (HTTP status ${headers[':status'] ?? 'none'})` : `code ${code}: ${message}`;
+    return { ok: false, message: `error: health rpc probe failed: ${why}` };
+  }
+  const status = decodeAnswer(body);
+  if (status === undefined) return { ok: false, message: 'error: health rpc probe failed: malformed response' };
+  if (status === serving) return { ok: true, message: '' };
+  return { ok: false, message: `service unhealthy (responded with "${servingStatuses[status] ?? status}")` };
+}
+
+/** HealthCheckRequest { string service = 1; } after gRPC's prefix: uncompressed, and the length. */
+export function encodeRequest(service: string): Buffer {
+  const message = encode({ service: string(1) }, { service });
+  const prefix = Buffer.alloc(prefixBytes);
+  prefix.writeUInt32BE(message.length, 1);
+  return Buffer.concat([prefix, message]);
+}
+
+/** HealthCheckResponse { ServingStatus status = 1; }; undefined when the body is something else. Unknown fields are skipped. */
+export function decodeAnswer(body: Buffer): number | undefined {
+  if (body.length < prefixBytes || body[0] !== 0) return undefined;
+  const message = body.subarray(prefixBytes, prefixBytes + body.readUInt32BE(1));
+  if (message.length !== body.readUInt32BE(1)) return undefined;
+  try {
+    return decode({ status: int(1) }, message).status ?? 0;
+  } catch (error) {
+    if (error instanceof StatusError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Reads the folder of static pods repeatedly, and parses only changed files. While a manifest is broken or being written, the pod of its
+ * last valid version keeps running; when the file is deleted, the pod ends. Errors are in `problems`.
+ */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock } from '../../../../lib/clock.ts';
+import { errorCode, ignoring } from '../../../../lib/errors.ts';
+import type { Logger } from '../../../../lib/logger.ts';
+import type { Pod } from '../../../../machinery/types.ts';
+import { readRegular } from '../../../host/guest-files.ts';
+import { readManifest } from '../static-manifest.ts';
+
+export interface StaticFolderOptions {
+  path: string;
+  nodeName: string;
+  clock: Clock;
+  logger: Logger;
+}
+
+interface Known {
+  /** Identifies the version of the file. */
+  stamp: string;
+  pod?: Pod;
+  problem?: string;
+}
+
+/** The most files, and the largest. Others are left out, and an event of the Node says so. */
+const filesMax = 100;
+const bytesMax = 1024 * 1024;
+
+export class StaticFolder {
+  readonly #options: StaticFolderOptions;
+  #known = new Map<string, Known>();
+  #problems: string[] = [];
+
+  constructor(options: StaticFolderOptions) {
+    this.#options = options;
+  }
+
+  /** The errors of the last reading, each with its file. */
+  get problems(): readonly string[] {
+    return this.#problems;
+  }
+
+  /** The pods in the folder, each name once. Rejects when the folder cannot be read; a missing folder contains no pods. */
+  async read(): Promise<Pod[]> {
+    const { path } = this.#options;
+    const files = await this.#files();
+    const problems: string[] = [];
+    if (files.length > filesMax) problems.push(`${path} contains ${files.length} files; only the first ${filesMax} are read`);
+    const known = new Map<string, Known>();
+    for (const name of files.slice(0, filesMax)) {
+      const found = await this.#readOne(name);
+      if (found) known.set(name, found);
+    }
+    this.#known = known;
+    const pods = new Map<string, Pod>();
+    for (const [name, { pod, problem }] of known) {
+      const file = join(path, name);
+      if (problem) problems.push(`${file}: ${problem}`);
+      if (!pod) continue;
+      const key = `${pod.metadata.namespace}/${pod.metadata.name}`;
+      if (pods.has(key)) problems.push(`${file}: Pod ${key} is already defined in another file`);
+      else pods.set(key, pod);
+    }
+    this.#problems = problems;
+    return [...pods.values()];
+  }
+
+  async #files(): Promise<string[]> {
+    const entries = (await readdir(this.#options.path, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
+    const files = entries.filter((entry) => !entry.isDirectory() && !entry.name.startsWith('.'));
+    return files.map(({ name }) => name).sort();
+  }
+
+  /** Undefined when the file was deleted meanwhile. */
+  async #readOne(name: string): Promise<Known | undefined> {
+    const { path, nodeName, clock, logger } = this.#options;
+    const file = join(path, name);
+    const before = this.#known.get(name);
+    try {
+      const found = await stat(file);
+      const { mtimeMs, size, ino } = found;
+      const stamp = `${mtimeMs}/${size}/${ino}`;
+      if (before?.stamp === stamp) return before;
+      const problem = size > bytesMax ? `it is larger than ${bytesMax} bytes` : found.isFile() ? '' : 'it is not a regular file';
+      const read = problem
+        ? { problem }
+        : readManifest(await readRegular(file, bytesMax), { file, nodeName, nowMs: clock.wallMs() });
+      if ('problem' in read) return { ...before, stamp, problem: read.problem };
+      const { pod, warnings } = read;
+      if (warnings.length > 0) logger.warn({ file, warnings }, 'ignoring part of a static pod manifest');
+      const kept = before?.pod;
+      return { stamp, pod: kept && kept.metadata.uid === pod.metadata.uid ? kept : pod };
+    } catch (error) {
+      if (errorCode(error) === 'ENOENT') return undefined;
+      throw error;
+    }
+  }
+}
