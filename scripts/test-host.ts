@@ -3,7 +3,10 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { accessSync, constants, existsSync } from 'node:fs';
 
-/** Debian packages that tier 2 needs in addition to those of `npm start`. */
+/** Debian packages that tier 1 needs in addition to those of `npm start`. */
+export const smokeTestPackages = ['libperl-critic-perl'];
+
+/** Likewise for tier 2. */
 export const systemTestPackages = [
   ...['skopeo', 'nginx-light', 'docker-registry', 'python3-kubernetes', 'lxcfs', 'strace', 'xz-utils', 'bzip2', 'wireguard-go'],
   ...['wireguard-tools', 'patchelf', 'podman', 'age', 'git', 'openssh-client', 'containernetworking-plugins', 'containerd'],

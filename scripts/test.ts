@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { reportCoverage, startCoverage } from './coverage.ts';
 import { hasRoom, ProcessorWatch } from './processors.ts';
 import { build, type Suite, suites } from './suites.ts';
-import { missingPrivilege, prepareHost, systemTestPackages } from './test-host.ts';
+import { missingPrivilege, prepareHost, smokeTestPackages, systemTestPackages } from './test-host.ts';
 import { type Outcome, runSuite, terminateSuites } from './test-process.ts';
 import { type Selection, select, UsageError, usage } from './test-selection.ts';
 
@@ -45,7 +45,7 @@ const skipNotes: string[] = [];
 function cannotRunCluster(reason: string): void {
   if (selection.maySkipCluster) {
     waiting = waiting.filter((suite) => !needsCluster(suite));
-    skipNotes.push(`skipped the smoke test (a three-node cluster): ${reason}`);
+    skipNotes.push(`skipped the smoke test (a three-node cluster, and perlcritic): ${reason}`);
     return;
   }
   console.error(`cannot run the selected tests, which need a cluster: ${reason}. Run them as root on a Debian host or VM.`);
@@ -61,7 +61,7 @@ let isHostReady = false;
 /** Checks and unit tests run while this installs packages. */
 async function setUpHost(): Promise<void> {
   if (waiting.some(needsCluster)) {
-    const packages = waiting.some(({ kind }) => kind === 'system') ? systemTestPackages : [];
+    const packages = [...smokeTestPackages, ...(waiting.some(({ kind }) => kind === 'system') ? systemTestPackages : [])];
     const reason = missingPrivilege() ?? (await prepareHost(packages));
     if (reason) cannotRunCluster(reason);
   }

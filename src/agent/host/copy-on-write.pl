@@ -156,7 +156,7 @@ sub is_only_user {
 sub rewrite {
   my ($file, $new, $max) = @_;
   my $old = opened($file, O_RDWR);
-  flock($old, LOCK_EX | LOCK_NB) && is_only_user($old) or not_possible('it is in use');
+  flock($old, LOCK_EX | LOCK_NB) and is_only_user($old) or not_possible('it is in use');
   data_bytes($old) <= $max or not_possible('copying it would take too long');
   unlink $new;
   has_space($file, (stat $old)[12] * 512) or not_possible('the disk has no space for a copy');
@@ -168,7 +168,7 @@ sub rewrite {
     system('cp', '--reflink=never', '--sparse=always', $file, $new) == 0 or die "cp failed\n";
     each_extent($old, sub { allocate($copy, $keep_size, $_[0], $_[1]) });
     $copy->sync or die "$new: $!\n";
-    is_only_user($old) && $version->() eq $before or die "it was used during the copy\n";
+    is_only_user($old) and $version->() eq $before or die "it was used during the copy\n";
     rename($new, $file) or die "$file: $!\n";
   };
   if (!$is_done) {

@@ -106,7 +106,7 @@ sub run_command {
   my ($child_in, $in);
   if ($input eq '') { open($child_in, '<', '/dev/null') or return reply('failed', $id, "$!") }
   else { pipe($child_in, $in) or return reply('failed', $id, "$!") }
-  pipe(my $out, my $child_out) && pipe(my $err, my $child_err) or return reply('failed', $id, "$!");
+  pipe(my $out, my $child_out) and pipe(my $err, my $child_err) or return reply('failed', $id, "$!");
   my %more = unpack '(N/a*)*', $env;
   # Before the fork, as all that can be: a new process has to copy each page that it changes.
   local @ENV{keys %more} = values %more;
@@ -159,7 +159,7 @@ sub answer_at_once {
 sub make_namespaces {
   my ($id, undef, $setns, $unshare, $mount, $sethostname, $flags, $name, @files) = @_;
   my $bind = sub {
-    $name eq '' || syscall($sethostname + 0, $name, length $name) == 0 or return "sethostname: $!";
+    $name eq '' or syscall($sethostname + 0, $name, length $name) == 0 or return "sethostname: $!";
     while (my ($kind, $file) = splice @files, 0, 2) {
       my ($own, $none) = ("/proc/self/ns/$kind", '');
       syscall($mount + 0, $own, $file, $none, 4096, 0) == 0 or return "mount $file: $!";
@@ -179,7 +179,7 @@ sub ask_network {
   my $why = defined $file ? elsewhere($setns + 0, $enter, $open) : $open->();
   for (my $at = 1; $why eq '' && length $messages; $at++) {
     my $message = substr($messages, 0, unpack('L', $messages), '');
-    defined send($socket, $message, 0) && defined recv($socket, my $answer, 65536, 0) or return answer_at_once($id, "netlink: $!");
+    defined send($socket, $message, 0) and defined recv($socket, my $answer, 65536, 0) or return answer_at_once($id, "netlink: $!");
     my (undef, $type, undef, undef, undef, $error) = unpack 'LSSLLl', $answer;
     next if $type == 2 && $error == 0;    # NLMSG_ERROR, which also says that there was none
     $! = -$error;
@@ -227,7 +227,7 @@ sub change_settings {
     for my $path (@paths) {
       next if !-e $path;
       my $handle;
-      open($handle, '>', $path) && defined syswrite($handle, $value) or return "$path: $!";
+      open($handle, '>', $path) and defined syswrite($handle, $value) or return "$path: $!";
     }
     return '';
   };

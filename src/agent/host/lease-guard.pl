@@ -51,12 +51,12 @@ sub connected {
 sub answer_of {
   my ($daemon, $until) = @_;
   local $SIG{PIPE} = 'IGNORE';
-  defined syswrite($daemon, "GET /lease HTTP/1.1\r\nHost: kontiki\r\n\r\n") or return undef;
+  defined syswrite($daemon, "GET /lease HTTP/1.1\r\nHost: kontiki\r\n\r\n") or return;
   my $text = '';
   while (has_more($daemon, $until) && sysread($daemon, $text, 4096, length $text)) {
     return $1 if $text =~ /"remainingMs":(\d+)\}/;
   }
-  return undef;
+  return;
 }
 
 # Whether the daemon writes something until then, or closes the connection.

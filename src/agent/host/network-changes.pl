@@ -40,7 +40,7 @@ sub subscribe {
   for ([0, 0x404c5, \&route_change], [12, 0x40, \&nftables_change]) {
     my ($protocol, $groups, $classify) = @$_;
     my $socket;
-    socket($socket, 16, 3, $protocol) && bind($socket, pack('S x2 L L', 16, 0, $groups)) or return "netlink: $!";
+    socket($socket, 16, 3, $protocol) and bind($socket, pack('S x2 L L', 16, 0, $groups)) or return "netlink: $!";
     push @opened, [$socket, \&read_changes, $classify];
   }
   socket($requests, 16, 3, 0) or return "netlink: $!";

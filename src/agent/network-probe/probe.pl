@@ -108,7 +108,7 @@ sub listen_on {
   my $address = pack 'H*', $_[0];
   my $socket = open_socket($address) or die "socket: $!\n";
   setsockopt($socket, 41, 26, 1) if length $address > 16;    # IPV6_V6ONLY
-  bind($socket, $address) && listen($socket, 4096) or die "listen: $!\n";
+  bind($socket, $address) and listen($socket, 4096) or die "listen: $!\n";
   return $socket;
 }
 

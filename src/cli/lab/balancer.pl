@@ -96,7 +96,7 @@ sub pass_over_silent {
     $! = ECONNREFUSED;
     fail($server);
   }
-  return undef;
+  return;
 }
 
 # Writes what it can. While something is left, nothing more is read from the other side.
@@ -136,7 +136,7 @@ sub ask_peers {
     $peer->{is_ready} = 0;
     socket(my $socket, PF_UNIX, SOCK_STREAM, 0) or next;
     $socket->blocking(0);
-    connect($socket, sockaddr_un($peer->{socket})) && syswrite($socket, "GET /readyz HTTP/1.0\r\n\r\n") or next;
+    connect($socket, sockaddr_un($peer->{socket})) and syswrite($socket, "GET /readyz HTTP/1.0\r\n\r\n") or next;
     $check{ fileno $socket } = { socket => $socket, peer => $peer };
     vec($reads, fileno $socket, 1) = 1;
   }

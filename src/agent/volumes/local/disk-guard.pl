@@ -19,7 +19,7 @@ my ($interval_min, $interval_max) = (0.02, 1);
 
 sub free_bytes {
   my $answer = "\0" x 120;
-  syscall($statfs + 0, $volumes, $answer) == 0 or return undef;
+  syscall($statfs + 0, $volumes, $answer) == 0 or return;
   my ($block, $available) = unpack('x8 Q x16 Q', $answer);
   return $available * $block;
 }
@@ -53,7 +53,7 @@ sub open_on {
     open(my $handle, '<', $point) or next;
     return $handle if (stat $handle)[0] == (stat $device)[6];
   }
-  return undef;
+  return;
 }
 
 # A file that cannot be inspected counts as unsafe.
