@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
 import { callDaemon } from '../src/cli/client/control-client.ts';
 import { pathsOf } from '../src/config/config.ts';
-import type { HistoryFile } from '../src/history/archive.ts';
 import { decodeChanges } from '../src/history/changes.ts';
 import { delay, systemClock } from '../src/lib/clock.ts';
 import { cronJobs, deployments, jobs } from '../src/machinery/resources.ts';
@@ -111,7 +110,7 @@ const isEvent = (key: string) => key.includes('/events/');
 /** The changes, from the history of one of its machines. */
 async function changesOf(lab: Lab): Promise<{ atMs: number; writes: Written[] }[]> {
   const paths = pathsOf(lab.state.peers[0]!.dataDir);
-  const { files } = await callDaemon<{ files: HistoryFile[] }>(paths.controlSocket, 'GET', '/past/files');
+  const { files } = await callDaemon(paths.controlSocket, 'GET /past/files');
   const changes = files
     .filter(({ kind }) => kind === 'changes')
     .map(({ name }) => decodeChanges(readFileSync(join(paths.past, name))));

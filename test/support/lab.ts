@@ -257,7 +257,7 @@ export class Lab {
   /** What `kontiki members` tells on the machine of a peer. */
   members(peer: number): Promise<MemberView[]> {
     const { dataDir } = peerOf(this.state, String(peer));
-    return callDaemon<MemberView[]>(pathsOf(dataDir).controlSocket, 'GET', '/members');
+    return callDaemon(pathsOf(dataDir).controlSocket, 'GET /members');
   }
 
   /** The number of the one leader, as soon as there is exactly one. */

@@ -12,7 +12,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { callDaemon } from '../../src/cli/client/control-client.ts';
+import { requestJson } from '../../src/cli/client/control-client.ts';
 import { listenLocally, portOf } from '../../src/cli/lab/balancer.ts';
 import { writePeerConfig } from '../../src/cli/lab/peers.ts';
 import type { Setting } from '../../src/cli/lab/settings.ts';
@@ -126,7 +126,7 @@ export class Sites extends Lab {
 
   /** Calls the control API of a node's daemon. */
   call<T>(node: number, method: 'GET' | 'POST', path: string, body?: object): Promise<T> {
-    return callDaemon<T>(pathsOf(peerOf(this.state, String(node)).dataDir).controlSocket, method, path, body);
+    return requestJson<T>(pathsOf(peerOf(this.state, String(node)).dataDir).controlSocket, `${method} ${path}`, body);
   }
 
   /** The name of a node's network namespace. */

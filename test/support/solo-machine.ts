@@ -88,7 +88,7 @@ export class SoloMachine {
    * up.
    */
   #newKubeconfig(): Promise<string | undefined> {
-    return callDaemon<{ kubeconfig: string }>(pathsOf(this.dataDir).controlSocket, 'POST', '/kubeconfig', {}).then(
+    return callDaemon(pathsOf(this.dataDir).controlSocket, 'POST /kubeconfig', {}).then(
       (answer) => answer.kubeconfig,
       () => undefined,
     );

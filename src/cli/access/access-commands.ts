@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
 import { errorCode } from '../../lib/errors.ts';
-import type { AccessView, Revocation } from '../../machinery/access/people.ts';
+import type { AccessRequest } from '../../rpc/messages/pki.ts';
 import { type Caller, withCaller } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { peerWith } from '../client/local-cluster.ts';
@@ -41,7 +41,7 @@ export function addAccessCommands(program: Command): void {
     .action(add);
   withNew(
     access.command('renew <name>').description('issue a new kubeconfig for a user. The current one stays valid until it expires'),
-  ).action((name: string, options: NewOptions) => deliver('/access/renew', { name }, options));
+  ).action((name: string, options: NewOptions) => deliver('POST /access/renew', { name }, options));
   withOutput(
     withCaller(access.command('list').description('list client certificates with their roles, expiry and last use')),
   ).action(async ({ output, ...caller }: Caller & { output?: string }) => {
@@ -71,11 +71,15 @@ async function add(name: string, { role, namespace, cluster, group, ...options }
   if (role === undefined && group.length === 0) {
     throw new CliError('Usage', `specify a role for ${name}, for example: --role edit -n NAMESPACE, or --role view --cluster`);
   }
-  await deliver('/access/add', { name, role, namespace, groups: group }, options);
+  await deliver('POST /access/add', { name, role, namespace, groups: group }, options);
 }
 
 /** Orders a kubeconfig and gives it to whoever runs the command. */
-async function deliver(path: string, wanted: object, { for: life, server: named, output, ...caller }: NewOptions): Promise<void> {
+async function deliver(
+  call: `POST /access/${'add' | 'renew'}`,
+  wanted: Partial<AccessRequest>,
+  { for: life, server: named, output, ...caller }: NewOptions,
+): Promise<void> {
   const forMs = spanOf(life ?? '');
   if (forMs === undefined) throw new CliError('Usage', `invalid duration --for ${life}: use a value such as 12h or 90d`);
   const local = peerWith(caller.config)?.state;
@@ -84,7 +88,7 @@ async function deliver(path: string, wanted: object, { for: life, server: named,
   if (output !== undefined) claim(output);
   try {
     const body = { ...wanted, forMs, server };
-    const { kubeconfig } = await callCluster<{ kubeconfig: string }>(caller, 'POST', path, body);
+    const { kubeconfig } = await callCluster(caller, call, body);
     if (output === undefined) stdout.write(kubeconfig);
     else writeFileSync(output, kubeconfig);
   } catch (error) {
@@ -105,8 +109,8 @@ function claim(file: string): void {
 async function revoke(who: string, { yes, ...caller }: Caller & { yes?: boolean }): Promise<void> {
   stdout.write(revocationText(who, await listed(caller), Date.now()));
   if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
-  const { certificates, bindings } = await callCluster<Revocation>(caller, 'POST', '/access/revoke', { who });
+  const { certificates, bindings } = await callCluster(caller, 'POST /access/revoke', { who });
   stdout.write(`certificates revoked: ${certificates}; role bindings removed: ${bindings}\n`);
 }
 
-const listed = (caller: Caller) => callCluster<AccessView[]>(caller, 'GET', '/access');
+const listed = (caller: Caller) => callCluster(caller, 'GET /access');

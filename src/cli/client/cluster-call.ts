@@ -1,32 +1,30 @@
-/**
- * Calls of administrators. On a machine of the control plane its daemon answers. Elsewhere the API is asked, with the kubeconfig of whoever
- * types the command: a worker may not do it, and other computers have no daemon.
- */
+/** Administrators' calls. On a control-plane node the daemon answers. Elsewhere they go through the API, with the user's kubeconfig. */
 
 import { existsSync } from 'node:fs';
 import { loadConfig, pathsOf } from '../../config/config.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { isReason } from '../../machinery/status.ts';
+import type { ByteStream, JsonCall, ResponseOf, StreamCall } from '../../rpc/table.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, type Api, accessError, namesPerson, openApi, sourceOfPerson } from './api-access.ts';
-import { callDaemon, streamFromDaemon } from './control-client.ts';
+import { type CallArguments, callDaemon, requestStream } from './control-client.ts';
 
 const controlPath = '/kontiki/control';
 
 /** Works like `callDaemon`. */
-export type ClusterCall = <T>(method: string, path: string, body?: unknown, timeoutMs?: number) => Promise<T>;
+export type ClusterCall = <Name extends JsonCall>(name: Name, ...rest: CallArguments<Name>) => Promise<ResponseOf<Name>>;
 
-/** Calls that follow each other share a connection, so that they reach the same machine behind a load balancer, too. */
+/** Calls that follow each other share a connection, so that they reach the same node behind a load balancer, too. */
 export async function withCluster<R>(options: AccessOptions, use: (call: ClusterCall) => Promise<R>): Promise<R> {
   let api: ReturnType<typeof openApi> | undefined;
-  const call: ClusterCall = <T>(method: string, path: string, body?: unknown, timeoutMs?: number) =>
+  const call: ClusterCall = <Name extends JsonCall>(name: Name, ...rest: CallArguments<Name>) =>
     daemonOr(
       options,
-      () => callDaemon<T>(socketOf(options.config), method, path, body, timeoutMs),
+      () => callDaemon(socketOf(options.config), name, ...rest),
       async () => {
         api ??= openApi(options, sourceOfPerson(options));
-        return api.ask<T>('POST', controlPath, { call: `${method} ${path}`, body }).catch(refusedBy(api));
+        return api.ask<ResponseOf<Name>>('POST', controlPath, { call: name, body: rest[0] }).catch(refusedBy(api));
       },
     );
   try {
@@ -36,19 +34,14 @@ export async function withCluster<R>(options: AccessOptions, use: (call: Cluster
   }
 }
 
-export const callCluster = <T>(options: AccessOptions, ...asked: Parameters<ClusterCall>): Promise<T> =>
-  withCluster(options, (call) => call<T>(...asked));
+export const callCluster = <Name extends JsonCall>(options: AccessOptions, name: Name, ...rest: CallArguments<Name>) =>
+  withCluster(options, (call) => call(name, ...rest));
 
-/** Works like `streamFromDaemon`. */
-export async function streamFromCluster(
-  options: AccessOptions,
-  method: string,
-  path: string,
-): Promise<AsyncIterable<Uint8Array>> {
+export async function streamFromCluster(options: AccessOptions, name: StreamCall): Promise<ByteStream> {
   return daemonOr(
     options,
-    () => streamFromDaemon(socketOf(options.config), method, path),
-    () => streamFrom(openApi(options, sourceOfPerson(options)), { call: `${method} ${path}` }),
+    () => requestStream(socketOf(options.config), name),
+    () => streamFrom(openApi(options, sourceOfPerson(options)), { call: name }),
   );
 }
 

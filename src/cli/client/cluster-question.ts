@@ -4,25 +4,27 @@
  */
 import { existsSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
+import type { ResponseOf } from '../../rpc/table.ts';
 import { kubeconfigOf } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, namesPerson, sourceOfPerson, withApi } from './api-access.ts';
-import { callDaemon } from './control-client.ts';
+import { requestJson } from './control-client.ts';
 import { nearbyCluster } from './local-cluster.ts';
 
 /** `question` is the last part of its path, below /kontiki in the API. Without a namespace it is about that of the user's context. */
-export async function askCluster<Answer>(
-  question: string,
+export async function askCluster<Question extends 'why' | 'what-if' | 'usage'>(
+  question: Question,
   query: Record<string, string>,
   options: AccessOptions,
-): Promise<Answer> {
+): Promise<ResponseOf<`POST /${Question}`>> {
+  type Answer = ResponseOf<`POST /${Question}`>;
   const { config, namespace } = options;
   const asPerson = config === undefined && (process.env.KUBECONFIG || namesPerson(options));
   const socket = asPerson ? undefined : socketOf(config);
   if (socket && (config !== undefined || existsSync(socket))) {
     try {
-      return await callDaemon<Answer>(socket, 'POST', `/${question}`, { ...query, namespace: namespace ?? 'default' });
+      return await requestJson<Answer>(socket, `POST /${question}`, { ...query, namespace: namespace ?? 'default' });
     } catch (error) {
       // A worker does not act as an administrator.
       if (errorCode(error) !== 'NeedsControlPlane') throw error;

@@ -1,9 +1,10 @@
-/** Calls the control socket of this machine's daemon, and the socket of its agent. */
+/** Calls the control socket of this node's daemon, and the socket of its agent. */
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { type Status, StatusError } from '../../machinery/status.ts';
+import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf } from '../../rpc/table.ts';
 import { CliError } from '../terminal/errors.ts';
 import { rootCure } from '../terminal/failure-text.ts';
 import { insteadOf } from './local-cluster.ts';
@@ -16,7 +17,7 @@ interface Complaint extends Partial<Omit<Status, 'code'>> {
   fields?: Record<string, unknown>;
 }
 
-/** That of a Status has it as its cause, so that callers can ask for the reason. */
+/** A Status becomes the cause, so that callers can test its reason. */
 function complaint(answer: Complaint, status: number | undefined): CliError {
   const { error, message, code, fields } = answer;
   const text = error ?? message ?? `the daemon responded with status ${status}`;
@@ -24,28 +25,29 @@ function complaint(answer: Complaint, status: number | undefined): CliError {
   return new CliError(code === 'NeedsControlPlane' ? code : 'CommandFailed', text, fields, cause);
 }
 
-/**
- * `body` is sent as JSON, or as bytes when it is a stream. `timeoutMs` is the longest silence; 0 allows any. Throws CliError
- * 'DaemonNotRunning' when nobody listens, otherwise 'CommandFailed' with the daemon's message.
- */
-export async function callDaemon<T>(
+/** The arguments after a call's name. `timeoutMs` is the longest silence; 0 allows any. */
+export type CallArguments<Name extends CallName> =
+  undefined extends RequestOf<Name>
+    ? [request?: RequestOf<Name>, timeoutMs?: number]
+    : [request: RequestOf<Name>, timeoutMs?: number];
+
+/** Throws CliError 'DaemonNotRunning' when nothing listens, otherwise 'CommandFailed' with the daemon's message. */
+export function callDaemon<Name extends JsonCall>(
   socketPath: string,
-  method: string,
-  path: string,
-  body?: unknown,
-  timeoutMs = 20_000,
-): Promise<T> {
-  return (await json(await streamFromDaemon(socketPath, method, path, timeoutMs, body))) as T;
+  name: Name,
+  ...[body, timeoutMs]: CallArguments<Name>
+): Promise<ResponseOf<Name>> {
+  return requestJson(socketPath, name, body, timeoutMs);
 }
 
-/** Works like callDaemon, for an answer of bytes. Throws when the daemon breaks the stream off. */
-export function streamFromDaemon(
-  socketPath: string,
-  method: string,
-  path: string,
-  timeoutMs = 60_000,
-  body?: unknown,
-): Promise<AsyncIterable<Uint8Array>> {
+/** `line` is `METHOD /path`. It is untyped, for the agent's socket. A `body` that is a stream is sent as bytes. */
+export async function requestJson<T>(socketPath: string, line: string, body?: unknown, timeoutMs = 20_000): Promise<T> {
+  return (await json(await requestStream(socketPath, line, body, timeoutMs))) as T;
+}
+
+/** The stream throws if the response is cut off. */
+export function requestStream(socketPath: string, line: string, body?: unknown, timeoutMs = 60_000): Promise<ByteStream> {
+  const [, method, path] = /^(\w+) (.*)$/s.exec(line) ?? [];
   return new Promise((resolve, reject) => {
     const call = request({ socketPath, method, path, timeout: timeoutMs }, (response) => {
       if (response.statusCode === 200) resolve(unbroken(response));

@@ -4,7 +4,6 @@ import type { Converted } from '../../compose/convert.ts';
 import { projectLabel, serviceLabel } from '../../compose/names.ts';
 import { durationMs } from '../../machinery/duration.ts';
 import * as r from '../../machinery/resources.ts';
-import type { Answer } from '../../why/index.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { askCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -141,7 +140,7 @@ async function report(api: Api, { progress, ports }: State, options: AccessOptio
   // Others may only be waiting for the one that has failed.
   const late = failures.length > 0 ? [] : progress.filter((one) => !isReady(one));
   for (const { object } of late) {
-    const { text } = await askCluster<Answer>('why', { of: object }, { ...options, namespace: api.namespace });
+    const { text } = await askCluster('why', { of: object }, { ...options, namespace: api.namespace });
     process.stdout.write(`\n${text}`);
   }
   const problems = [

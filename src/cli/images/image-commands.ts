@@ -8,7 +8,7 @@ import type { Command } from 'commander';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/output.ts';
 import { agentSocketOf } from '../client/agent-start.ts';
-import { callDaemon, streamFromDaemon } from '../client/control-client.ts';
+import { requestJson, requestStream } from '../client/control-client.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -55,7 +55,7 @@ export function addImageCommands(program: Command): void {
     .action(async (options: Options) => {
       const isJson = wantsJson(options);
       const path = `/images/prune?all=${options.all === true}`;
-      const pruned = callDaemon<Removal>(await agentSocketOf(options), 'POST', path, undefined, removalTimeoutMs);
+      const pruned = requestJson<Removal>(await agentSocketOf(options), `POST ${path}`, undefined, removalTimeoutMs);
       const removal = await withProgress('removing images', pruned);
       if (isJson) print(removal);
       else report(removal, true);
@@ -66,7 +66,7 @@ export function addImageCommands(program: Command): void {
         ? 'protect an image from garbage collection, even when the disk is full'
         : 'allow garbage collection of an image again';
     command(`${verb} <name>`, description).action(async (name: string, options: Options) => {
-      await callDaemon(await agentSocketOf(options), 'POST', `/images/${verb}?name=${encodeURIComponent(name)}`);
+      await requestJson(await agentSocketOf(options), `POST /images/${verb}?name=${encodeURIComponent(name)}`);
       say(`${verb}ned ${name}`);
     });
   }
@@ -74,7 +74,7 @@ export function addImageCommands(program: Command): void {
 
 async function list(options: Options): Promise<void> {
   const isJson = wantsJson(options);
-  const images = await callDaemon<ListedImage[]>(await agentSocketOf(options), 'GET', '/images');
+  const images = await requestJson<ListedImage[]>(await agentSocketOf(options), 'GET /images');
   if (isJson) print(images);
   else process.stdout.write(formatImages(images));
 }
@@ -90,7 +90,7 @@ async function exportImage(name: string, target: string, options: Options): Prom
 async function writeImage(name: string, target: string, socket: string): Promise<number> {
   try {
     const output = await outputAt(target);
-    const content = await streamFromDaemon(socket, 'GET', `/images/export?name=${encodeURIComponent(name)}`);
+    const content = await requestStream(socket, `GET /images/export?name=${encodeURIComponent(name)}`);
     if ('file' in output) return await replaceFile(output.file, content, async (written) => (await stat(written)).size);
     let size = 0;
     for await (const piece of writtenTo(output.stream, content)) size += piece.length;
@@ -110,7 +110,7 @@ async function remove(names: string[], options: Options): Promise<void> {
   for (const name of names) {
     const path = `/images?name=${encodeURIComponent(name)}&force=${options.force === true}`;
     try {
-      const removed = callDaemon<Removal>(socket, 'DELETE', path, undefined, removalTimeoutMs);
+      const removed = requestJson<Removal>(socket, `DELETE ${path}`, undefined, removalTimeoutMs);
       const removal = await withProgress(`removing ${name}`, removed);
       removals.push(removal);
       if (!isJson) report(removal, false);
@@ -137,7 +137,7 @@ export async function importImage(agentSockets: readonly string[], file: string,
   const archive = await openArchive(file);
   try {
     // No timeout: the archive may be large, or still be written.
-    const calls = agentSockets.map((socket) => callDaemon<ListedImage[]>(socket, 'POST', path, archive, 0));
+    const calls = agentSockets.map((socket) => requestJson<ListedImage[]>(socket, `POST ${path}`, archive, 0));
     await Promise.allSettled(calls);
     return (await Promise.all(calls))[0] ?? [];
   } catch (error) {

@@ -81,7 +81,7 @@ async function makeNetwork(state: LabState, report: Report): Promise<void> {
 async function joinPeers(state: LabState, peers: readonly LabPeer[], through: LabPeer, report: Report): Promise<void> {
   const { controlSocket } = pathsOf(through.dataDir);
   const offer = { ttlMs: 600_000, machines: peers.length };
-  const { token } = await callDaemon<{ token: string }>(controlSocket, 'POST', '/tokens', offer);
+  const { token } = await callDaemon(controlSocket, 'POST /tokens', offer);
   const address = `${loadConfig(through.configFile).nodeIp}:${peerPort}`;
   for (const peer of peers) startPeer(state, peer, { address, token });
   report(`joining ${peers.map((peer) => peer.name).join(' and ')}`);
@@ -90,7 +90,7 @@ async function joinPeers(state: LabState, peers: readonly LabPeer[], through: La
 
 async function writeKubeconfig(state: LabState, peer: LabPeer): Promise<void> {
   const server = `https://127.0.0.1:${state.port}`;
-  const { kubeconfig } = await callDaemon<{ kubeconfig: string }>(pathsOf(peer.dataDir).controlSocket, 'POST', '/kubeconfig', {
+  const { kubeconfig } = await callDaemon(pathsOf(peer.dataDir).controlSocket, 'POST /kubeconfig', {
     server,
   });
   writeDurably(kubeconfigOf(state), kubeconfig);

@@ -5,12 +5,12 @@ import { dirname } from 'node:path';
 import { stringify } from 'yaml';
 import { tokenVariable } from '../../cluster/membership/entering/given-token.ts';
 import { pathsOf } from '../../config/config.ts';
-import type { ConsensusStatus, PeerId } from '../../consensus/types.ts';
 import { daemonTree } from '../../daemon/agent/process-tree.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
+import type { DaemonStatus } from '../../rpc/messages/status.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { isAlive, type LabPeer, type LabState, peerApiPort, peerPort, pidOf } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -27,14 +27,6 @@ const stopPatienceMs = 60_000;
 export interface Joining {
   address: string;
   token: string;
-}
-
-export interface DaemonStatus {
-  nodeName: string;
-  pid: number;
-  agentPid?: number;
-  /** A worker takes no part in consensus, and reports what it has heard. */
-  consensus: ConsensusStatus | { role: 'client'; term: number; leader: PeerId | null };
 }
 
 /** Gives the machine another address. Throws CliError 'Usage' while its daemon runs. */
@@ -98,7 +90,7 @@ export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining>
 /** Undefined when the daemon does not answer. */
 export async function statusOf(peer: LabPeer, timeoutMs = 1_000): Promise<DaemonStatus | undefined> {
   try {
-    return await callDaemon<DaemonStatus>(pathsOf(peer.dataDir).controlSocket, 'GET', '/status', undefined, timeoutMs);
+    return await callDaemon(pathsOf(peer.dataDir).controlSocket, 'GET /status', undefined, timeoutMs);
   } catch (error) {
     if (error instanceof CliError) return undefined;
     throw error;

@@ -31,7 +31,7 @@ export function addConfigCommands(program: Command): void {
 /** Undefined when only the file can be shown. */
 async function reportOf(file: string | undefined): Promise<SettingsReport | undefined> {
   try {
-    return await callDaemon<SettingsReport>(socketOf(file), 'GET', '/settings');
+    return await callDaemon(socketOf(file), 'GET /settings');
   } catch (error) {
     const what = 'showing only the file; cluster settings may override it';
     process.stderr.write(`note: ${what}: ${errorMessage(error)}\n`);

@@ -35,7 +35,7 @@ export async function untilDaemonAnswers(paths: NodePaths, timeoutMs: number, ha
   const timeout = AbortSignal.timeout(timeoutMs);
   while (!timeout.aborted && !hasFailed()) {
     // An error is an answer too, and the caller's own request reports it.
-    const answers = await callDaemon(paths.controlSocket, 'GET', '/status').then(
+    const answers = await callDaemon(paths.controlSocket, 'GET /status').then(
       () => true,
       (error: unknown) => errorCode(error) !== 'DaemonNotRunning',
     );

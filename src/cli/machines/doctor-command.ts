@@ -13,14 +13,12 @@ import { examineAccess, examineKubeconfigs, readAccess } from '../../doctor/prot
 import { examineReplication } from '../../doctor/replication.ts';
 import { examineNamedFiles, examineRepositories, examineSettings } from '../../doctor/settings.ts';
 import { examineTrash } from '../../doctor/volume-trash.ts';
-import type { AccessView } from '../../machinery/access/people.ts';
 import { connectionTestPath } from '../../machinery/network-probe.ts';
 import type { TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
-import type { SettingsReport } from '../../rpc/messages/settings.ts';
 import { sourceOfMachine, withApi } from '../client/api-access.ts';
-import { callDaemon } from '../client/control-client.ts';
+import { callDaemon, requestJson } from '../client/control-client.ts';
 import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.ts';
 import { LabNetwork } from '../lab/network.ts';
 import { isAlive, type LabPeer, type LabState } from '../lab-state/state.ts';
@@ -29,7 +27,6 @@ import { CliError } from '../terminal/errors.ts';
 import { print, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { noneOfEarlier } from '../volumes/left-volumes.ts';
-import type { MachineStatus } from './status-text.ts';
 
 interface DoctorOptions {
   config?: string;
@@ -109,31 +106,31 @@ const otherRange =
 async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   const { controlSocket, agentSocket, apiSocket } = pathsOf(config.dataDir);
   if (runningDaemon(pathsOf(config.dataDir)) === undefined) return [];
-  const { overlaps = [], backups, consensus, witness } = await callDaemon<MachineStatus>(controlSocket, 'GET', '/status');
-  const members = await callDaemon<MemberView[]>(controlSocket, 'GET', '/members');
+  const { overlaps = [], backups, consensus, witness } = await callDaemon(controlSocket, 'GET /status');
+  const members = await callDaemon(controlSocket, 'GET /members');
   const others = members.filter(({ name }) => name !== config.nodeName);
   const paths = members.find(({ name }) => name === config.nodeName)?.paths ?? [];
   const pathTo = ({ name }: MemberView) => paths.find(({ to }) => to === name);
   if (witness) return (await Promise.all(others.map((member) => examinePeer(member, undefined, pathTo(member))))).flat();
-  const { ca } = await callDaemon<{ ca: string }>(controlSocket, 'GET', '/authority');
+  const { ca } = await callDaemon(controlSocket, 'GET /authority');
   const found = await Promise.all(others.map((member) => examinePeer(member, { ca, apiPort: config.api.port }, pathTo(member))));
-  const dns = () => callDaemon<DnsState>(agentSocket, 'GET', '/dns');
+  const dns = () => requestJson<DnsState>(agentSocket, 'GET /dns');
   const names = await examineNames(dns);
   const searches = names.state === 'good' ? await examineSearches((await dns()).servers, config.agent.resolvConf) : [];
-  const left = examineLeftVolumes(await callDaemon<StoredVolume[]>(agentSocket, 'GET', '/volumes').catch(noneOfEarlier));
-  const trash = examineTrash(await callDaemon<TrashedVolume[]>(agentSocket, 'GET', agentTrashPath).catch(noneOfEarlier));
+  const left = examineLeftVolumes(await requestJson<StoredVolume[]>(agentSocket, 'GET /volumes').catch(noneOfEarlier));
+  const trash = examineTrash(await requestJson<TrashedVolume[]>(agentSocket, `GET ${agentTrashPath}`).catch(noneOfEarlier));
   const late = backups ? examineBackups(backups) : [];
   const isWorker = consensus?.role === 'client';
-  const certificates = isWorker ? [] : await callDaemon<AccessView[]>(controlSocket, 'GET', '/access');
+  const certificates = isWorker ? [] : await callDaemon(controlSocket, 'GET /access');
   const weak = [...(await examineProtection(config, isWorker)), ...examineKubeconfigs(certificates)];
-  const report = await callDaemon<SettingsReport | undefined>(controlSocket, 'GET', '/settings').catch(() => undefined);
+  const report = await callDaemon(controlSocket, 'GET /settings').catch(() => undefined);
   const addresses = overlaps.map((message) => warning('addresses', message, otherRange));
   return [
     ...addresses,
     ...examineSettings(report?.unheeded ?? []),
     ...(await examineNamedFiles(report?.now ?? {})),
     ...examineRepositories(report?.now.manifests?.repositories ?? []),
-    ...(await examinePodTraffic(config.agent, () => callDaemon(agentSocket, 'POST', connectionTestPath, { nodes: 'peers' }))),
+    ...(await examinePodTraffic(config.agent, () => requestJson(agentSocket, `POST ${connectionTestPath}`, { nodes: 'peers' }))),
     names,
     ...searches,
     ...left,

@@ -12,7 +12,6 @@ import { formatVariable } from '../../lib/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { loadAhead } from '../../peer/linux/loading-thread.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
-import type { FailuresAnswer } from '../../why/index.ts';
 import { sourceHere, sourceOfPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
@@ -85,12 +84,7 @@ export function addMachineCommands(program: Command): void {
       const local = peerWith(config)?.state;
       const server = named ?? (local && `https://127.0.0.1:${local.port}`);
       const asked = server ? { server } : {};
-      const answer = await callCluster<{ kubeconfig: string; only?: string; unusedVip?: string }>(
-        { config },
-        'POST',
-        '/kubeconfig',
-        asked,
-      );
+      const answer = await callCluster({ config }, 'POST /kubeconfig', asked);
       show(answer.kubeconfig);
       if (answer.unusedVip) process.stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
       if (answer.only) process.stderr.write(`${oneMachineNote(answer.only)}\n`);
@@ -103,7 +97,7 @@ export function addMachineCommands(program: Command): void {
     .action(async ({ secrets, ca, ...access }) => {
       if (secrets && ca) throw new CliError('Usage', '--ca includes --secrets: pass only one of them');
       if (ca) return replaceAllKeys(access);
-      const rotated = callCluster(access, 'POST', secrets ? '/sealing-keys' : '/service-account-keys');
+      const rotated = callCluster(access, secrets ? 'POST /sealing-keys' : 'POST /service-account-keys');
       print(await withProgress('rotating the key', rotated));
     });
 }
@@ -201,7 +195,7 @@ async function revisionAt({ config, kubeconfig }: { config?: string; kubeconfig?
 /** Which machines the cluster could not lose. Undefined: this machine is a worker, or the answer takes too long, as without a majority. */
 async function lossesOf(socket: string): Promise<MachineStatus['losses']> {
   try {
-    const { failures } = await callDaemon<FailuresAnswer>(socket, 'POST', '/why', { of: 'failures' }, lossesMsMax);
+    const { failures = [] } = await callDaemon(socket, 'POST /why', { of: 'failures' }, lossesMsMax);
     return failures.filter(({ harm }) => harm !== 'none');
   } catch (error) {
     if (error instanceof CliError) return undefined;
@@ -220,9 +214,9 @@ export function neededOfTwo(members: readonly Pick<MemberView, 'name' | 'role' |
 async function status(paths: NodePaths): Promise<MachineStatus> {
   try {
     const [known, losses, members] = await Promise.all([
-      callDaemon<MachineStatus>(paths.controlSocket, 'GET', '/status'),
+      callDaemon(paths.controlSocket, 'GET /status'),
       lossesOf(paths.controlSocket),
-      callDaemon<MemberView[]>(paths.controlSocket, 'GET', '/members').catch(() => []),
+      callDaemon(paths.controlSocket, 'GET /members').catch(() => []),
     ]);
     return { ...known, ...(losses && { losses }), needed: neededOfTwo(members) };
   } catch (error) {

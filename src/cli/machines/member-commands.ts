@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
 import { parseToken } from '../../records/join-token.ts';
-import type { MemberView, TokenView } from '../../rpc/messages/membership.ts';
+import type { JoinOffer, MemberView, TokenRequest, TokenView } from '../../rpc/messages/membership.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
@@ -30,11 +30,6 @@ interface AddOptions extends ShowOptions, NodeOptions {
   worker?: boolean;
 }
 
-interface Offer {
-  address: string;
-  token: string;
-}
-
 interface ChangeOptions extends AccessOptions {
   force?: boolean;
   abandonReplicas?: boolean;
@@ -52,7 +47,7 @@ export function addMemberCommands(program: Command): void {
   const member = program.command('member').description('list, add, remove, promote and demote nodes');
   withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(
     async (options: ShowOptions) => {
-      const members = await callCluster<MemberView[]>(options, 'GET', '/members');
+      const members = await callCluster(options, 'GET /members');
       show(
         options,
         members,
@@ -113,7 +108,7 @@ export function addMemberCommands(program: Command): void {
         else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
         return;
       }
-      const offer = await callCluster<Offer>(options, 'POST', '/members/add', { ...body, ...(dial && { dial: [dial] }) });
+      const offer = await callCluster(options, 'POST /members/add', { ...body, ...(dial && { dial: [dial] }) });
       if (isJson) print({ address: offer.address, token: offer.token });
       else process.stdout.write(joinCommand(offer, witness, keys));
     });
@@ -155,19 +150,19 @@ export function addMemberCommands(program: Command): void {
         ...(nodes !== undefined && { machines: machinesOf(nodes) }),
         ...(worker && { forWorkers: true }),
       };
-      const answer = await callCluster<{ token: string }>(options, 'POST', '/tokens', body);
+      const answer = await callCluster(options, 'POST /tokens', body);
       if (isJson) print(answer);
       else process.stdout.write(`${answer.token}\n`);
     });
   withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored'))).action(
     async (options: ShowOptions) => {
-      const tokens = await callCluster<TokenView[]>(options, 'GET', '/tokens');
+      const tokens = await callCluster(options, 'GET /tokens');
       show(options, tokens, ['ID', 'EXPIRES', 'STATE', 'USES LEFT'], tokenRow);
     },
   );
   withAccess(token.command('revoke <id>').description('revoke a join token')).action(
     async (id: string, options: AccessOptions) => {
-      await callCluster(options, 'POST', '/tokens/revoke', { id });
+      await callCluster(options, 'POST /tokens/revoke', { id });
       process.stdout.write(`revoked ${id}\n`);
     },
   );
@@ -175,22 +170,22 @@ export function addMemberCommands(program: Command): void {
 
 async function addHosts(
   targets: readonly string[],
-  request: object,
+  request: TokenRequest,
   { file, witness, ...access }: AccessOptions & { file?: string | undefined; witness?: boolean | undefined },
   keys: NodeKeys,
 ): Promise<string[]> {
   const { addBySsh } = await import('./by-ssh.ts');
   const { reachableHosts } = await import('./reachability.ts');
-  const members = await callCluster<MemberView[]>(access, 'GET', '/members');
+  const members = await callCluster(access, 'GET /members');
   const reachable = await reachableHosts(targets);
   // If the cluster is behind NAT, the hosts cannot connect to it.
   const dial = [...reachable.values()].map((address) => (address.includes(':') ? `[${address}]` : address));
-  const offer = await callCluster<Offer>(access, 'POST', '/members/add', { ...request, dial });
+  const offer = await callCluster(access, 'POST /members/add', { ...request, dial });
   try {
     return await addBySsh(targets, file, { ...offer, witness, keys, members, reachable }, access);
   } catch (error) {
     // If this fails too, the token expires by itself, and the first error matters more.
-    await callCluster(access, 'POST', '/tokens/revoke', { id: parseToken(offer.token).id }).catch(() => undefined);
+    await callCluster(access, 'POST /tokens/revoke', { id: parseToken(offer.token).id }).catch(() => undefined);
     throw error;
   }
 }
@@ -199,7 +194,7 @@ async function addHosts(
  * The command as one line for any shell. Standard input, as the environment, is not in the list of processes, and neither is what the shell
  * itself says.
  */
-export const joinCommand = ({ address, token }: Offer, witness = false, keys: NodeKeys = {}) =>
+export const joinCommand = ({ address, token }: JoinOffer, witness = false, keys: NodeKeys = {}) =>
   `echo ${token} | kontiki install ${[...(witness ? ['--witness'] : []), ...nodeArguments(keys), '--join', address].join(' ')} --token-file -\n`;
 
 /** A witness that does not vote waits until it is needed. */
@@ -222,18 +217,22 @@ export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): s
 
 /** A kubeconfig counts only if the options name one: the version of the command must not depend on a cluster that happens to be configured. */
 async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
-  if (namesPerson(options)) return callCluster<MemberView[]>(options, 'GET', '/members');
+  if (namesPerson(options)) return callCluster(options, 'GET /members');
   try {
-    return await callDaemon<MemberView[]>(socketOf(options.config), 'GET', '/members');
+    return await callDaemon(socketOf(options.config), 'GET /members');
   } catch (error) {
     if (error instanceof CliError && error.code === 'DaemonNotRunning') return [];
     throw error;
   }
 }
 
-async function change(what: string, name: string, { force, abandonReplicas, ...options }: ChangeOptions): Promise<void> {
+async function change(
+  what: 'remove' | 'promote' | 'demote' | 'auto',
+  name: string,
+  { force, abandonReplicas, ...options }: ChangeOptions,
+): Promise<void> {
   const body = { name, force: force === true, ...(abandonReplicas && { abandonReplicas }) };
-  const asked = callCluster<{ message: string }>(options, 'POST', `/members/${what}`, body, changeTimeoutMs);
+  const asked = callCluster(options, `POST /members/${what}`, body, changeTimeoutMs);
   const answer = await withProgress(`asking the leader to ${what} ${name}`, asked);
   process.stdout.write(`${answer.message}\n`);
 }

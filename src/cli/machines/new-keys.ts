@@ -2,7 +2,6 @@
 
 import { delay, systemClock } from '../../lib/clock.ts';
 import type { TakenBack } from '../../rpc/messages/pki.ts';
-import type { ResponseOf } from '../../rpc/table.ts';
 import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -19,7 +18,7 @@ const namedMax = 20;
 const copyAgain = 'your existing copies of cluster.key decrypt only earlier backups: copy it again from a control-plane node';
 
 export async function replaceAllKeys(access: AccessOptions): Promise<void> {
-  const asked = callCluster<{ isReplaced: boolean }>(access, 'POST', '/rotation', undefined, timeoutMs);
+  const asked = callCluster(access, 'POST /rotation', undefined, timeoutMs);
   const { isReplaced } = await withProgress('rotating the keys', asked);
   process.stdout.write(`${[stateText(isReplaced), copyAgain].join('\n')}\n`);
 }
@@ -28,8 +27,9 @@ export async function removeStolen(name: string, { since, ...access }: AccessOpt
   const moment = since === undefined ? undefined : momentOf(since, Date.now());
   if (moment && !('atMs' in moment)) throw new CliError('Usage', '--since must be a time, not a revision');
   const body = { name, stolen: true, ...(moment ? { sinceMs: moment.atMs } : {}) };
-  const asked = callCluster<TakenBack>(access, 'POST', '/members/remove', body, timeoutMs);
-  process.stdout.write(takenBackText(await withProgress(`removing ${name} and rotating the keys`, asked)));
+  const asked = callCluster(access, 'POST /members/remove', body, timeoutMs);
+  const removed = await withProgress(`removing ${name} and rotating the keys`, asked);
+  process.stdout.write(takenBackText(removed as TakenBack));
   const ended = await withProgress(
     'issuing new service account tokens to pods, which takes a minute or two',
     tokensEnded(access),
@@ -44,7 +44,7 @@ const tokensLast =
 async function tokensEnded(access: AccessOptions): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + tokensMsMax;
   while (systemClock.monotonicMs() < untilMs) {
-    const { step } = await callCluster<ResponseOf<'GET /rotation'>>(access, 'GET', '/rotation');
+    const { step } = await callCluster(access, 'GET /rotation');
     if (step === null) return true;
     await delay(systemClock, pollMs);
   }

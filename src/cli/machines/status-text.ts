@@ -2,51 +2,25 @@
 
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import { addressTroubleText } from '../../machinery/settings/address-trouble.ts';
-import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
+import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { counted } from '../../machinery/words.ts';
-import type { AlertBook } from '../../rpc/messages/alerts.ts';
-import type { BackupStatus } from '../../rpc/messages/backup.ts';
-import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { RotationProgress } from '../../rpc/messages/pki.ts';
-import type { SharedAddressStatus } from '../../rpc/messages/status.ts';
+import type { DaemonStatus, SharedAddressStatus } from '../../rpc/messages/status.ts';
 import type { MachineFailure } from '../../why/explanation.ts';
 import { alertLines } from '../monitoring/alerts-command.ts';
 import { backupLines } from '../recovery/backup-text.ts';
 import { manifestLines } from './manifests-text.ts';
 
-/** The part of the daemon's answer that is shown here. */
-export interface MachineStatus {
+/** The daemon's status, and what the command adds to it. */
+export interface MachineStatus extends Partial<Omit<DaemonStatus, 'consensus' | 'disk'>> {
   nodeName: string;
-  /** It only votes. */
-  witness?: true;
-  pid?: number;
-  message?: string;
-  removed?: boolean;
-  disk?: { state: string };
-  notServing?: string;
-  /** Overlaps between addresses of the cluster and of this machine. */
-  overlaps?: string[];
-  servedBy?: string | null;
   consensus?: { role: string; term: number };
-  /** Missing from daemons of earlier versions. */
-  parts?: WatchedPart[];
-  /** Keys that no control loop works on now. */
-  setAside?: { loop: string; key: string; untilMs: number }[];
-  backups?: BackupStatus;
-  /** Disks and volumes of the cluster that will be full soon. */
-  fillingUp?: string[];
-  /** Set while not everybody has the keys of the last replacement. */
-  newKeys?: RotationProgress;
-  alerts?: AlertBook;
-  /** Files and repositories that the cluster follows. */
-  manifests?: ManifestStatus[];
-  /** How many files a worker has in its folder of manifests, which nobody reads. */
-  idleManifests?: number;
-  sharedAddress?: SharedAddressStatus;
+  disk?: { state: string };
+  /** For a removed node, which has no daemon. */
+  removed?: boolean;
+  message?: string;
   /** What would happen if one of the machines failed that the cluster cannot do without, the worst first. Missing: it is not known. */
   losses?: MachineFailure[];
-  /** The latest upgrade that was ordered. */
-  upgrade?: UpgradeReport;
   /** Those without which nothing can be changed, although another machine runs, and a witness would help. */
   needed?: string[];
 }

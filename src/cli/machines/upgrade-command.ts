@@ -2,9 +2,7 @@
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { digestOf } from '../../lib/file-digest.ts';
-import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
-import type { MemberView } from '../../rpc/messages/membership.ts';
-import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
+import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -17,8 +15,6 @@ const partBytes = 2 ** 20;
 const setbacksMax = 3;
 /** The time for the checks on the other side. */
 const orderMs = 60_000;
-
-type Answer = { upgrade: UpgradeReport | null };
 
 export function addUpgradeCommand(program: Command): void {
   const upgrade = program.command('upgrade').description('run, pause and roll back rolling upgrades');
@@ -39,21 +35,21 @@ async function start(files: string[], access: AccessOptions): Promise<void> {
   const ordered = await withCluster(access, async (call) => {
     const names: string[] = [];
     for (const file of files) names.push(await withProgress(`uploading ${file}`, send(file, call)));
-    return withProgress('verifying the release', call<OrderedUpgrade>('POST', '/upgrade', { files: names }, orderMs));
+    return withProgress('verifying the release', call('POST /upgrade', { files: names }, orderMs));
   });
   process.stdout.write(orderedText(ordered));
 }
 
 async function change(access: AccessOptions, wanted: { paused: boolean } | { undo: true }): Promise<void> {
-  const { upgrade } = await callCluster<Answer>(access, 'POST', '/upgrade/change', wanted);
+  const { upgrade } = await callCluster(access, 'POST /upgrade/change', wanted);
   for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
 }
 
 async function status(access: AccessOptions & { output?: string }): Promise<void> {
   const isJson = wantsJson(access);
-  const state = upgradeState(await callCluster<MemberView[]>(access, 'GET', '/members'));
+  const state = upgradeState(await callCluster(access, 'GET /members'));
   // Daemons of earlier releases do not know this call.
-  const report = await callCluster<Answer>(access, 'GET', '/upgrade').catch(() => undefined);
+  const report = await callCluster(access, 'GET /upgrade').catch(() => undefined);
   const latest = report?.upgrade ?? undefined;
   if (isJson) print({ ...state, ...(latest ? { upgrade: latest } : {}) });
   else process.stdout.write(upgradeText(state, latest));
@@ -70,7 +66,7 @@ async function send(path: string, call: ClusterCall): Promise<string> {
     for (let from = 0, setbacks = 0; from < size; ) {
       const { bytesRead } = await file.read(buffer, 0, partBytes, from);
       const data = buffer.toString('base64', 0, bytesRead);
-      const { has } = await call<{ has: number }>('POST', '/upgrade/part', { sha256, from, data });
+      const { has } = await call('POST /upgrade/part', { sha256, from, data });
       // Some may be there from an earlier attempt. Where parts go to several machines, none gets all.
       if (has === from || (has < from && ++setbacks > setbacksMax)) {
         const cure = 'select one node with --server, or run this on a control-plane node';

@@ -5,14 +5,13 @@ import { reasonText } from '../../cluster/gitops/pruning/reasons.ts';
 import { confirmationTimeoutMs } from '../../cluster/gitops/pruning/routes.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { counted } from '../../machinery/words.ts';
-import type { PendingObject, PruneReport, PruneResult } from '../../rpc/messages/gitops.ts';
+import type { PendingObject, PruneReport } from '../../rpc/messages/gitops.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 
-const path = '/manifests/prune';
 const pollIntervalMs = 1_000;
 /** The command gives up on sources that have not settled after this many polls. */
 const pollsMax = 150;
@@ -40,13 +39,7 @@ async function prune(options: PruneOptions): Promise<void> {
   if (!(await confirmed(options.yes, `Prune ${counted(count, 'object')}?`, process.stdin.isTTY && process.stdout.isTTY))) {
     return say('nothing was pruned');
   }
-  const { pruned, failures } = await callCluster<PruneResult>(
-    options,
-    'POST',
-    path,
-    { id: report.id },
-    2 * confirmationTimeoutMs,
-  );
+  const { pruned, failures } = await callCluster(options, 'POST /manifests/prune', { id: report.id }, 2 * confirmationTimeoutMs);
   say(`pruned ${counted(pruned, 'object')}`);
   if (pruned < count)
     throw new CliError('CommandFailed', `the API server rejected the rest:${failures.map((one) => `\n  ${one}`).join('')}`);
@@ -54,7 +47,7 @@ async function prune(options: PruneOptions): Promise<void> {
 
 async function settledReport(options: AccessOptions): Promise<PruneReport> {
   for (let polls = 0; polls < pollsMax; polls++) {
-    const report = await callCluster<PruneReport>(options, 'GET', path);
+    const report = await callCluster(options, 'GET /manifests/prune');
     if (!report.isSettling) return report;
     if (polls === 0) say('a source has just changed; waiting until all are read again', process.stderr);
     await delay(systemClock, pollIntervalMs, new AbortController().signal);

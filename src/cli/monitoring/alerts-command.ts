@@ -10,7 +10,7 @@ export function addAlertsCommand(program: Command): void {
   const command = alert.command('list').description('list active alerts, their fixes and their notification status');
   withOutput(withAccess(command)).action(async (options: AccessOptions & { output?: string }) => {
     const isJson = wantsJson(options);
-    const book = await callCluster<AlertBook>(options, 'GET', '/alerts');
+    const book = await callCluster(options, 'GET /alerts');
     if (isJson) print(book);
     else process.stdout.write(alertsText(book));
   });

@@ -1,6 +1,6 @@
 /** `kontiki top`: what machines, pods and volumes have used. */
 import type { Command } from 'commander';
-import { type UsageAnswer, type UsageKind, usageKinds } from '../../machinery/usage.ts';
+import { type UsageKind, usageKinds } from '../../machinery/usage.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { askCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -48,7 +48,7 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
     ...(name ? { name } : {}),
   };
   const place = options.allNamespaces && !name ? { ...options, namespace: '' } : options;
-  const answer = await withProgress(`fetching the usage of ${name ?? kind}`, askCluster<UsageAnswer>('usage', query, place));
+  const answer = await withProgress(`fetching the usage of ${name ?? kind}`, askCluster('usage', query, place));
   if (json) return print(answer);
   const to = Math.floor(Date.now() / 1_000);
   const unicode = /utf-?8/i.test(process.env.LC_ALL || process.env.LC_CTYPE || process.env.LANG || '');

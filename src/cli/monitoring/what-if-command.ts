@@ -60,7 +60,7 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
       'Usage',
       'usage: kontiki what-if NODE fails, what-if drain NODE, what-if scale deploy/NAME COUNT, or what-if apply -f FILE',
     );
-  const asked: Promise<WhatIfAnswer> = question ? askCluster<WhatIfAnswer>('what-if', question, options) : applied(options);
+  const asked: Promise<WhatIfAnswer> = question ? askCluster('what-if', question, options) : applied(options);
   const { text, ...answer } = await withProgress('simulating the change', asked);
   if (isJson) print(answer);
   else process.stdout.write(text);

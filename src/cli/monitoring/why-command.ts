@@ -1,6 +1,5 @@
 /** `kontiki why`. */
 import type { Command } from 'commander';
-import type { Answer } from '../../why/index.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { askCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -54,7 +53,7 @@ export function whyQuestion(object: string, args: readonly string[]): Record<str
 async function why(object: string, args: string[], options: WhyOptions): Promise<void> {
   const isJson = wantsJson(options);
   const question = whyQuestion(object, args);
-  const asked = askCluster<Answer>('why', question, options);
+  const asked = askCluster('why', question, options);
   const { text, ...answer } = await withProgress(`examining ${question.of ?? 'the connection'}`, asked);
   if (isJson) print(answer);
   else process.stdout.write(text);

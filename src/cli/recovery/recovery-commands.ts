@@ -13,7 +13,6 @@ import { knownBackup } from '../../cluster/settings/place-note.ts';
 import { loadConfig, pathsOf } from '../../config/config.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/output.ts';
-import type { LastBackup } from '../../rpc/messages/backup.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
@@ -104,7 +103,7 @@ async function save(file: string, options: SaveOptions): Promise<void> {
   const { clusterKey } = pathsOf(loadConfig(options.config).dataDir);
   const { saveSnapshotFile } = await import('../../cluster/backup/recovery/backup.ts');
   const to = isStandardOutput(file) ? stderr : stdout;
-  const saving = saveSnapshotFile(file, () => streamFromCluster(options, 'POST', '/snapshot'));
+  const saving = saveSnapshotFile(file, () => streamFromCluster(options, 'POST /snapshot'));
   const saved = await withProgress('saving a backup', saving);
   show(saved, 'saved', isJson, to);
   if (!isJson && !('encrypted' in saved))
@@ -124,7 +123,7 @@ async function saveBackup(options: SaveOptions): Promise<void> {
       'only a node of the cluster can write to the backup target (backup.to): pass a file, or run this on a node',
     );
   const { controlSocket } = pathsOf(loadConfig(options.config).dataDir);
-  const asked = callDaemon<LastBackup>(controlSocket, 'POST', '/backup', undefined, 0);
+  const asked = callDaemon(controlSocket, 'POST /backup', undefined, 0);
   const { name, to, bytes, nodeName, savedMs, encrypted = false } = await withProgress('saving a backup', asked);
   if (isJson) return print({ name, to, bytes, nodeName, savedAt: new Date(savedMs).toISOString(), encrypted });
   say(`${to.replace(/\/+$/, '')}/${name}: saved, checksum verified (${bytes} bytes)`);

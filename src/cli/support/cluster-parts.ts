@@ -7,10 +7,9 @@ import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { events, nodes, persistentVolumeClaims, persistentVolumes, pods, type Resource } from '../../machinery/resources.ts';
 import type { Event, KubeObject } from '../../machinery/types.ts';
-import type { AlertBook } from '../../rpc/messages/alerts.ts';
-import type { SettingsReport } from '../../rpc/messages/settings.ts';
+import type { ResponseOf } from '../../rpc/table.ts';
 import { sourceOfMachine, withApi } from '../client/api-access.ts';
-import { callDaemon } from '../client/control-client.ts';
+import { requestJson } from '../client/control-client.ts';
 import { stringsIn } from './allow-list.ts';
 import type { Collected, Part } from './bundle.ts';
 import * as summaries from './summaries.ts';
@@ -20,17 +19,18 @@ const objectsMax = 5_000;
 const daemonTimeoutMs = 10_000;
 
 export function daemonParts({ dataDir }: NodeConfig, settings: readonly Setting[]): Part[] {
-  const get = <T>(path: string) => callDaemon<T>(pathsOf(dataDir).controlSocket, 'GET', path, undefined, daemonTimeoutMs);
+  const get = <Name extends `GET /${'settings' | 'status' | 'members' | 'alerts'}`>(name: Name) =>
+    requestJson<ResponseOf<Name>>(pathsOf(dataDir).controlSocket, name, undefined, daemonTimeoutMs);
   const effective = async (): Promise<Collected> => {
-    const report = await get<SettingsReport>('/settings');
+    const report = await get('GET /settings');
     return { content: summaries.configSummary(withCluster(settings, report)), secrets: summaries.configSecrets(report.now) };
   };
   return [
     { file: 'config-file.json', collect: async () => ({ content: summaries.configSummary(settings) }) },
     { file: 'config-effective.json', collect: effective },
-    { file: 'status.json', collect: async () => ({ content: summaries.statusSummary(await get('/status')) }) },
-    { file: 'members.json', collect: async () => ({ content: summaries.membersSummary(await get('/members')) }) },
-    { file: 'alerts.json', collect: async () => ({ content: summaries.alertsSummary(await get<AlertBook>('/alerts')) }) },
+    { file: 'status.json', collect: async () => ({ content: summaries.statusSummary(await get('GET /status')) }) },
+    { file: 'members.json', collect: async () => ({ content: summaries.membersSummary(await get('GET /members')) }) },
+    { file: 'alerts.json', collect: async () => ({ content: summaries.alertsSummary(await get('GET /alerts')) }) },
   ];
 }
 

@@ -3,7 +3,6 @@ import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { pathsOf } from '../../../src/config/config.ts';
-import type { Explanation } from '../../../src/why/explanation.ts';
 import type { Lab } from '../../support/lab.ts';
 import { AvahiMachine, unpackAvahi } from '../network/avahi-machine.ts';
 import type { AddTest } from './lanes.ts';
@@ -52,7 +51,7 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
         (await desktop.run(`${process.execPath} -e "${ask}"`)) === '503' ? true : undefined,
       );
       const { controlSocket } = pathsOf(lab.state.peers[0]!.dataDir);
-      const why = () => callDaemon<Explanation>(controlSocket, 'POST', '/why', { of: 'ingress/printer', namespace: 'default' });
+      const why = () => callDaemon(controlSocket, 'POST /why', { of: 'ingress/printer', namespace: 'default' });
       await lab.eventually('word of the name that is taken', async () =>
         (await why()).cures.includes('choose a name other than printer.local, or rename the other device') ? true : undefined,
       );

@@ -6,7 +6,6 @@ import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
-import type { MachineStatus } from '../../../src/cli/machines/status-text.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
@@ -56,7 +55,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
 
   const newKubeconfig = (peer: number) => {
     const { dataDir } = lab.state.peers[peer - 1]!;
-    return callDaemon<{ kubeconfig: string; only?: string }>(pathsOf(dataDir).controlSocket, 'POST', '/kubeconfig', {});
+    return callDaemon(pathsOf(dataDir).controlSocket, 'POST /kubeconfig', {});
   };
 
   test('an address that is a machine’s, or in no network of the machines, is refused with the cure, and nothing follows', async () => {
@@ -88,7 +87,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
       assert.match(kubeconfig, `server: https://${address}:6443\n`);
       assert.is(only, undefined);
       const { dataDir } = lab.state.peers[0]!;
-      const { sharedAddress } = await callDaemon<MachineStatus>(pathsOf(dataDir).controlSocket, 'GET', '/status');
+      const { sharedAddress } = await callDaemon(pathsOf(dataDir).controlSocket, 'GET /status');
       assert.equal(sharedAddress, { address, machine: holder });
       const number = () => holder.replace('peer-', '');
       for (const [fault, cure] of [

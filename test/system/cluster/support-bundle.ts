@@ -158,7 +158,7 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
   /** The daemon does not log these. The lines stand for a bug that makes it do so. */
   async function plantInLog(): Promise<void> {
     const { controlSocket, kubeconfig } = pathsOf(node().dataDir);
-    const { token } = await callDaemon<{ token: string }>(controlSocket, 'POST', '/tokens', {});
+    const { token } = await callDaemon(controlSocket, 'POST /tokens', {});
     const jwt = (await lab.ok(['create', 'token', 'default'], { peer: 1 })).trim();
     const key = Buffer.from(parse(readFileSync(kubeconfig, 'utf8')).users[0].user['client-key-data'], 'base64').toString();
     markers.set('join token', token.slice(-32));

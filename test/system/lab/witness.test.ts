@@ -151,7 +151,7 @@ test('with a wiped disk it joins anew, and a removed one leaves', async () => {
   });
 
   const { controlSocket } = pathsOf(peerOf(lab.state, '1').dataDir);
-  await callDaemon(controlSocket, 'POST', '/members/remove', { name: 'peer-3', force: true }, 100_000);
+  await callDaemon(controlSocket, 'POST /members/remove', { name: 'peer-3', force: true }, 100_000);
   // The leader removes the witness' former identity in its own time.
   await lab.eventually('only the two nodes are members', async () => {
     assert.equal((await lab.members(1)).map(({ name }) => name).sort(), ['peer-1', 'peer-2']);

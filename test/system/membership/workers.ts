@@ -54,7 +54,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
   const votes = ({ role }: MemberView) => role === 'voter' || role === 'leader';
   const servedBy = async (peer: number) => {
     const { controlSocket } = pathsOf(peerOf(lab.state, String(peer)).dataDir);
-    return (await callDaemon<{ servedBy: string | null }>(controlSocket, 'GET', '/status')).servedBy;
+    return (await callDaemon(controlSocket, 'GET /status')).servedBy;
   };
 
   const dataOf = (peer: number) => peerOf(lab.state, String(peer)).dataDir;
@@ -211,10 +211,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       await new Promise((resolve) => stream.once('close', resolve));
       assert.is(got, '', `the ${service} of another machine`);
     }
-    await refused(
-      callDaemon(controlSocket, 'POST', '/tokens', { ttlMs: 60_000 }),
-      /is a worker node and may not make this request/,
-    );
+    await refused(callDaemon(controlSocket, 'POST /tokens', { ttlMs: 60_000 }), /is a worker node and may not make this request/);
   });
 
   /** Clients that make one object after the other through the worker, with names that the server makes, until they are told to end. */

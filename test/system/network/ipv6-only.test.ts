@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { stringify } from 'yaml';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { startedAgent } from '../../../src/cli/client/agent-start.ts';
-import { callDaemon } from '../../../src/cli/client/control-client.ts';
+import { requestJson } from '../../../src/cli/client/control-client.ts';
 import { importImage } from '../../../src/cli/images/image-commands.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
@@ -42,7 +42,7 @@ async function on({ netnsFile }: TestMachine, ...command: string[]): Promise<str
 }
 /** Asks the daemon as `kontiki` does, without the start of a process. */
 const daemonOf = <T>(machine: TestMachine, method: string, path: string, body?: object) =>
-  callDaemon<T>(pathsOf(dataDirOf(machine)).controlSocket, method, path, body);
+  requestJson<T>(pathsOf(dataDirOf(machine)).controlSocket, `${method} ${path}`, body);
 const kubectl = (...words: string[]) => on(members[0]!, 'kubectl', '--kubeconfig', inMachines('kubeconfig'), ...words);
 
 async function eventually<T>(attempt: () => Promise<T>): Promise<T> {

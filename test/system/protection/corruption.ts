@@ -5,7 +5,6 @@ import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { pathsOf } from '../../../src/config/config.ts';
-import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { Lab } from '../../support/lab.ts';
 
 export function addCorruptionTests(test: Test, lab: Lab): void {
@@ -14,7 +13,7 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
   const identityOf = (peer: number) =>
     JSON.parse(readFileSync(pathsOf(dataDirOf(peer)).identity, 'utf8')) as { id: string; founder: boolean };
   const idOf = (peer: number) => identityOf(peer).id;
-  const membersAt = (peer: number) => callDaemon<MemberView[]>(pathsOf(dataDirOf(peer)).controlSocket, 'GET', '/members');
+  const membersAt = (peer: number) => callDaemon(pathsOf(dataDirOf(peer)).controlSocket, 'GET /members');
 
   /** The one member of that name, once it votes under an identity other than `former` and the others are voters too. */
   const newVoter = (peer: number, former: string, seenBy: number) =>

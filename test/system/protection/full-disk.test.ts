@@ -6,7 +6,6 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { pathsOf } from '../../../src/config/config.ts';
-import type { DiskState } from '../../../src/data-dir/disk-space.ts';
 import { Lab } from '../../support/lab.ts';
 
 const test = suite('a full disk');
@@ -31,7 +30,7 @@ test.after(async () => {
 
 const disk = async () => {
   const { controlSocket } = pathsOf(lab.state.peers[0]!.dataDir);
-  return (await callDaemon<{ disk: DiskState & { state: 'ok' | 'low' } }>(controlSocket, 'GET', '/status')).disk;
+  return (await callDaemon(controlSocket, 'GET /status')).disk!;
 };
 const whenDisk = (what: string, holds: (state: Awaited<ReturnType<typeof disk>>) => boolean) =>
   lab.eventually(what, async () => ((await disk()).state && holds(await disk()) ? true : undefined));

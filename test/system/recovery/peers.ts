@@ -111,7 +111,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
   /** Starts a peer's daemon as a newcomer. */
   async function startJoining(peer: LabPeer, through: LabPeer): Promise<void> {
     const { controlSocket } = pathsOf(through.dataDir);
-    const { token } = await callDaemon<{ token: string }>(controlSocket, 'POST', '/tokens', { ttlMs: 600_000 });
+    const { token } = await callDaemon(controlSocket, 'POST /tokens', { ttlMs: 600_000 });
     const address = `${new LabNetwork(lab.state.id).peer(through.number).address}:${peerPort}`;
     await lab.startPeer(String(peer.number), { address, token });
   }

@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { DirectoryTarget } from '../../../src/backup/targets/directory.ts';
-import { streamFromDaemon } from '../../../src/cli/client/control-client.ts';
+import { requestStream } from '../../../src/cli/client/control-client.ts';
 import { backupName } from '../../../src/cluster/backup/names.ts';
 import { SnapshotSource, verifySnapshotFile } from '../../../src/cluster/backup/recovery/backup.ts';
 import { restoreSnapshot } from '../../../src/cluster/backup/recovery/restore.ts';
@@ -139,12 +139,12 @@ test('over the control socket bytes come as they are made, and a break is an err
     const socket = join(folder, 's');
     await control.listen(socket);
     try {
-      const saved = await saveOpenly(join(folder, 'file'), () => streamFromDaemon(socket, 'POST', '/snapshot'));
+      const saved = await saveOpenly(join(folder, 'file'), () => requestStream(socket, 'POST /snapshot'));
       assert.is(saved.records, 7);
-      const breaks = saveOpenly(join(folder, 'other'), () => streamFromDaemon(socket, 'POST', '/upgrade/file'));
+      const breaks = saveOpenly(join(folder, 'other'), () => requestStream(socket, 'POST /upgrade/file'));
       assert.is(await codeOf(breaks), 'CommandFailed');
-      assert.is(await codeOf(streamFromDaemon(socket, 'POST', '/past/file')), 'CommandFailed');
-      assert.is(await codeOf(streamFromDaemon(join(folder, 'none'), 'POST', '/snapshot')), 'DaemonNotRunning');
+      assert.is(await codeOf(requestStream(socket, 'POST /past/file')), 'CommandFailed');
+      assert.is(await codeOf(requestStream(join(folder, 'none'), 'POST /snapshot')), 'DaemonNotRunning');
       const given = request({ socketPath: socket, method: 'POST', path: '/snapshot' });
       given.on('error', () => undefined);
       given.on('response', (response) => response.destroy());

@@ -7,7 +7,6 @@ import { peerOf, peerPort } from '../../../src/cli/lab-state/state.ts';
 import { loadConfig, pathsOf } from '../../../src/config/config.ts';
 import { readiness } from '../../../src/controllers/node-lifecycle/plan.ts';
 import * as r from '../../../src/machinery/resources.ts';
-import type { AlertBook } from '../../../src/rpc/messages/alerts.ts';
 import { execute, Lab, type Outcome } from '../../support/lab.ts';
 import { Machine } from '../../support/lab-machine.ts';
 
@@ -86,7 +85,7 @@ export class Cluster {
   /** Resolves when an alert of this name is active for the PVC. */
   async alert(name: string, claim: string): Promise<void> {
     await this.lab.eventually(`the alert ${name} for ${claim}`, async () => {
-      const { alerts } = await callDaemon<AlertBook>(pathsOf(this.dataPath('peer-1')).controlSocket, 'GET', '/alerts');
+      const { alerts } = await callDaemon(pathsOf(this.dataPath('peer-1')).controlSocket, 'GET /alerts');
       return alerts.find((alert) => alert.name === name && alert.about.endsWith(`/${claim}`) && alert.endedMs === undefined);
     });
   }

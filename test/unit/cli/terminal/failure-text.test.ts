@@ -68,7 +68,7 @@ asRoot(test)('who is not root learns that only root may ask the daemon', async (
   const server = createServer().listen(`${folder}/run/control.sock`);
   await once(server, 'listening');
   chmodSync(`${folder}/run`, 0o700);
-  const asked = () => callDaemon(`${folder}/run/control.sock`, 'GET', '/status').catch(errorMessage);
+  const asked = () => callDaemon(`${folder}/run/control.sock`, 'GET /status').catch(errorMessage);
   assert.is(await asNobody(asked), 'only root can connect to the daemon: run this as root');
   server.close();
 });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { callDaemon } from '../../../../src/cli/client/control-client.ts';
+import { requestJson } from '../../../../src/cli/client/control-client.ts';
 import { noneOfEarlier } from '../../../../src/cli/volumes/left-volumes.ts';
 import { failure, type StatusError } from '../../../../src/machinery/status.ts';
 
@@ -15,7 +15,7 @@ async function askedOf({ code, status }: StatusError): Promise<unknown> {
   const server = createServer((_, response) => response.writeHead(code).end(JSON.stringify(status)));
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   try {
-    return await callDaemon(socket, 'GET', '/volumes').catch(noneOfEarlier);
+    return await requestJson(socket, 'GET /volumes').catch(noneOfEarlier);
   } finally {
     server.close();
     rmSync(folder, { recursive: true });
