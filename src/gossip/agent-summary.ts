@@ -4,9 +4,9 @@ import type { Clock } from '../lib/clock.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 import type { Heartbeat, Resources } from './types.ts';
 
-const askMs = 1_000;
+const intervalWhileDownMs = 1_000;
 /** While it answers. Nothing follows from its silence earlier than after ten seconds. */
-const calmMs = 3_000;
+const readyIntervalMs = 3_000;
 
 export interface Summary {
   capacity: Resources;
@@ -43,8 +43,8 @@ export class AgentSummary {
     this.#options = options;
     this.#isReady = this.#isExpected();
     // Separate from the heartbeats, so that an agent that hangs does not delay them.
-    const intervalMs = () => (this.#isReady && this.#last !== unknown ? calmMs : askMs);
-    this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: async () => this.#look(await ask()), onError });
+    const intervalMs = () => (this.#isReady && this.#last !== unknown ? readyIntervalMs : intervalWhileDownMs);
+    this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: async () => this.#update(await ask()), onError });
   }
 
   /** The latest that is known. */
@@ -65,7 +65,7 @@ export class AgentSummary {
     await this.#asking?.stop();
   }
 
-  #look(summary: Summary | undefined): void {
+  #update(summary: Summary | undefined): void {
     if (summary) this.#last = summary;
     this.#isReady = summary !== undefined || this.#isExpected();
   }

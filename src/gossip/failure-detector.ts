@@ -74,7 +74,7 @@ export class FailureDetector {
   readonly #health: LocalHealth;
   /** What others have told of peers apart from their heartbeats, and when. */
   readonly #reports = new Map<string, { heardMs: Readonly<Record<string, number>>; atMs: number }>();
-  #deafMs = Number.NEGATIVE_INFINITY;
+  #pausedMs = Number.NEGATIVE_INFINITY;
   #observersOf: (peer: string) => readonly string[] = () => this.table.peers();
 
   constructor(options: FailureDetectorOptions) {
@@ -116,7 +116,7 @@ export class FailureDetector {
     const receipt = this.table.receive(heartbeat, nowMs);
     if (!receipt.taken) return { taken: false, changes: [] };
     // Heartbeats that a dead peer did not send were not lost, nor were those that reached a paused peer late.
-    const excused = heartbeat.answeredEveryMs !== undefined || this.verdict(heartbeat.peer) === 'dead' || this.#wasDeaf(nowMs);
+    const excused = heartbeat.answeredEveryMs !== undefined || this.verdict(heartbeat.peer) === 'dead' || this.#wasPaused(nowMs);
     if (!receipt.first) this.#loss.received(excused ? 0 : receipt.missed);
     return { taken: true, changes: this.#decide(heartbeat.peer, 'alive', { silenceMs: 0, accusers: [] }, nowMs) };
   }
@@ -128,7 +128,7 @@ export class FailureDetector {
 
   /** Judges all peers. Must be called every tickIntervalMs, unless it pauses. */
   tick(nowMs: number): VerdictChange[] {
-    this.#wasDeaf(nowMs);
+    this.#wasPaused(nowMs);
     const lateMs = this.#health.tick(nowMs);
     // After a long pause, the messages that have arrived meanwhile must be read before anybody is judged.
     if (lateMs > this.#suspectAfterMs) return [];
@@ -186,9 +186,9 @@ export class FailureDetector {
   }
 
   /** Whether this peer was paused until a moment ago. After a pause, messages come before the tick that reveals it. */
-  #wasDeaf(nowMs: number): boolean {
-    if (this.#health.silentMs(nowMs) > this.#heartbeatIntervalMs * 2) this.#deafMs = nowMs;
-    return nowMs - this.#deafMs <= excusedMs;
+  #wasPaused(nowMs: number): boolean {
+    if (this.#health.silentMs(nowMs) > this.#heartbeatIntervalMs * 2) this.#pausedMs = nowMs;
+    return nowMs - this.#pausedMs <= excusedMs;
   }
 
   #judgement(peer: string, nowMs: number): Judgement {

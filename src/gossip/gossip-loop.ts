@@ -40,15 +40,15 @@ const tickMs = 250;
 const aloneMs = 1_000;
 const measureMs = 30_000;
 /** While all members live, the other threads hear of it this often. */
-const calmReportMs = 900;
+const steadyReportMs = 900;
 /** Changes within this time are told together in a large cluster. */
-const gatherMs = 50;
+const batchMs = 50;
 /** Each report takes time of three threads for each member. So while one change follows another, reports are this far apart for each. */
 const reportMsEach = 0.5;
 /** The links of a machine that comes back follow each other within this time. */
 const linkingMs = 500;
 /** A connection has this long to bring heartbeats. Connections to machines that hang end by themselves before. */
-const deafMs = 5_000;
+const silentLinkMs = 5_000;
 
 export interface GossipLoopOptions {
   options: { id: string; nodeName: string; incarnation: number; agentExpectedUntilMs?: number | undefined };
@@ -93,16 +93,16 @@ export class GossipLoop {
   readonly #measure: RepeatingTask;
   #sequence = 0;
   #members: Member[] = [];
-  #judged = '';
+  #lastComparison = '';
   #reportedMs = Number.NEGATIVE_INFINITY;
   /** When gathered changes were last reported. */
-  #changeToldMs = Number.NEGATIVE_INFINITY;
+  #batchReportedMs = Number.NEGATIVE_INFINITY;
   /** Machines that gossip calls dead although their link is alive, with the time since when, or when the link was last renewed. */
-  readonly #deafSinceMs = new Map<string, number>();
+  readonly #silentSinceMs = new Map<string, number>();
   /** The timer for the next moment at which a dead machine is fenced. */
-  #fence: Timer | undefined;
+  #fenceTimer: Timer | undefined;
   /** The timer for changes that are told together in a large cluster. */
-  #gathered: Timer | undefined;
+  #batchTimer: Timer | undefined;
 
   constructor(context: GossipLoopOptions) {
     const { clock, logger, options } = context;
@@ -123,7 +123,7 @@ export class GossipLoop {
       onAnswer: context.onHeartbeat,
       last: (peer) => this.#detector.table.get(peer)?.heartbeat,
       isDead: (peer) => this.isDead(peer),
-      onHeartbeat: (from, heartbeat, by) => this.#take(from, heartbeat, by),
+      onHeartbeat: (from, heartbeat, by) => this.#receiveHeartbeat(from, heartbeat, by),
     });
     const onError = (error: unknown) => logger.warn({ error }, 'gossip round failed; retrying');
     const unlessAlone = (intervalMs: () => number) => () => (this.#isAlone && this.#agent.isReady ? aloneMs : intervalMs());
@@ -135,7 +135,7 @@ export class GossipLoop {
     });
     const { askAgent: ask } = context;
     this.#agent = new AgentSummary({ ask, expectedUntilMs: options.agentExpectedUntilMs, clock, onError });
-    this.#tick = new RepeatingTask({ clock, intervalMs: unlessAlone(() => tickMs), run: () => this.#judge(), onError });
+    this.#tick = new RepeatingTask({ clock, intervalMs: unlessAlone(() => tickMs), run: () => this.#updateVerdicts(), onError });
     this.#measure = new RepeatingTask({ clock, intervalMs: measureMs, run: () => this.#measureLinks(), onError });
   }
 
@@ -156,11 +156,11 @@ export class GossipLoop {
   }
 
   receive(from: string, frame: Uint8Array): void {
-    if (frame[0] === frameTypes.livenessReport) this.#hearOf(from, frame);
+    if (frame[0] === frameTypes.livenessReport) this.#receiveReport(from, frame);
     else this.#router.receive(from, frame);
   }
 
-  #hearOf(from: string, frame: Uint8Array): void {
+  #receiveReport(from: string, frame: Uint8Array): void {
     const { clock, logger } = this.#context;
     try {
       this.#indirect.receive(from, frame, clock.monotonicMs());
@@ -273,8 +273,8 @@ export class GossipLoop {
 
   async stop(): Promise<void> {
     await Promise.all([this.#publish, this.#tick, this.#agent, this.#measure].map((task) => task.stop()));
-    this.#fence?.cancel();
-    this.#gathered?.cancel();
+    this.#fenceTimer?.cancel();
+    this.#batchTimer?.cancel();
     this.#router.stop();
   }
 
@@ -285,9 +285,9 @@ export class GossipLoop {
     this.#router.send((other) => encodeHeartbeat({ ...heartbeat, ...other }));
     this.#context.onHeartbeat?.();
     this.#indirect.send(clock.monotonicMs(), (to, frame) => transport.send(to, 'gossip', frame));
-    const isCalm = this.#members.every(({ id }) => this.#detector.verdict(id) === 'alive');
-    if (!isCalm || clock.monotonicMs() - this.#reportedMs >= calmReportMs) this.#report(state);
-    this.#judgeState(state);
+    const allAlive = this.#members.every(({ id }) => this.#detector.verdict(id) === 'alive');
+    if (!allAlive || clock.monotonicMs() - this.#reportedMs >= steadyReportMs) this.#report(state);
+    this.#compareState(state);
   }
 
   #heartbeat({ quorum, ...own } = this.#context.own()): Heartbeat {
@@ -300,7 +300,7 @@ export class GossipLoop {
       addresses: transport.addresses(),
       ...this.#agent.last,
       agentReady: this.#agent.isReady,
-      heardMs: this.#detector.heardMs(clock.monotonicMs(), this.#indirect.told),
+      heardMs: this.#detector.heardMs(clock.monotonicMs(), this.#indirect.inHeartbeats),
       reachesAll: this.reachesAll(),
       badLinks: this.#links.bad(),
       paths: this.#paths.indirect(),
@@ -312,7 +312,7 @@ export class GossipLoop {
   }
 
   /** Returns whether others need it from here, because no link brings it to them. */
-  #take(from: string, data: Uint8Array, by: string): boolean {
+  #receiveHeartbeat(from: string, data: Uint8Array, by: string): boolean {
     const { clock, logger, onAddresses, holdsLog } = this.#context;
     try {
       const heartbeat = decodeHeartbeat(data);
@@ -321,7 +321,7 @@ export class GossipLoop {
       if (!holdsLog(from)) delete heartbeat.quorum;
       const { taken, changes } = this.#detector.receive(heartbeat, clock.monotonicMs());
       if (taken) onAddresses(heartbeat.peer, heartbeat.addresses);
-      this.#tell(changes);
+      this.#onVerdicts(changes);
       return this.#detector.isMissed(heartbeat.peer);
     } catch (error) {
       logger.warn({ error, from }, 'dropped a malformed heartbeat');
@@ -329,20 +329,20 @@ export class GossipLoop {
     }
   }
 
-  #judge(): void {
+  #updateVerdicts(): void {
     if (this.#isAlone) {
       this.#detector.pause();
       return;
     }
     this.#context.onRound?.();
     const nowMs = this.#context.clock.monotonicMs();
-    this.#tell(this.#detector.tick(nowMs));
-    this.#reviveDeaf(nowMs);
-    this.#awaitFence(nowMs);
+    this.#onVerdicts(this.#detector.tick(nowMs));
+    this.#reconnectSilent(nowMs);
+    this.#scheduleFenceReport(nowMs);
   }
 
   /** Pods start elsewhere as soon as their machine is surely fenced, so that is told at this very moment. */
-  #awaitFence(nowMs: number): void {
+  #scheduleFenceReport(nowMs: number): void {
     const { clock, own } = this.#context;
     const waits = this.#members.map(({ id }) => (this.#fencedAtMs(id) ?? nowMs) - nowMs).filter((ms) => ms > 0);
     // Hundreds that were lost together are fenced within a second, and each report has all members.
@@ -350,11 +350,11 @@ export class GossipLoop {
     const nextMs = Math.max(Math.min(...waits), leastMs);
     // The next look comes before that.
     if (nextMs > tickMs) return;
-    this.#fence?.cancel();
+    this.#fenceTimer?.cancel();
     // A timer may be early by a part of a millisecond.
-    this.#fence = clock.setTimer(Math.ceil(nextMs) + 1, () => {
+    this.#fenceTimer = clock.setTimer(Math.ceil(nextMs) + 1, () => {
       this.#report(own());
-      this.#awaitFence(clock.monotonicMs());
+      this.#scheduleFenceReport(clock.monotonicMs());
     });
   }
 
@@ -384,21 +384,21 @@ export class GossipLoop {
    * the gossip mesh, and the transport's own remedy (`withOpenStreams`) did not help. Young links are left alone: a restarted
    * machine counts as dead until its first heartbeat, and would be disconnected again and again.
    */
-  #reviveDeaf(nowMs: number): void {
+  #reconnectSilent(nowMs: number): void {
     const { transport, logger } = this.#context;
-    const deaf = new Set(transport.connected().filter((peer) => this.isDead(peer)));
-    for (const peer of this.#deafSinceMs.keys()) if (!deaf.has(peer)) this.#deafSinceMs.delete(peer);
-    for (const peer of deaf) {
-      const sinceMs = this.#deafSinceMs.get(peer);
-      if (sinceMs !== undefined && nowMs - sinceMs < deafMs) continue;
-      this.#deafSinceMs.set(peer, nowMs);
+    const silent = new Set(transport.connected().filter((peer) => this.isDead(peer)));
+    for (const peer of this.#silentSinceMs.keys()) if (!silent.has(peer)) this.#silentSinceMs.delete(peer);
+    for (const peer of silent) {
+      const sinceMs = this.#silentSinceMs.get(peer);
+      if (sinceMs !== undefined && nowMs - sinceMs < silentLinkMs) continue;
+      this.#silentSinceMs.set(peer, nowMs);
       if (sinceMs === undefined) continue;
       logger.warn({ peer }, 'no heartbeats from a node although its connection is up: reconnecting');
       transport.reconnect(peer);
     }
   }
 
-  #judgeState({ stateHashes }: OwnState): void {
+  #compareState({ stateHashes }: OwnState): void {
     const { onStateJudged } = this.#context;
     // Workers have no state to compare. A member without this field holds the log.
     const comparing = this.#members.filter((member) => !isWorker(member));
@@ -406,12 +406,12 @@ export class GossipLoop {
     const holding = comparing.filter(({ log = 'held' }) => log === 'held').length;
     const judgement = judgeState(stateHashes, others, holding);
     const text = JSON.stringify(judgement);
-    if (text === this.#judged) return;
-    this.#judged = text;
+    if (text === this.#lastComparison) return;
+    this.#lastComparison = text;
     onStateJudged?.(judgement);
   }
 
-  #tell(changes: VerdictChange[]): void {
+  #onVerdicts(changes: VerdictChange[]): void {
     const monotonicMs = Math.round(this.#context.clock.monotonicMs());
     for (const change of changes) {
       this.#context.logger.info({ code: 'LivenessChanged', ...change, monotonicMs }, 'node liveness changed');
@@ -420,18 +420,18 @@ export class GossipLoop {
     if (changes.length === 0) return;
     const { clock, own } = this.#context;
     // When hundreds come or go, each of them would be told with all others.
-    const waitMs = Math.max(gatherMs, this.#changeToldMs + this.#members.length * reportMsEach - monotonicMs);
+    const waitMs = Math.max(batchMs, this.#batchReportedMs + this.#members.length * reportMsEach - monotonicMs);
     if (this.#members.length <= meshMax) this.#report(own());
-    else this.#gathered ??= clock.setTimer(waitMs, () => this.#report(own()));
+    else this.#batchTimer ??= clock.setTimer(waitMs, () => this.#report(own()));
   }
 
   #report(own: OwnState): void {
     const { clock, onHealth, options } = this.#context;
     const nowMs = clock.monotonicMs();
     this.#reportedMs = nowMs;
-    if (this.#gathered) this.#changeToldMs = nowMs;
-    this.#gathered?.cancel();
-    this.#gathered = undefined;
+    if (this.#batchTimer) this.#batchReportedMs = nowMs;
+    this.#batchTimer?.cancel();
+    this.#batchTimer = undefined;
     onHealth(
       healthViews({
         own: {

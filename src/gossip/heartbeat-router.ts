@@ -19,13 +19,13 @@ const topic = 'kontiki/heartbeats/1';
  * something.
  */
 export const heartbeatMs = 500;
-const calmMs = 2 * heartbeatMs;
-/** Workers speak every `calmMs` in a cluster with more members. */
-const calmMin = 200;
+const slowHeartbeatMs = 2 * heartbeatMs;
+/** Workers speak every `slowHeartbeatMs` in a cluster with more members. */
+const slowAboveMembers = 200;
 /** Workers that speak within this time are answered together. */
-const gatherMs = 50;
+const batchMs = 50;
 /** What else there is to send has this long to get ready. */
-const patienceMs = 200;
+const prepareTimeoutMs = 200;
 
 export interface HeartbeatRouterOptions {
   self: string;
@@ -60,7 +60,7 @@ export class HeartbeatRouter {
 
   start(): void {
     const { transport, onHeartbeat } = this.#options;
-    transport.allowLongSilence((peer) => this.#isCalmWith(peer));
+    transport.allowLongSilence((peer) => this.#isSlowWith(peer));
     transport.subscribe(topic, (from, heartbeat, by) => {
       const isMissed = onHeartbeat(from, heartbeat, by);
       // A worker takes gossipsub until it has heard that this peer takes heartbeats over links.
@@ -79,7 +79,7 @@ export class HeartbeatRouter {
     this.#linked = linksAmong(members)(self).filter((peer) => peer !== self);
     this.#isWorker = own !== undefined && isWorker(own);
     const isLarge = !this.#isWorker && members.length > meshMax;
-    this.#answeredEveryMs = members.length > calmMin ? calmMs : heartbeatMs;
+    this.#answeredEveryMs = members.length > slowAboveMembers ? slowHeartbeatMs : heartbeatMs;
     this.#answered = new Set(isLarge ? members.flatMap((member) => (isWorker(member) ? member.id : [])) : []);
   }
 
@@ -88,7 +88,7 @@ export class HeartbeatRouter {
     if (!this.#isWorker) return heartbeatMs;
     const { last, isDead } = this.#options;
     const told = this.#linked.flatMap((peer) => (isDead(peer) ? [] : (last(peer)?.answeredEveryMs ?? heartbeatMs)));
-    return told.length > 0 ? Math.min(calmMs, ...told) : heartbeatMs;
+    return told.length > 0 ? Math.min(slowHeartbeatMs, ...told) : heartbeatMs;
   }
 
   /** Whether that peer is a worker that gets heartbeats as answers. */
@@ -125,7 +125,7 @@ export class HeartbeatRouter {
   }
 
   /** Whether heartbeats with this peer are calm, also while it is silent. */
-  #isCalmWith(peer: string): boolean {
+  #isSlowWith(peer: string): boolean {
     if (!this.#isWorker) return this.#answered.has(peer) && this.#answeredEveryMs > heartbeatMs;
     return (this.#options.last(peer)?.answeredEveryMs ?? heartbeatMs) > heartbeatMs;
   }
@@ -133,7 +133,7 @@ export class HeartbeatRouter {
   #answerSoon(worker: string): void {
     if (!this.#answered.has(worker)) return;
     this.#asking.add(worker);
-    this.#timer ??= this.#options.clock.setTimer(gatherMs, () => void this.#answerAll());
+    this.#timer ??= this.#options.clock.setTimer(batchMs, () => void this.#answerAll());
   }
 
   async #answerAll(): Promise<void> {
@@ -141,9 +141,9 @@ export class HeartbeatRouter {
     const asking = this.#asking;
     this.#asking = new Set();
     this.#timer = undefined;
-    const patience = new AbortController();
-    await Promise.race([prepareAnswers?.(), delay(clock, patienceMs, patience.signal).catch(() => undefined)]);
-    patience.abort();
+    const timeout = new AbortController();
+    await Promise.race([prepareAnswers?.(), delay(clock, prepareTimeoutMs, timeout.signal).catch(() => undefined)]);
+    timeout.abort();
     for (const peer of asking) {
       onAnswer?.(peer);
       if (this.#answer) transport.send(peer, 'gossip', this.#answer);

@@ -14,9 +14,9 @@ export class IndirectLiveness {
   readonly #self: string;
   readonly #detector: FailureDetector;
   #workers: string[] = [];
-  #judges: string[] = [];
+  #observers: string[] = [];
   /** The peers that heartbeats tell of. Undefined: all that this one hears. */
-  told: string[] | undefined;
+  inHeartbeats: string[] | undefined;
 
   constructor(self: string, detector: FailureDetector) {
     this.#self = self;
@@ -26,20 +26,22 @@ export class IndirectLiveness {
   setMembers(members: readonly Member[]): void {
     const holders = members.filter((member) => !isWorker(member));
     const isNeeded = members.length > meshMax && holders.some(({ id }) => id === this.#self);
-    this.told = isNeeded ? holders.map(({ id }) => id) : undefined;
+    this.inHeartbeats = isNeeded ? holders.map(({ id }) => id) : undefined;
     this.#workers = isNeeded ? members.filter(isWorker).map(({ id }) => id) : [];
-    this.#judges = isNeeded ? holders.flatMap((member) => (isWitness(member) || member.id === this.#self ? [] : member.id)) : [];
+    this.#observers = isNeeded
+      ? holders.flatMap((member) => (isWitness(member) || member.id === this.#self ? [] : member.id))
+      : [];
   }
 
   /** Must be called with each heartbeat. */
   send(nowMs: number, send: (to: string, frame: Uint8Array) => void): void {
-    if (this.#judges.length === 0) return;
+    if (this.#observers.length === 0) return;
     const frame = typedFrame(frameTypes.livenessReport, encodeLivenessReport(this.#detector.heardMs(nowMs, this.#workers)));
-    for (const peer of this.#judges) send(peer, frame);
+    for (const peer of this.#observers) send(peer, frame);
   }
 
   /** Throws GossipError 'InvalidHeartbeat'. */
   receive(from: string, frame: Uint8Array, nowMs: number): void {
-    if (this.#judges.includes(from)) this.#detector.receiveReport(from, decodeLivenessReport(frame.subarray(1)), nowMs);
+    if (this.#observers.includes(from)) this.#detector.receiveReport(from, decodeLivenessReport(frame.subarray(1)), nowMs);
   }
 }

@@ -345,10 +345,10 @@ export class FencingLease {
     if (before.role !== 'leader') return false;
     const atMs = this.#leaseClock.monotonicMs();
     // Cancelled when it is answered: each timeout of AbortSignal would wake this thread once more, a second later.
-    const patience = new AbortController();
-    const timer = clock.setTimer(confirmTimeoutMs, () => patience.abort());
+    const timeout = new AbortController();
+    const timer = clock.setTimer(confirmTimeoutMs, () => timeout.abort());
     try {
-      await consensus.confirmLeadership(patience.signal);
+      await consensus.confirmLeadership(timeout.signal);
     } catch {
       // Without a quorum or leadership there is simply no grant.
       return false;

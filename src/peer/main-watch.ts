@@ -11,18 +11,26 @@ import { silenceMsMax, Watchdog } from '../lib/watchdog.ts';
 export interface MainWatchOptions {
   /** Resolves when the main thread has answered. */
   ask: () => Promise<unknown>;
-  look: () => Promise<ThreadStack | undefined>;
+  readStack: () => Promise<ThreadStack | undefined>;
   /** The kernel's view of the main thread, for when its stack cannot be read. */
   state: () => string;
-  handOver: () => Promise<void>;
+  yieldLeadership: () => Promise<void>;
   endProcess: () => void;
   clock: Clock;
   logger: Logger;
 }
 
-export function watchMainThread({ ask, look, state, handOver, endProcess, clock, logger }: MainWatchOptions): Watchdog {
+export function watchMainThread({
+  ask,
+  readStack,
+  state,
+  yieldLeadership,
+  endProcess,
+  clock,
+  logger,
+}: MainWatchOptions): Watchdog {
   const onSilent = async () => {
-    const seen = await look();
+    const seen = await readStack();
     // The main thread may have answered meanwhile.
     if (seen?.debugged || watch.silentMs < silenceMsMax) return;
     const where = seen ? { stack: seen.stack } : { state: state() };
@@ -30,7 +38,7 @@ export function watchMainThread({ ask, look, state, handOver, endProcess, clock,
       { code: 'MainThreadUnresponsive', ...where },
       `the main thread has been unresponsive for ${watch.silentMs / 1000} s: exiting; containers keep running`,
     );
-    await handOver();
+    await yieldLeadership();
     endProcess();
   };
   const watch = new Watchdog({ clock, ask, onSilent });

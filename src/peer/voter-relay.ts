@@ -16,7 +16,7 @@ export const relayedServices = ['door-api', 'door-control', 'door-clients'] as c
 export type RelayedService = (typeof relayedServices)[number];
 
 /** An election takes a second. After this time, the caller learns that nobody serves. */
-export const openPatienceMs = 10_000;
+export const openTimeoutMs = 10_000;
 /** How long one voter is tried. */
 const attemptMs = 2_000;
 const retryMs = 100;
@@ -92,7 +92,7 @@ export class VoterRelay {
     const { clock, logger } = this.#options;
     if (this.#streams.size >= relayStreamsMax)
       throw new NodeError('NoVoter', `more than ${relayStreamsMax} streams to other nodes are open`);
-    const untilMs = clock.monotonicMs() + openPatienceMs;
+    const untilMs = clock.monotonicMs() + openTimeoutMs;
     let failure: unknown;
     do {
       this.review();

@@ -17,14 +17,14 @@ const sendBytesMax = 512 * 1024;
  * While frames arrive, the reader sends signs of life so often: with each heartbeat, and by itself only when there is none. A sign that goes alone must
  * leave room for two heartbeats. Otherwise it takes the place of the next one's, and from then on all go alone.
  */
-const signIntervalMs = { along: 400, alone: 900, patient: 1_900 } as const;
+const signIntervalMs = { along: 400, alone: 900, long: 1_900 } as const;
 /** The writer sends an empty frame after this many ticks without one. Where heartbeats come once for each tick, a tick may lie between two. */
-const quietTicksMax = { usual: 1, patient: 2 } as const;
+const quietTicksMax = { usual: 1, long: 2 } as const;
 /**
  * The other side counts as dead after this many silent ticks. Among hundreds of machines it gets longer: when a busy one is late, all would
  * connect to it anew, which costs far more than what it was late with.
  */
-const silentTicksMax = { usual: 2, patient: 5 } as const;
+const silentTicksMax = { usual: 2, long: 5 } as const;
 
 const reply = { refused: 0, accepted: 1, alive: 2 } as const;
 
@@ -92,14 +92,14 @@ export class FrameWriter {
    * Must be called every second. Ends the stream when silentTicksMax ticks have passed without a sign of life that was due. Ticks are counted
    * instead of time, so that a pause of this process counts only once. `asks`: also for a sign when nothing else is sent.
    */
-  tick(asks: boolean, isPatient = false): void {
+  tick(asks: boolean, allowsLongSilence = false): void {
     if (this.#closed) return;
-    const patience = isPatient ? 'patient' : 'usual';
-    if (asks && this.#quietTicks >= quietTicksMax[patience]) this.send(new Uint8Array(0));
+    const silence = allowsLongSilence ? 'long' : 'usual';
+    if (asks && this.#quietTicks >= quietTicksMax[silence]) this.send(new Uint8Array(0));
     this.#quietTicks++;
     if (!this.#awaitsSign) return;
     this.#silentTicks++;
-    if (this.#silentTicks > silentTicksMax[patience]) {
+    if (this.#silentTicks > silentTicksMax[silence]) {
       this.close(new TransportError('Silent', 'the peer is not responding'));
     }
   }

@@ -78,7 +78,7 @@ class Libp2pTransport implements Transport {
   readonly #frameHandlers = new Map<Purpose, FrameHandler>();
   /** What sends signs of life to each member, for the streams of frames that come from it. */
   readonly #signs = new Map<PeerId, Set<SignOfLife>>();
-  #isPatientWith: (peer: PeerId) => boolean = () => false;
+  #allowsLongSilence: (peer: PeerId) => boolean = () => false;
   readonly #connectionHandlers: ((peer: PeerId, connected: boolean) => void)[] = [];
   readonly #ticker: RepeatingTask;
   #libp2p: CreatedNode | undefined;
@@ -187,8 +187,8 @@ class Libp2pTransport implements Transport {
     this.#frameHandlers.set(purpose, handler);
   }
 
-  allowLongSilence(isPatientWith: (peer: PeerId) => boolean): void {
-    this.#isPatientWith = isPatientWith;
+  allowLongSilence(allowsLongSilence: (peer: PeerId) => boolean): void {
+    this.#allowsLongSilence = allowsLongSilence;
   }
 
   onConnection(handler: (peer: PeerId, connected: boolean) => void): void {
@@ -333,7 +333,7 @@ class Libp2pTransport implements Transport {
       random: this.#random,
       logger: this.#logger,
       lost: () => this.#links.size - this.#connected.size,
-      isPatient: () => this.#isPatientWith(peer),
+      allowsLongSilence: () => this.#allowsLongSilence(peer),
       existing: () => this.#connections.preferred(peer),
       dial: (signal) => this.#paths.dialMember(peer, signal),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),
@@ -420,11 +420,11 @@ class Libp2pTransport implements Transport {
 
   #tick(): void {
     for (const [peer, link] of this.#links) {
-      link.tick(this.#isPatientWith(peer));
+      link.tick(this.#allowsLongSilence(peer));
       const connection = link.connected ? this.#connections.preferred(peer) : undefined;
       if (connection) this.#created.meetGossip(connection);
     }
-    for (const peer of this.#signs.keys()) this.#sign(this.#isPatientWith(peer) ? 'patient' : 'alone', peer);
+    for (const peer of this.#signs.keys()) this.#sign(this.#allowsLongSilence(peer) ? 'long' : 'alone', peer);
     this.#connections.tick();
   }
 }

@@ -26,7 +26,7 @@ const dialEveryMs = 10;
  * The same for the workers of a cluster of hundreds, from the first repetition on. Each has few links and dials by itself, while the machine that has
  * lost them all needs its time for those that come back.
  */
-const patientDialEveryMs = 50;
+const slowDialEveryMs = 50;
 /** How long the peer with the greater id waits for the other one to dial. */
 const courtesyMs = 300;
 export const setupTimeoutMs = 5000;
@@ -41,8 +41,8 @@ export interface LinkOptions {
   logger: Logger;
   /** How many members have no link. */
   lost: () => number;
-  /** Whether this member may be silent for longer: see `allowLongSilence` in transport.ts. */
-  isPatient: () => boolean;
+  /** Whether this member may be silent for longer: see `allowLongSilence` in types.ts. */
+  allowsLongSilence: () => boolean;
   /** An open connection to this member. */
   existing: () => Connection | undefined;
   dial: (signal: AbortSignal) => Promise<Connection>;
@@ -105,8 +105,8 @@ export class Link {
   }
 
   /** Must be called every second. One stream that asks for signs of life is enough for a connection. */
-  tick(isPatient: boolean): void {
-    for (const [purpose, writer] of this.#writers ?? []) writer.tick(purpose === 'gossip', isPatient);
+  tick(allowsLongSilence: boolean): void {
+    for (const [purpose, writer] of this.#writers ?? []) writer.tick(purpose === 'gossip', allowsLongSilence);
     if (this.#draining && ++this.#draining.ticks > drainTicks) this.#endDraining();
   }
 
@@ -125,9 +125,9 @@ export class Link {
       this.#options.logger.debug({ peer: this.#options.peer, error: errorMessage(reason) }, 'no link to the peer');
       // The backoff starts again after a link that lasted for a while, and grows when links fail at once.
       if (this.#options.clock.monotonicMs() - startMs > backoffMaxMs) backoffMs = backoffMinMs;
-      const { lost, isPatient, existing, random } = this.#options;
+      const { lost, allowsLongSilence, existing, random } = this.#options;
       const lostCount = lost();
-      const leastMs = isPatient() && !existing() ? lostCount * patientDialEveryMs : 0;
+      const leastMs = allowsLongSilence() && !existing() ? lostCount * slowDialEveryMs : 0;
       await this.#pause(Math.max(backoffMs, leastMs) * (0.5 + random.float() / 2));
       backoffMs = Math.min(backoffMs * 2, Math.max(backoffMaxMs, lostCount * dialEveryMs));
     }

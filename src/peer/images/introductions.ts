@@ -111,7 +111,7 @@ export class Introductions {
     else if (message.type === 'admitted') this.#pass(from, message);
     else if (message.type === 'missed') this.#send(message.host, { type: 'call', guest: from });
     // A worker that somebody has stolen introduces nobody.
-    else if (this.#options.holdsState(from)) this.#follow(from, message);
+    else if (this.#options.holdsState(from)) this.#obey(from, message);
   }
 
   /** Tells workers, which may have admitted them, that these are members no more. Machines that hold the state call it. */
@@ -124,13 +124,13 @@ export class Introductions {
   }
 
   /** The ids of those that this machine was introduced to meanwhile. */
-  async #ask(question: (number: number) => Message, patienceMs: number, wanted: number): Promise<ReadonlySet<string>> {
+  async #ask(question: (number: number) => Message, timeoutMs: number, wanted: number): Promise<ReadonlySet<string>> {
     const holder = this.#holder();
     const wait: Wait = { met: new Set(), wanted, done: Promise.withResolvers() };
     if (holder === undefined) return wait.met;
     const number = ++this.#lastNumber;
     this.#waits.set(number, wait);
-    const timer = this.#options.clock.setTimer(patienceMs, wait.done.resolve);
+    const timer = this.#options.clock.setTimer(timeoutMs, wait.done.resolve);
     if (!this.#send(holder, question(number))) wait.done.resolve();
     await wait.done.promise;
     timer.cancel();
@@ -200,7 +200,7 @@ export class Introductions {
   }
 
   /** What a machine that holds the state says. */
-  #follow(from: string, message: Message): void {
+  #obey(from: string, message: Message): void {
     const { transport, hasImage } = this.#options;
     if (message.type === 'removed') {
       transport.dismiss(message.peer);

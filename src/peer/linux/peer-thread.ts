@@ -57,9 +57,9 @@ const { peer, port } = await runNodePeer(host, options, {
 
 const mainWatch = watchMainThread({
   ask: () => port.call('alive', null),
-  look: () => mainThreadStack(host.clock),
+  readStack: () => mainThreadStack(host.clock),
   state: () => describeProcess(process.pid),
-  handOver: peer.yieldLeadership,
+  yieldLeadership: peer.yieldLeadership,
   // process.exit in a thread does not end the process while the main thread hangs.
   endProcess: () => process.kill(process.pid, 'SIGKILL'),
   clock,

@@ -27,12 +27,15 @@ function judge(id: string, workers: number) {
 
 test('in a large cluster a worker lives while another judge hears it, and heartbeats tell of judges only', () => {
   const [one, other] = [judge('a', meshMax), judge('b', meshMax)];
-  assert.equal(one.indirect.told, ['a', 'b', 'c']);
+  assert.equal(one.indirect.inHeartbeats, ['a', 'b', 'c']);
   one.detector.receive(heartbeat('w0', 1), 0);
   for (let nowMs = 0, sequence = 1; nowMs <= 20_000; nowMs += 250, sequence++) {
     // Only b hears the worker by now.
     other.detector.receive(heartbeat('w0', sequence), nowMs);
-    one.detector.receive(heartbeat('b', sequence, { heardMs: other.detector.heardMs(nowMs, other.indirect.told) }), nowMs);
+    one.detector.receive(
+      heartbeat('b', sequence, { heardMs: other.detector.heardMs(nowMs, other.indirect.inHeartbeats) }),
+      nowMs,
+    );
     const sent: string[] = [];
     other.indirect.send(nowMs, (to, frame) => {
       sent.push(to);
@@ -47,7 +50,7 @@ test('in a large cluster a worker lives while another judge hears it, and heartb
 
 test('in a small cluster heartbeats have room for all, and a worker testifies nowhere', () => {
   for (const { indirect } of [judge('a', 3), judge('w0', meshMax)]) {
-    assert.is(indirect.told, undefined);
+    assert.is(indirect.inHeartbeats, undefined);
     indirect.send(0, () => assert.unreachable());
   }
 });

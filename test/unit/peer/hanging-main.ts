@@ -17,9 +17,9 @@ if (isMainThread) {
   const logger = createLogger('peer', 'info');
   watchMainThread({
     ask: () => rpc.call('alive', null),
-    look: () => mainThreadStack(clock),
+    readStack: () => mainThreadStack(clock),
     state: () => 'never asked for',
-    handOver: async () => logger.info({ code: 'LeadershipTransferred' }, 'transferred leadership'),
+    yieldLeadership: async () => logger.info({ code: 'LeadershipTransferred' }, 'transferred leadership'),
     endProcess: () => process.kill(process.pid, 'SIGKILL'),
     clock,
     logger,

@@ -44,13 +44,13 @@ async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false):
   let answer = () => {};
   const watch = watchMainThread({
     ask: () => new Promise<void>((resolve) => (answer = resolve)),
-    look: async () => {
+    readStack: async () => {
       if (answersMeanwhile) answer();
       await Promise.resolve();
       return seen;
     },
     state: () => 'waits for a device',
-    handOver: async () => void steps.push('handed over'),
+    yieldLeadership: async () => void steps.push('handed over'),
     endProcess: () => steps.push('ended'),
     clock,
     logger: silentLogger,

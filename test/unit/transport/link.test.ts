@@ -25,7 +25,7 @@ test('a link takes the connection that the other side opens while its own dial w
     random: seededRandom(1),
     logger: silentLogger,
     lost: () => 1,
-    isPatient: () => false,
+    allowsLongSilence: () => false,
     existing: () => opened,
     dial: () => {
       dialed.resolve();
@@ -42,13 +42,13 @@ test('a link takes the connection that the other side opens while its own dial w
 });
 
 /** How often a member that refuses is dialed in ten seconds. */
-async function dialsOf(member: { lost: number; isPatient: boolean }): Promise<number> {
+async function dialsOf(member: { lost: number; allowsLongSilence: boolean }): Promise<number> {
   const clock = new ManualClock();
   let dials = 0;
   const link = new Link({
     ...{ peer: 'b', dialsFirst: true, clock, random: seededRandom(1), logger: silentLogger },
     lost: () => member.lost,
-    isPatient: () => member.isPatient,
+    allowsLongSilence: () => member.allowsLongSilence,
     existing: () => undefined,
     dial: () => Promise.reject(new Error(`dial ${++dials} is refused`)),
     abortAll: () => undefined,
@@ -60,9 +60,9 @@ async function dialsOf(member: { lost: number; isPatient: boolean }): Promise<nu
 }
 
 test('a machine that has lost hundreds of workers leaves it to them to call, and still calls other voters soon', async () => {
-  assert.is(await dialsOf({ lost: 700, isPatient: true }), 1);
-  assert.ok((await dialsOf({ lost: 700, isPatient: false })) >= 7);
-  assert.ok((await dialsOf({ lost: 1, isPatient: true })) >= 7);
+  assert.is(await dialsOf({ lost: 700, allowsLongSilence: true }), 1);
+  assert.ok((await dialsOf({ lost: 700, allowsLongSilence: false })) >= 7);
+  assert.ok((await dialsOf({ lost: 1, allowsLongSilence: true })) >= 7);
 });
 
 test.run();

@@ -34,15 +34,15 @@ const idleStream = (more: object) => {
   return { status: 'open', writeStatus: 'writable', writeBufferLength: 0, ...quiet, ...more } as never;
 };
 
-test('a member with which there is patience may be silent for longer', async () => {
-  const silentFor = async (isPatient: boolean) => {
+test('a member with which there is silence may be silent for longer', async () => {
+  const silentFor = async (allowsLongSilence: boolean) => {
     const writer = new FrameWriter(idleStream({ send: () => undefined }));
     let hasEnded = false;
     void writer.ended.then(() => {
       hasEnded = true;
     });
     for (let ticks = 1; ; ticks++) {
-      writer.tick(true, isPatient);
+      writer.tick(true, allowsLongSilence);
       await Promise.resolve();
       if (hasEnded) return ticks;
     }
@@ -64,7 +64,7 @@ test('signs of life go with heartbeats that come once a second, whenever the tic
       if (nowMs % 1_000 === 0 && !isLeftOut) sign('along');
       if (nowMs % 1_000 === 50) onMessage({ data: encodeFrame(new Uint8Array(0)) });
       const before = signs;
-      if (nowMs % 1_000 === tickAtMs) sign('patient');
+      if (nowMs % 1_000 === tickAtMs) sign('long');
       if (nowMs > 7_000) alone += signs - before;
     }
     assert.is(alone, 0, `ticks at ${tickAtMs} ms`);
@@ -72,14 +72,14 @@ test('signs of life go with heartbeats that come once a second, whenever the tic
   }
 });
 
-test('a member with which there is patience is not asked for a sign because of one tick without a frame', async () => {
-  const askedAt = async (isPatient: boolean) => {
+test('a member with which there is silence is not asked for a sign because of one tick without a frame', async () => {
+  const askedAt = async (allowsLongSilence: boolean) => {
     let sent = 0;
     const writer = new FrameWriter(idleStream({ send: () => sent++ }));
     writer.send(Uint8Array.of(1));
     for (let ticks = 1; ; ticks++) {
       await Promise.resolve();
-      writer.tick(true, isPatient);
+      writer.tick(true, allowsLongSilence);
       await Promise.resolve();
       if (sent > 1) return ticks;
     }
