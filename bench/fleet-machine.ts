@@ -10,8 +10,7 @@ import { joinCluster } from '../src/cluster/membership/entering/join.ts';
 import { ClusterRelay } from '../src/cluster/membership/workers/cluster-relay.ts';
 import { MemberFeed } from '../src/cluster/membership/workers/feed.ts';
 import type { Summary } from '../src/gossip/agent-summary.ts';
-import { GossipLoop } from '../src/gossip/gossip-loop.ts';
-import { FencingLease } from '../src/gossip/lease.ts';
+import { linuxHost } from '../src/host/linux/index.ts';
 import { daemonClock } from '../src/lib/aligned-clock.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import { createLogger } from '../src/lib/logger.ts';
@@ -21,8 +20,10 @@ import { createHttpClient, type HttpClient } from '../src/machinery/client/http-
 import * as r from '../src/machinery/resources.ts';
 import { unless } from '../src/machinery/status.ts';
 import type { Node } from '../src/machinery/types.ts';
+import { createPeer } from '../src/peer/peer.ts';
 import type { Member } from '../src/peer/peer-protocol.ts';
-import { type RelayedService, VoterRelay } from '../src/peer/voter-relay.ts';
+import { SoleLeader, SolePeriod } from '../src/peer/sole-leader.ts';
+import type { RelayedService } from '../src/peer/voter-relay.ts';
 import type { MemberRecord } from '../src/records/cluster-records.ts';
 import { gatewayClasses, gateways } from '../src/routing/gateway/resources.ts';
 import { ingressRoutes } from '../src/routing/traefik/types.ts';
@@ -38,6 +39,7 @@ export interface FleetOptions {
   token: string;
 }
 
+const host = linuxHost();
 const amount = { cpuMilli: 64_000, memoryBytes: 256 * 2 ** 30, ephemeralStorageBytes: 2 ** 40, pods: 250 };
 const summary: Summary = {
   capacity: amount,
@@ -132,55 +134,24 @@ export class FleetMachine {
       members = await joinCluster({ address: join, token, self, ask });
     });
 
-    const gossip = new GossipLoop({
-      options: { id, nodeName: this.name, incarnation: 1, agentExpectedUntilMs: clock.wallMs() + 5_000 },
-      ...{ transport, clock, logger },
-      own: () => ({ stateHashes: [], leaseMs: Math.round(lease.remainingMs()), syncMs: 0, diskLow: false, quorum: undefined }),
-      askAgent: async () => summary,
-      fencedAtMs: () => undefined,
-      counts: async () => new Map(),
-      onHeartbeat: (to) => lease.withHeartbeat(to),
-      onStateJudged: () => undefined,
-      onHealth: () => relay.review(),
-      onRevived: () => undefined,
-      onAddresses: () => undefined,
-      holdsLog: (peer) => members.some((member) => member.id === peer && member.log !== 'none'),
-    });
-    const lease: FencingLease = new FencingLease({
-      id,
-      consensus: {
-        status: () => ({ role: 'client', ...gossip.leader() }),
-        confirmLeadership: () => Promise.reject(new Error('a worker')),
+    const peer = createPeer(
+      { ...host, alignedClock: clock },
+      {
+        ...{ nodeName: this.name, incarnation: 1, transport, logger, onChanged: nothing, onFatal: nothing },
+        node: {
+          agentExpectedUntilMs: clock.wallMs() + 5_000,
+          // No file has this name, so a worker's peer has none to remove.
+          aloneFile: '',
+          sole: new SoleLeader(new SolePeriod().memory),
+          askAgent: async () => summary,
+          state: () => ({ stateHashes: [], diskLow: false }),
+          onHealth: nothing,
+        },
       },
-      send: (to, frame) => transport.send(to, 'gossip', frame),
-      isDead: (peer) => gossip.isDead(peer),
-      othersWaitMs: () => 0,
-      heartbeatMs: () => gossip.everyMs(),
-      clock,
-      onError: (error) => logger.warn({ error }, 'no lease'),
-    });
-    transport.onFrame('gossip', (from, frame) => {
-      lease.receive(from, frame);
-      gossip.receive(from, frame);
-    });
-    const relay = new VoterRelay({
-      linked: () => transport.connected().filter((peer) => members.some((member) => member.id === peer && member.log !== 'none')),
-      voters: () => gossip.voters(),
-      openStream: (peer, service, stop) => transport.openStream(peer, service, stop),
-      ...{ clock, random, logger },
-    });
-    const setMembers = (next: Member[]) => {
-      members = next;
-      transport.setMembers(next);
-      gossip.setMembers(next);
-    };
-    setMembers(members);
-    gossip.start();
-    lease.start();
-    this.#stops.push(
-      () => gossip.stop(),
-      () => lease.stop(),
     );
+    const { relay, setMembers } = peer;
+    await peer.start({ members, bootstrap: false });
+    this.#stops.push(peer.stop);
 
     const control = new DirectRelay((service, stop) => relay.open(service, stop));
     const feed = new MemberFeed({ relay: control, onUpdate: async (news) => setMembers(news.members), clock, logger });

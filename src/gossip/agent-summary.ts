@@ -1,4 +1,4 @@
-/** What heartbeats tell of a machine's agent: its resources, and whether it works. */
+/** What heartbeats tell of a node's agent: its resources, and whether it works. */
 
 import type { Clock } from '../lib/clock.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';

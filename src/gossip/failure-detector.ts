@@ -10,7 +10,7 @@ import { MembershipTable } from './membership-table.ts';
 import { MessageLoss } from './message-loss.ts';
 import type { Heartbeat, MemberView, Verdict } from './types.ts';
 
-/** A machine that is silent for so long counts as dead, on a network without delays. */
+/** A node is declared dead after this silence, if the network and this peer are healthy. */
 export const usualDeadAfterMs = 2_500;
 
 export interface FailureDetectorOptions {
@@ -72,7 +72,7 @@ export class FailureDetector {
   readonly #judgements = new Map<string, Judgement>();
   readonly #loss = new MessageLoss();
   readonly #health: LocalHealth;
-  /** What others have told of peers apart from their heartbeats, and when. */
+  /** The latest liveness report of each observer. */
   readonly #reports = new Map<string, { heardMs: Readonly<Record<string, number>>; atMs: number }>();
   #pausedMs = Number.NEGATIVE_INFINITY;
   #observersOf: (peer: string) => readonly string[] = () => this.table.peers();
@@ -102,7 +102,7 @@ export class FailureDetector {
     for (const peer of expected) if (peer !== this.#self) this.#judgement(peer, nowMs);
   }
 
-  /** Takes what a peer has heard of those for whom its heartbeats have no room. */
+  /** Takes a report of indirect-liveness.ts. */
   receiveReport(observer: string, heardMs: Readonly<Record<string, number>>, nowMs: number): void {
     if (this.#judgements.has(observer)) this.#reports.set(observer, { heardMs, atMs: nowMs });
   }
@@ -222,6 +222,7 @@ export class FailureDetector {
     return { silenceMs: nowMs - heardMs, accusers, observers, isMissed };
   }
 
+  /** Dead: silent for too long, and a majority of the live observers agrees. */
   #verdictFor({ silenceMs, accusers, observers }: Evidence, suspectAfterMs: number, deadAfterMs: number): Verdict {
     if (silenceMs <= suspectAfterMs) return 'alive';
     const agreed = observers === 0 || accusers.length * 2 > observers;

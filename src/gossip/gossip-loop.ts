@@ -1,7 +1,4 @@
-/**
- * Connects the pure failure detector of src/gossip to clock, network and this machine's figures: two heartbeats a second,
- * verdicts four times a second.
- */
+/** Runs the gossip protocol: sends heartbeats twice a second, and asks the failure detector for verdicts four times a second. */
 
 import type { Clock, Timer } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -31,23 +28,23 @@ export interface OwnState {
   diskLow: boolean;
   /** Undefined on a worker. */
   quorum: QuorumReport | undefined;
-  /** Only a witness tells it. */
+  /** Only on a witness. */
   version?: string;
 }
 
 const tickMs = 250;
-/** Both, while there is no other machine: then they only keep this one's own threads up to date. */
+/** The interval of heartbeats and verdicts without other members, when they only update this node's own threads. */
 const aloneMs = 1_000;
 const measureMs = 30_000;
-/** While all members live, the other threads hear of it this often. */
+/** The interval of health reports while all members are alive. */
 const steadyReportMs = 900;
-/** Changes within this time are told together in a large cluster. */
+/** In a large cluster, changes within this time are reported together. */
 const batchMs = 50;
-/** Each report takes time of three threads for each member. So while one change follows another, reports are this far apart for each. */
+/** A report costs three threads time per member, so during a burst of changes the interval grows by this per member. */
 const reportMsEach = 0.5;
-/** The links of a machine that comes back follow each other within this time. */
+/** A returning node makes all its links within this time. */
 const linkingMs = 500;
-/** A connection has this long to bring heartbeats. Connections to machines that hang end by themselves before. */
+/** A link without heartbeats is reset after this time. Links to hung nodes time out earlier. */
 const silentLinkMs = 5_000;
 
 export interface GossipLoopOptions {
@@ -58,7 +55,7 @@ export interface GossipLoopOptions {
   own: () => OwnState;
   /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
   askAgent?: (() => Promise<Summary | undefined>) | undefined;
-  /** The monotonic time from which a dead machine is surely fenced; undefined when this peer does not lead. */
+  /** The monotonic time from which a dead node is surely fenced; undefined when this peer does not lead. */
   fencedAtMs: (peer: string) => number | undefined;
   /** What the kernel counts about connections, by their other end. */
   counts?: (() => Promise<ReadonlyMap<string, Counted>>) | undefined;
@@ -72,7 +69,7 @@ export interface GossipLoopOptions {
   onStateJudged?: ((judgement: StateJudgement) => void) | undefined;
   /** Called with the complete table at least every second, and at once after a verdict changes. */
   onHealth(views: NodeHealthView[]): void;
-  /** Called when a machine no longer counts as dead. */
+  /** Called when a node no longer counts as dead. */
   onRevived(peer: string): void;
   /** Called with every new heartbeat: where the member says it can be reached. */
   onAddresses(peer: string, addresses: readonly string[]): void;
@@ -95,13 +92,12 @@ export class GossipLoop {
   #members: Member[] = [];
   #lastComparison = '';
   #reportedMs = Number.NEGATIVE_INFINITY;
-  /** When gathered changes were last reported. */
+  /** When a batch of changes was last reported. */
   #batchReportedMs = Number.NEGATIVE_INFINITY;
-  /** Machines that gossip calls dead although their link is alive, with the time since when, or when the link was last renewed. */
+  /** Dead members whose link is up: since when, or when the link was last reset. */
   readonly #silentSinceMs = new Map<string, number>();
-  /** The timer for the next moment at which a dead machine is fenced. */
+  /** The timer for the next moment at which a dead node is fenced. */
   #fenceTimer: Timer | undefined;
-  /** The timer for changes that are told together in a large cluster. */
   #batchTimer: Timer | undefined;
 
   constructor(context: GossipLoopOptions) {
@@ -147,10 +143,7 @@ export class GossipLoop {
     this.#measure.start();
   }
 
-  /**
-   * Must be called when the link to the leader was made: that may call this peer dead, and then gives it no lease. Gossip takes a while to find its
-   * way over a new connection, so this heartbeat goes over the link.
-   */
+  /** Sends a heartbeat over a new link at once. A leader that has declared this peer dead grants it no lease before that. */
   greet(leader: string): void {
     this.#router.sendTo(leader, encodeHeartbeat(this.#heartbeat()));
   }
@@ -211,7 +204,7 @@ export class GossipLoop {
     return Math.min(fencedAfterMs, ...waits);
   }
 
-  /** The machines that say in their heartbeats that they vote. */
+  /** The nodes that say in their heartbeats that they vote. */
   voters(): HeardVoter[] {
     return this.#detector.members().flatMap(({ heartbeat, verdict }) => {
       const { peer, quorum, leaseMs = 0 } = heartbeat;
@@ -259,7 +252,7 @@ export class GossipLoop {
     );
   }
 
-  /** Whether a living machine without a link to this peer, the leader, is about to lose its lease. One that comes back gets its links first. */
+  /** Whether a living node without a link to this peer, the leader, is about to lose its lease. One that comes back gets its links first. */
   endsLease(): boolean {
     const { transport, options, clock } = this.#context;
     const nowMs = clock.monotonicMs();
@@ -311,12 +304,12 @@ export class GossipLoop {
     };
   }
 
-  /** Returns whether others need it from here, because no link brings it to them. */
+  /** Returns whether to forward the heartbeat to members that have no link to its sender. */
   #receiveHeartbeat(from: string, data: Uint8Array, by: string): boolean {
     const { clock, logger, onAddresses, holdsLog } = this.#context;
     try {
       const heartbeat = decodeHeartbeat(data);
-      // A worker that somebody has stolen must not speak for another machine, nor name itself the leader.
+      // A compromised worker must not speak for another node, nor claim to lead.
       if (heartbeat.peer !== from || (by !== from && !holdsLog(by))) return false;
       if (!holdsLog(from)) delete heartbeat.quorum;
       const { taken, changes } = this.#detector.receive(heartbeat, clock.monotonicMs());
@@ -341,14 +334,14 @@ export class GossipLoop {
     this.#scheduleFenceReport(nowMs);
   }
 
-  /** Pods start elsewhere as soon as their machine is surely fenced, so that is told at this very moment. */
+  /** Pods are replaced as soon as their node is fenced, so that is reported without waiting for a tick. */
   #scheduleFenceReport(nowMs: number): void {
     const { clock, own } = this.#context;
     const waits = this.#members.map(({ id }) => (this.#fencedAtMs(id) ?? nowMs) - nowMs).filter((ms) => ms > 0);
     // Hundreds that were lost together are fenced within a second, and each report has all members.
     const leastMs = this.#members.length > meshMax ? this.#reportedMs + this.#members.length * reportMsEach - nowMs : 0;
     const nextMs = Math.max(Math.min(...waits), leastMs);
-    // The next look comes before that.
+    // The next tick comes earlier.
     if (nextMs > tickMs) return;
     this.#fenceTimer?.cancel();
     // A timer may be early by a part of a millisecond.
@@ -360,7 +353,7 @@ export class GossipLoop {
 
   async #measureLinks(): Promise<void> {
     const { transport, counts, logger } = this.#context;
-    // To ask the kernel takes a process, and a start has no time for it.
+    // Reading the statistics spawns a process, which would slow a start down.
     const isLinked = transport.connections().size > 0;
     const counted = await (isLinked && counts ? counts() : Promise.resolve(new Map<string, Counted>())).catch(
       (error: unknown) => {
@@ -380,9 +373,8 @@ export class GossipLoop {
   }
 
   /**
-   * Renews the connection to machines that stay dead to gossip although their link is alive. Such a machine has dropped out of
-   * the gossip mesh, and the transport's own remedy (`withOpenStreams`) did not help. Young links are left alone: a restarted
-   * machine counts as dead until its first heartbeat, and would be disconnected again and again.
+   * Resets links that are up but bring no heartbeats: that member has dropped out of the gossipsub mesh. New links are spared,
+   * because a restarted node is dead until its first heartbeat.
    */
   #reconnectSilent(nowMs: number): void {
     const { transport, logger } = this.#context;
@@ -419,7 +411,7 @@ export class GossipLoop {
     }
     if (changes.length === 0) return;
     const { clock, own } = this.#context;
-    // When hundreds come or go, each of them would be told with all others.
+    // Without batching, hundreds of changes would each cause a report of all members.
     const waitMs = Math.max(batchMs, this.#batchReportedMs + this.#members.length * reportMsEach - monotonicMs);
     if (this.#members.length <= meshMax) this.#report(own());
     else this.#batchTimer ??= clock.setTimer(waitMs, () => this.#report(own()));
@@ -451,7 +443,7 @@ export class GossipLoop {
     );
   }
 
-  /** Undefined for a machine that is alive, or when this peer does not lead. */
+  /** Undefined for a node that is alive, or when this peer does not lead. */
   #fencedAtMs(peer: string): number | undefined {
     return this.isDead(peer) ? this.#context.fencedAtMs(peer) : undefined;
   }

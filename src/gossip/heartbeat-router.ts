@@ -1,9 +1,8 @@
 /**
- * How heartbeats reach the other members: straight over the link to each, which costs both sides half of what gossipsub takes. While a living member
- * has no link to this one, or takes none from it, gossipsub brings them to all and passes them on.
+ * How heartbeats travel. They go directly over each link, at half the cost of gossipsub. Gossipsub is the fallback while a live member
+ * has no link to this one, or runs a release that needs it.
  *
- * In a large cluster, members that hold the log answer the heartbeats of workers. What else they send to a worker then goes along in the same packet: a
- * packet costs more than what is in it. Among hundreds of machines, workers speak half as often.
+ * In a large cluster, control-plane nodes respond to each heartbeat of a worker with their own. Lease grants share that packet.
  */
 
 import { type Clock, delay, type Timer } from '../lib/clock.ts';
@@ -14,17 +13,14 @@ import type { Heartbeat, Member } from './types.ts';
 
 const topic = 'kontiki/heartbeats/1';
 
-/**
- * Often enough that a detector that has just started knows the network within seconds, and that three missing heartbeats prove
- * something.
- */
+/** Short enough that a new detector learns the loss rate within seconds. */
 export const heartbeatMs = 500;
 const slowHeartbeatMs = 2 * heartbeatMs;
-/** Workers speak every `slowHeartbeatMs` in a cluster with more members. */
+/** Workers send heartbeats every `slowHeartbeatMs` in a cluster with more members. */
 const slowAboveMembers = 200;
-/** Workers that speak within this time are answered together. */
+/** Workers that send within this time are answered together. */
 const batchMs = 50;
-/** What else there is to send has this long to get ready. */
+/** How long the responses wait for `prepareAnswers`. */
 const prepareTimeoutMs = 200;
 
 export interface HeartbeatRouterOptions {
@@ -124,7 +120,7 @@ export class HeartbeatRouter {
     this.#answerSoon(from);
   }
 
-  /** Whether heartbeats with this peer are calm, also while it is silent. */
+  /** Whether heartbeats with this peer are slow, also while it is silent. */
   #isSlowWith(peer: string): boolean {
     if (!this.#isWorker) return this.#answered.has(peer) && this.#answeredEveryMs > heartbeatMs;
     return (this.#options.last(peer)?.answeredEveryMs ?? heartbeatMs) > heartbeatMs;

@@ -62,7 +62,7 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat {
   };
 }
 
-/** What a peer has heard of those for whom its heartbeats have no room; see FailureDetector.testify. */
+/** Milliseconds since the sender heard each worker: see indirect-liveness.ts. */
 export function encodeLivenessReport(heardMs: Readonly<Record<string, number>>): Uint8Array {
   return packer.pack(heardMs);
 }

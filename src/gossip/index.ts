@@ -1,6 +1,7 @@
-export { GossipError, type GossipErrorCode } from './errors.ts';
-export { FailureDetector, type FailureDetectorOptions, usualDeadAfterMs, type VerdictChange } from './failure-detector.ts';
-export { decodeHeartbeat, decodeLivenessReport, encodeHeartbeat, encodeLivenessReport } from './heartbeat.ts';
-export { MembershipTable } from './membership-table.ts';
+export { FailureDetector, usualDeadAfterMs, type VerdictChange } from './failure-detector.ts';
+export { frameTypes } from './frame-types.ts';
+export { GossipLoop, type GossipLoopOptions, type OwnState } from './gossip-loop.ts';
+export { decodeHeartbeat, encodeHeartbeat } from './heartbeat.ts';
+export { FencingLease } from './lease.ts';
 export { type Counted, type MeasuredLink, SlowLinks } from './slow-links.ts';
 export type * from './types.ts';

@@ -1,7 +1,4 @@
-/**
- * What members that hold the log tell each other about workers, in clusters with too many of them for each heartbeat. Only such members judge
- * workers there, so nobody else needs to know who hears them.
- */
+/** In a large cluster, heartbeats have no room to list all workers. Control-plane nodes report to each other which ones they hear. */
 
 import { isWitness } from '../records/cluster-records.ts';
 import { isWorker, meshMax } from '../records/links.ts';
@@ -15,7 +12,7 @@ export class IndirectLiveness {
   readonly #detector: FailureDetector;
   #workers: string[] = [];
   #observers: string[] = [];
-  /** The peers that heartbeats tell of. Undefined: all that this one hears. */
+  /** The peers that heartbeats list. Undefined: all that this one hears. */
   inHeartbeats: string[] | undefined;
 
   constructor(self: string, detector: FailureDetector) {

@@ -1,20 +1,14 @@
 /**
- * The time until which this peer may assume that it is in contact with the quorum. It asks the leader for a grant with each heartbeat. A grant
- * extends the lease to a fixed time after the *request*, on this peer's own monotonic clock.
+ * The fencing lease: the time until which this node may assume that it is in contact with the quorum. It sends the leader a request with
+ * each heartbeat. A grant extends the lease to `leaseMs` after the *request*, on this node's own clock.
  *
- * The leader never grants to a machine that it calls dead. Before each grant it confirms with the quorum that it still leads, in
- * a round that starts after the request has come. So the lease of a dead machine ends within `leaseMs` after its last request came that was
- * granted. `fencedAfterMs` adds a margin, in which that machine kills its pods.
- *
- * A new leader does not know what its predecessors have granted. It counts from its election at the latest, because none of them could confirm a
- * round after that. A majority of its voters tells in heartbeats when each last heard from one of them. None began a round after that which was
- * confirmed: one of these voters would have answered.
- *
- * On a busy computer such a round takes a while, and the lease of a machine that was away may end meanwhile. So that gets another grant first, on
- * the strength of the last round. It lasts as much shorter as that round is old, and thus ends within `leaseMs` of its start, too.
- *
- * Leaders of 0.1.0 wait for `earlierWaitMs` only, from the verdict or their election. So each voter says how long it would wait, and
- * a grant lasts no longer than the least of that.
+ * - The leader never grants to a node that it has declared dead. Before each grant it confirms its leadership in a quorum round that
+ *   starts after the request arrived. So a dead node's lease ends within `leaseMs` of its last granted request. `fencedAfterMs` adds
+ *   the time to kill its pods.
+ * - A new leader does not know its predecessors' grants. It counts from when a majority of its voters last heard an earlier leader,
+ *   and at the latest from its election: no earlier leader can have confirmed a round that began later.
+ * - An overdue node gets an early grant based on the previous round, shortened by that round's age, in case the next round is slow.
+ * - Leaders of 0.1.0 wait only `earlierWaitMs`. So each voter announces how long it would wait, and no grant outlasts the minimum.
  */
 import { quorumValue } from '../consensus/quorum.ts';
 import type { Membership } from '../consensus/types.ts';
@@ -28,11 +22,11 @@ import { frameTypes } from './frame-types.ts';
  */
 const marginMs = 500;
 /**
- * This long after its last request that was granted, or after the election of a new leader, a machine that is cut off has surely stopped its pods.
+ * This long after its last request that was granted, or after the election of a new leader, a node that is cut off has surely stopped its pods.
  * They start elsewhere then.
  */
 export const fencedAfterMs = 6_000;
-/** A cable that fails for three seconds costs no pod: the machine has two more for its next grant, and needs them if it is busy. */
+/** A cable that fails for three seconds costs no pod: the node has two more for its next grant, and needs them if it is busy. */
 export const leaseMs = fencedAfterMs - marginMs;
 export const earlierWaitMs = 4_000;
 const earlierLeaseMs = earlierWaitMs - 200;
@@ -45,7 +39,7 @@ const lateMs = 300;
 const aloneIntervalMs = 1_000;
 /** Leases are renewed long before they have so little left. */
 const endingMs = 2_500;
-/** A machine whose last grant is older was away, or the leader is busy. */
+/** A node whose last grant is older was away, or the leader is busy. */
 const overdueMs = 1_500;
 /**
  * The same for workers that are answered, which may ask only once a second. An overdue grant costs a round and two packets of its own: if a leader
@@ -62,7 +56,7 @@ const timedGrantBytes = 9;
 /** More than there can be members. */
 const grantsMax = 2_048;
 
-/** Whether a lease is about to end, by what its machine tells of it. One that has just ended had more, and one that has just started has none. */
+/** Whether a lease is about to end, by what its node tells of it. One that has just ended had more, and one that has just started has none. */
 export const isLeaseEnding = (leftMs = 0): boolean => leftMs > 0 && leftMs < endingMs;
 
 /** The part of consensus that leases need. */
@@ -141,7 +135,7 @@ export class FencingLease {
     return this.#task.stop();
   }
 
-  /** Must be called with each heartbeat; `to` is the peer that it answers. What goes to the same machine then travels in the same packet. */
+  /** Must be called with each heartbeat; `to` is the peer that it answers. What goes to the same node then travels in the same packet. */
   withHeartbeat(to?: string): void {
     if (to === undefined) {
       this.#task.now();
@@ -206,7 +200,7 @@ export class FencingLease {
     return this.#ledSinceMs;
   }
 
-  /** The time from which a machine that is dead has surely lost its lease and stopped its pods; undefined when this peer does not lead. */
+  /** The time from which a node that is dead has surely lost its lease and stopped its pods; undefined when this peer does not lead. */
   fencedAtMs(peer: string): number | undefined {
     if (this.ledSinceMs() === undefined) return undefined;
     return (this.#grantedMs.get(peer) ?? this.#formerEnd()) + fencedAfterMs;

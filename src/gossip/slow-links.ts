@@ -1,5 +1,5 @@
 /**
- * Finds a peer's connections that are bad but not broken. Pure: the caller brings what the kernel counts about each of them, which a busy machine
+ * Finds a peer's connections that are bad but not broken. Pure: the caller brings what the kernel counts about each of them, which a busy node
  * does not change, unlike the time of arrival of messages.
  */
 import { canonical, hostPort } from '../lib/addresses.ts';
@@ -28,12 +28,12 @@ const lossMin = 0.02;
 const lostMin = 3;
 /** Reached when three measurements in a row find no connection, or another one than before. */
 const awayMin = 0.4;
-/** Machines that were not alive for so many measurements are forgotten. One that comes and goes is not. */
+/** Nodes that were not alive for so many measurements are forgotten. One that comes and goes is not. */
 const absentMax = 10;
 /** Writes and elections wait for the way there and back, some of them twice. */
 const roundTripMinMs = 80;
 
-/** Heartbeats have room for so many. With more, this machine's own network is bad. */
+/** Heartbeats have room for so many. With more, this node's own network is bad. */
 const badMax = 32;
 
 interface Link {
@@ -42,7 +42,7 @@ interface Link {
   lost: number;
   /** How often it was not there, or made anew, from 0 to 1. */
   away: number;
-  /** Measurements for which the machine was not alive. */
+  /** Measurements for which the node was not alive. */
   absent: number;
 }
 

@@ -75,7 +75,7 @@ export interface Heartbeat {
    * say.
    */
   paths?: Record<string, string[]>;
-  /** What a witness runs. The Node tells it of other machines. */
+  /** What a witness runs. The Node tells it of other nodes. */
   version?: string;
 }
 

@@ -8,24 +8,23 @@ import type { Sockets } from '../host/host.ts';
 import { type Clock, type Timer, timeoutSignal } from '../lib/clock.ts';
 import { abortable } from '../lib/deferred.ts';
 
-/** A question or answer that got lost is repeated. */
+/** A request without a response is repeated after this time. */
 const resendMs = 250;
 const pollIntervalMs = 10;
-/** Nobody asks longer. */
 const agentTimeoutMs = 5_000;
-/** Questions of others that wait for this machine's agent. Further ones are asked again. */
+/** The limit of requests that wait for this node's agent. Further ones are dropped, and their senders repeat them. */
 const answeringMax = 2_000;
 
 const questionBytes = 13;
 const answerBytes = 5;
 
 export interface EndpointSyncBarrierOptions {
-  /** The other machines that are not dead, and that this one hears. */
+  /** The other live nodes that this one hears. */
   living: () => readonly string[];
-  /** Workers of a large cluster do not hear each other. This machine answers for these, too. */
+  /** Workers of a large cluster do not hear each other. This node responds for these, too. */
   answersFor: () => readonly string[];
   send: (to: string, frame: Uint8Array) => boolean;
-  /** Resolves when this machine leads clients by what the state says at the revision; rejects when it cannot say. */
+  /** Resolves when this node's agent has synced the revision. */
   ownAgent: (revision: number, signal: AbortSignal) => Promise<void>;
   clock: Clock;
 }
@@ -36,7 +35,7 @@ interface Wait {
   done: PromiseWithResolvers<void>;
 }
 
-/** What is known of one machine: by which revision it surely leads, and what it was asked last. */
+/** The revision that a node has confirmed, and the last request to it. */
 interface Progress {
   revision: number;
   asked: { number: number; revision: number; atMs: number };
@@ -46,7 +45,6 @@ export class EndpointSyncBarrier {
   readonly #options: EndpointSyncBarrierOptions;
   readonly #waits = new Set<Wait>();
   readonly #progress = new Map<string, Progress>();
-  /** Questions of others. */
   readonly #answering = new Set<string>();
   #lastNumber = 0;
   #timer: Timer | undefined;
@@ -55,7 +53,7 @@ export class EndpointSyncBarrier {
     this.#options = options;
   }
 
-  /** Resolves when each living machine has answered. Rejects with the signal's reason. */
+  /** Resolves when every live node has responded. Rejects with the signal's reason. */
   everywhere(revision: number, signal: AbortSignal): Promise<void> {
     return this.#wait(revision, this.#options.living, signal);
   }
@@ -65,8 +63,9 @@ export class EndpointSyncBarrier {
     if (frame[0] === frameTypes.syncRequest && frame.length === questionBytes) {
       void this.#answer(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
     } else if (frame[0] === frameTypes.syncResponse && frame.length === answerBytes) {
-      const told = this.#progress.get(from);
-      if (told?.asked.number === frame.readUInt32BE(1)) told.revision = Math.max(told.revision, told.asked.revision);
+      const progress = this.#progress.get(from);
+      if (progress?.asked.number === frame.readUInt32BE(1))
+        progress.revision = Math.max(progress.revision, progress.asked.revision);
     }
   }
 
@@ -82,7 +81,7 @@ export class EndpointSyncBarrier {
     }
   }
 
-  /** Asks whoever is behind. However many wait, each machine is asked one question at a time, for the latest revision. */
+  /** Each node that is behind gets one request at a time, for the latest revision that a caller waits for. */
   #poll(): void {
     this.#timer = undefined;
     const latest = Math.max(...[...this.#waits].map(({ revision }) => revision));
@@ -97,15 +96,15 @@ export class EndpointSyncBarrier {
 
   #reached(peer: string, revision: number): number {
     const { clock, send } = this.#options;
-    const told = this.#progress.get(peer);
-    if (told && told.revision >= revision) return told.revision;
+    const progress = this.#progress.get(peer);
+    if (progress && progress.revision >= revision) return progress.revision;
     const nowMs = clock.monotonicMs();
-    const isAnswered = told !== undefined && told.revision >= told.asked.revision;
-    if (told && !isAnswered && nowMs - told.asked.atMs < resendMs) return told.revision;
-    const number = told?.asked.revision === revision ? told.asked.number : this.#nextNumber();
-    this.#progress.set(peer, { revision: told?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
+    const isAnswered = progress !== undefined && progress.revision >= progress.asked.revision;
+    if (progress && !isAnswered && nowMs - progress.asked.atMs < resendMs) return progress.revision;
+    const number = progress?.asked.revision === revision ? progress.asked.number : this.#nextNumber();
+    this.#progress.set(peer, { revision: progress?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
     send(peer, question(number, revision));
-    return told?.revision ?? -1;
+    return progress?.revision ?? -1;
   }
 
   #nextNumber(): number {
@@ -127,7 +126,7 @@ export class EndpointSyncBarrier {
       frame.writeUInt32BE(number, 1);
       this.#options.send(to, frame);
     } catch {
-      // It is asked again, for as long as somebody waits.
+      // The sender repeats its request while it waits.
     } finally {
       this.#answering.delete(key);
     }

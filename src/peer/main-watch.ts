@@ -1,7 +1,4 @@
-/**
- * Lets the peer thread watch the main thread. When the main thread hangs, this machine serves nobody, although its consensus runs
- * on. So the peer thread hands over leadership and ends the process; the service manager starts it again. Containers run on.
- */
+/** The peer's watchdog over the main thread. If that hangs, it transfers leadership and ends the process. Containers keep running. */
 
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';

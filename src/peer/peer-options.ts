@@ -2,7 +2,7 @@ import { replicationSocketIn } from '../agent/mirror/process-calls.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../data-dir/identity.ts';
 
-/** The peer thread's options that control-plane members and workers share. `awayUntilMs`: how long the others expect this machine to be away. */
+/** The peer thread's options that control-plane members and workers share. `awayUntilMs`: how long the others expect this node to be away. */
 export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths, awayUntilMs: number | undefined) {
   return {
     id: identity.id,

@@ -1,6 +1,6 @@
 /** The calls and notices between the main thread and the peer thread. */
 
-import type { LogLoan } from '../consensus/index.ts';
+import type { ConsensusNodeOptions, LogLoan } from '../consensus/index.ts';
 import type { ConsensusStatus, Forgotten, MembershipChange } from '../consensus/types.ts';
 import type { StateJudgement } from '../gossip/state-hashes.ts';
 import type { Member } from '../gossip/types.ts';
@@ -8,6 +8,7 @@ import type { LogLevel } from '../lib/logger.ts';
 import type { ThreadRpc } from '../lib/thread-rpc.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
 import type { StateHash } from '../store/types.ts';
+import type { Answer } from '../transport/types.ts';
 import type { EntryBatch } from './log/entry-batch.ts';
 import type { OpenLoan, ReturnedLog } from './log/log-loan.ts';
 
@@ -32,13 +33,13 @@ export interface PeerThreadOptions {
   agentExpectedUntilMs?: number | undefined;
   streamsSocket: string;
   leaseSocket: string;
-  /** Where this machine's agent tells others of its images. */
+  /** Where this node's agent tells others of its images. */
   imagesSocket: string;
   /** Where this node's replication process takes streams. Left out: it takes none. */
   replicationSocket?: string;
   /** See markAlone. */
   aloneFile: string;
-  /** The socket at which this machine's daemon serves other members when it holds the state: see MemberDoor. */
+  /** The socket at which this node's daemon serves other members when it holds the state: see MemberDoor. */
   doorSocket: string;
   /** The last entry that the store has on disk. */
   durable: { index: number; term: number };
@@ -57,10 +58,14 @@ export interface Served {
   leader: string | undefined;
 }
 
+export interface StartOptions extends Pick<ConsensusNodeOptions, 'bootstrap' | 'expectsLog' | 'confirmed'> {
+  members: Member[];
+}
+
 /** Calls from the main thread. */
 export interface PeerCalls {
   /** Connects to the members and starts consensus. Only `ask` works before this. */
-  start(argument: { members: Member[]; bootstrap: boolean; expectsLog: boolean; confirmed?: number | undefined }): Promise<void>;
+  start(argument: StartOptions): Promise<void>;
   addresses(argument: null): Promise<string[]>;
   propose(data: Uint8Array): Promise<{ index: number }>;
   /** The same, and asks for the end of the log: see log-loan.ts. */
@@ -69,14 +74,10 @@ export interface PeerCalls {
   changeMembership(change: MembershipChange): Promise<void>;
   transferLeadership(to: string): Promise<void>;
   status(argument: null): Promise<ConsensusStatus>;
-  /** The machine that serves this worker, and what it has heard about the leader. */
+  /** The node that serves this worker, and what it has heard about the leader. */
   served(argument: null): Promise<Served>;
   /** See AskPeer. */
-  ask(argument: {
-    address: string;
-    request: Uint8Array;
-    peer?: string | undefined;
-  }): Promise<{ from: string; answer: Uint8Array }>;
+  ask(argument: { address: string; request: Uint8Array; peer?: string | undefined }): Promise<Answer>;
   askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
   /** How far a member's log was on its disk, as its latest heartbeat said. */
   loggedBy(peer: string): Promise<number | undefined>;

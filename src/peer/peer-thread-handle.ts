@@ -97,7 +97,7 @@ export class PeerThread {
       open: this.#running.borrowLog,
       giveBack: (returned) => this.#rpc.notify('logReturned', returned),
       applied: () => this.#store.applied.index,
-      // It is applied as if the peer thread had sent it: this machine must not go on without the entry.
+      // It is applied as if the peer thread had sent it: this node must not go on without the entry.
       apply: (entry) =>
         events.onEntries([entry]).catch((error: unknown) => events.onFatal(errorMessage(error), errorCode(error))),
       clock,

@@ -6,10 +6,15 @@ import {
   type LogStorage,
   type StateMachine,
 } from '../consensus/index.ts';
-import { frameTypes } from '../gossip/frame-types.ts';
-import { GossipLoop, type GossipLoopOptions, type OwnState } from '../gossip/gossip-loop.ts';
-import { FencingLease } from '../gossip/lease.ts';
-import type { Member, QuorumReport } from '../gossip/types.ts';
+import {
+  FencingLease,
+  frameTypes,
+  GossipLoop,
+  type GossipLoopOptions,
+  type Member,
+  type OwnState,
+  type QuorumReport,
+} from '../gossip/index.ts';
 import type { Host } from '../host/host.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { KontikiError } from '../lib/errors.ts';
@@ -19,6 +24,7 @@ import { yieldLeadership } from './leader-transfer/before-stop.ts';
 import { transferOnLostLink } from './leader-transfer/lost-link.ts';
 import { MeasuredLogStorage, transferOnSlowDisk } from './leader-transfer/slow-disk.ts';
 import { LearnedAddresses, transportMembers } from './learned-addresses.ts';
+import type { StartOptions } from './peer-protocol.ts';
 import { isAlone, markAlone, type SoleLeader } from './sole-leader.ts';
 import { holdsAnswer, holdsQuestion, StateHolders } from './state-holders.ts';
 import { VoterRelay } from './voter-relay.ts';
@@ -59,10 +65,6 @@ export interface NodeOptions extends Pick<GossipLoopOptions, 'askAgent' | 'count
   aloneFile: string;
   sole: SoleLeader;
   state(): Pick<OwnState, 'stateHashes' | 'diskLow'>;
-}
-
-export interface StartOptions extends Pick<ConsensusNodeOptions, 'bootstrap' | 'expectsLog' | 'confirmed'> {
-  members: Member[];
 }
 
 export type Peer = ReturnType<typeof createPeer>;

@@ -39,7 +39,7 @@ export class SoleLeader {
     else if (this.#shown[0] === 0) this.#begin();
   }
 
-  /** Must be called before anything of consensus is sent to another machine, which may learn of commits by it. */
+  /** Must be called before anything of consensus is sent to another node, which may learn of commits by it. */
   beforeSending(): void {
     if (this.#shown[0] !== 0) this.#begin();
   }
@@ -59,8 +59,8 @@ export class SolePeriod {
   readonly #shown = new Int32Array(this.memory);
 
   /**
-   * The number of the present period, in which no other machine has heard anything of consensus; 0 when there is none. A state that was
-   * confirmed once in a period stays the latest until it ends, except for this machine's own writes.
+   * The number of the present period, in which no other node has heard anything of consensus; 0 when there is none. A state that was
+   * confirmed once in a period stays the latest until it ends, except for this node's own writes.
    */
   get number(): number {
     return Atomics.load(this.#shown, 0);

@@ -1,7 +1,6 @@
 /**
- * Which members hold the cluster's state. Only they speak for the cluster: take part in consensus, copy the state, and reach the agents of
- * others. A witness only takes part in consensus. A worker that somebody has stolen cannot claim to be one. This machine's list may be old, so
- * before it refuses a member it asks those that it knows to hold the state.
+ * Which members hold the state. Only they may take part in Raft, copy the state and reach other nodes' agents; a witness may do the first.
+ * This node's list may be stale, so before it refuses a member it asks those that it knows to hold the state.
  */
 import { decodeJson } from '../lib/bytes.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -35,7 +34,7 @@ export class StateHolders {
     this.#witnesses = new Set(members.filter(isWitness).map(({ id }) => id));
   }
 
-  /** This and the next two by this machine's own list. */
+  /** This and the next two by this node's own list. */
   holdsState(peer: string): boolean {
     return this.#recorded.has(peer);
   }
@@ -83,7 +82,7 @@ export interface HoldsAnswer {
 
 export const holdsQuestion = (peer: string): Uint8Array => Buffer.from(JSON.stringify({ type: 'holds', peer }));
 
-/** A machine of an earlier release does not know the question. It obeys every member itself, so its cluster does until all are upgraded. */
+/** A node of an earlier release does not know the question. It obeys every member itself, so its cluster does until all are upgraded. */
 export function holdsAnswer(bytes: Uint8Array): boolean {
   const answer = decodeJson<Partial<HoldsAnswer>>(bytes);
   return answer.type !== 'holds' || answer.holds === true;

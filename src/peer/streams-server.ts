@@ -1,7 +1,7 @@
 /**
- * The main thread and the agent open streams to other machines here. The first line names the peer, and the service unless it is the agent; then
- * bytes pass through. The peer `*` stands for whichever machine serves this one, except the one named by a third word; it sends one byte before the
- * others. `?` asks which machines there are (machinesQuestion). `@NAME` names a peer by its node.
+ * The main thread and the agent open streams to other nodes here. The first line names the peer, and the service unless it is the agent; then
+ * bytes pass through. The peer `*` stands for whichever node serves this one, except the one named by a third word; it sends one byte before the
+ * others. `?` asks which nodes there are (machinesQuestion). `@NAME` names a peer by its node.
  */
 import type { Duplex } from 'node:stream';
 import { type Machines, machinesQuestion } from '../agent/images/sharing/messages.ts';

@@ -1,5 +1,5 @@
 /**
- * Opens streams from this machine to one that holds the state. It picks a living voter in contact with the quorum and stays with
+ * Opens streams from this node to one that holds the state. It picks a living voter in contact with the quorum and stays with
  * it. When that voter is lost or cut off, its open streams end, and another voter is picked. A stream that could not be opened is
  * tried on other voters, so whoever gets one knows that none of its request was sent before.
  */
@@ -22,7 +22,7 @@ const attemptMs = 2_000;
 const retryMs = 100;
 /** A voter that could not be reached is avoided for this long, if there are others. */
 const avoidedMs = 2_000;
-/** Streams of this worker to the other machine: of its agent (relayedMax), and of clients (clientsMax). */
+/** Streams of this worker to the other node: of its agent (relayedMax), and of clients (clientsMax). */
 export const relayStreamsMax = 1_000;
 
 export interface VoterRelayOptions {
@@ -85,7 +85,7 @@ export class VoterRelay {
   }
 
   /**
-   * Opens a stream that the other machine's daemon has accepted, on a machine other than `except`. Rejects with NodeError
+   * Opens a stream that the other node's daemon has accepted, on a node other than `except`. Rejects with NodeError
    * 'NoVoter', or with the signal's reason.
    */
   async open(service: RelayedService, signal: AbortSignal, except?: string): Promise<Duplex> {

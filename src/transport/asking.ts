@@ -1,5 +1,5 @@
 /**
- * One question and one answer between peers that need not know each other. This is how a machine asks to join. Size, time and
+ * One question and one answer between peers that need not know each other. This is how a node asks to join. Size, time and
  * number are limited.
  */
 import type { Connection, Stream } from '@libp2p/interface';

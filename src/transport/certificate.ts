@@ -1,6 +1,6 @@
 /**
  * The certificate by which a peer proves its identity in a TLS handshake (https://github.com/libp2p/specs/blob/master/tls/tls.md). It has a key of
- * its own, and an extension in which the key of the peer signs that one. Ours is good at any time: a machine whose clock was set wrong must not be
+ * its own, and an extension in which the key of the peer signs that one. Ours is good at any time: a node whose clock was set wrong must not be
  * left out by all others.
  */
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';

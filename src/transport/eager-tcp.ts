@@ -1,6 +1,6 @@
 /**
  * TCP that asks more often whether somebody is there. A kernel repeats the first packet of a connection after one second, and Debian 12's then after
- * two more, so a machine whose cable had failed for a moment would be found that much later.
+ * two more, so a node whose cable had failed for a moment would be found that much later.
  */
 import { type TCPComponents, type TCPDialOptions, type TCPOptions, tcp } from '@libp2p/tcp';
 import type { Multiaddr } from '@multiformats/multiaddr';

@@ -21,7 +21,7 @@ const signIntervalMs = { along: 400, alone: 900, long: 1_900 } as const;
 /** The writer sends an empty frame after this many ticks without one. Where heartbeats come once for each tick, a tick may lie between two. */
 const quietTicksMax = { usual: 1, long: 2 } as const;
 /**
- * The other side counts as dead after this many silent ticks. Among hundreds of machines it gets longer: when a busy one is late, all would
+ * The other side counts as dead after this many silent ticks. Among hundreds of nodes it gets longer: when a busy one is late, all would
  * connect to it anew, which costs far more than what it was late with.
  */
 const silentTicksMax = { usual: 2, long: 5 } as const;

@@ -48,7 +48,7 @@ export interface TransportOptions {
 }
 
 const tickMs = 1000;
-/** Each heartbeat tells the machine's addresses. Asking the operating system for them costs as much as the rest of it. */
+/** Each heartbeat tells the node's addresses. Asking the operating system for them costs as much as the rest of it. */
 const addressesMs = 10_000;
 
 /** Resolves when the transport listens. Rejects when it cannot listen on an address, or when the key is invalid. */

@@ -20,10 +20,10 @@ export const frameProtocol = (purpose: Purpose): string => `/kontiki/frames/${pu
 /** The pause before a lost member is dialed again. It grows from the first value to the second. */
 const backoffMinMs = 100;
 const backoffMaxMs = 3000;
-/** When many are lost at once, all of them together are not dialed more often than this. Otherwise a busy machine would only shake hands. */
+/** When many are lost at once, all of them together are not dialed more often than this. Otherwise a busy node would only shake hands. */
 const dialEveryMs = 10;
 /**
- * The same for the workers of a cluster of hundreds, from the first repetition on. Each has few links and dials by itself, while the machine that has
+ * The same for the workers of a cluster of hundreds, from the first repetition on. Each has few links and dials by itself, while the node that has
  * lost them all needs its time for those that come back.
  */
 const slowDialEveryMs = 50;
@@ -192,7 +192,7 @@ export class Link {
 
   #release(connection: Connection, error: Error): void {
     const code = error instanceof TransportError ? error.code : undefined;
-    // The machine is gone or hangs, so its other connections are dead too.
+    // The node is gone or hangs, so its other connections are dead too.
     if (code === 'Silent') this.#options.abortAll(error);
     // An inbound connection may belong to a peer that is asking to join over it: it will be a member soon.
     else if (code !== 'NotMember' || connection.direction === 'outbound') abortConnection(connection, error);

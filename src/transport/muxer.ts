@@ -13,7 +13,7 @@ export function muxerFactory(): StreamMuxerFactory {
   const factory = yamux({
     maxInboundStreams: 4096,
     maxOutboundStreams: 4096,
-    // Windows depend on pings (stream-window.ts). The first one of a connection meets a busy machine.
+    // Windows depend on pings (stream-window.ts). The first one of a connection meets a busy node.
     keepAliveInterval: 10_000,
     streamOptions: { maxStreamWindowSize: windowBytesMax },
   })();

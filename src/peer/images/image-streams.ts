@@ -8,7 +8,7 @@ import type { Transport } from '../../transport/types.ts';
 import type { Member } from '../peer-protocol.ts';
 import type { Introductions } from './introductions.ts';
 
-/** How long this machine's agent may take to say whether it has an image. */
+/** How long this node's agent may take to say whether it has an image. */
 const ownAnswerMs = 2_000;
 
 export interface ImageStreamsOptions {
@@ -19,7 +19,7 @@ export interface ImageStreamsOptions {
 }
 
 /**
- * Those that can be asked now, and of machines without a link the ones with these names. With an image: only machines that have it, wherever they
+ * Those that can be asked now, and of nodes without a link the ones with these names. With an image: only nodes that have it, wherever they
  * are.
  */
 export async function machinesToAsk(
@@ -37,7 +37,7 @@ export async function machinesToAsk(
   };
 }
 
-/** Whether this machine's agent has an image. It tells that to machines only that hold the state. */
+/** Whether this node's agent has an image. It tells that to nodes only that hold the state. */
 export async function hasImage(
   { sockets, clock }: Pick<Host, 'sockets' | 'clock'>,
   imagesSocket: string,

@@ -1,11 +1,11 @@
-/** What machines say to introduce workers to each other (introductions.ts). Pure. */
+/** What nodes say to introduce workers to each other (introductions.ts). Pure. */
 import { frameTypes, typedFrame } from '../../gossip/frame-types.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 
 const frameBytesMax = 16 * 1024;
 /** Names in one question. */
 export const namesMax = 16;
-/** The most machines that are introduced: so many are enough to share the work. */
+/** The most nodes that are introduced: so many are enough to share the work. */
 export const introducedMax = 4;
 
 export interface Introduced extends PeerAddress {
@@ -13,11 +13,11 @@ export interface Introduced extends PeerAddress {
 }
 
 export type Message =
-  /** A worker wants to meet machines with these names. */
+  /** A worker wants to meet nodes with these names. */
   | { type: 'seek'; number: number; names: string[] }
-  /** It wants to meet machines that have this image. */
+  /** It wants to meet nodes that have this image. */
   | { type: 'search'; number: number; image: string }
-  /** The number of machines that were asked to admit it. */
+  /** The number of nodes that were asked to admit it. */
   | { type: 'asked'; number: number; count: number }
   /** Who has this image? */
   | { type: 'find'; image: string }

@@ -1,9 +1,9 @@
 /**
  * Introduces workers of a large cluster to each other. They have no links (src/records/links.ts), but one may have an image that the other
- * wants. That one asks a machine that holds the state and so has links to all. This one has the others admit the worker as a guest of the transport,
+ * wants. That one asks a node that holds the state and so has links to all. This one has the others admit the worker as a guest of the transport,
  * and tells it where they are. What the two then send each other passes through nobody else.
  *
- * Machines are looked for by name, when their Nodes list the image, or else by the image. Whoever asks waits for a moment only. Machines of earlier
+ * Nodes are looked for by name, when their Nodes list the image, or else by the image. Whoever asks waits for a moment only. Nodes of earlier
  * releases ignore these frames.
  */
 import type { Clock } from '../../lib/clock.ts';
@@ -30,7 +30,7 @@ export interface IntroductionsOptions {
   /** The members, with all addresses at which they may be found. */
   members: () => readonly Member[];
   holdsState: (peer: string) => boolean;
-  /** Whether this machine has an image, which the other one asks that holds the state. */
+  /** Whether this node has an image, which the other one asks that holds the state. */
   hasImage: (image: string, asker: string) => Promise<boolean>;
   clock: Clock;
   random: Random;
@@ -38,7 +38,7 @@ export interface IntroductionsOptions {
 
 export type NamedPeer = Pick<Introduced, 'id' | 'nodeName'>;
 
-/** A question of this machine. */
+/** A question of this node. */
 interface Wait {
   /** Ids of those that it was introduced to. */
   met: Set<string>;
@@ -47,7 +47,7 @@ interface Wait {
   done: PromiseWithResolvers<void>;
 }
 
-/** An image that workers look for through this machine. */
+/** An image that workers look for through this node. */
 interface Search {
   atMs: number;
   /** Ids of workers that have it. */
@@ -76,11 +76,11 @@ export class Introductions {
     this.#options = options;
   }
 
-  /** Machines without a link that can be asked now: those with these names, and those to which there is a connection. */
+  /** Nodes without a link that can be asked now: those with these names, and those to which there is a connection. */
   async guests(names: readonly string[]): Promise<NamedPeer[]> {
     const { nodeName, members } = this.#options;
     this.#review();
-    // In a small cluster, and on a machine that holds the state, the members are all.
+    // In a small cluster, and on a node that holds the state, the members are all.
     const known = new Set([nodeName, ...members().map((member) => member.nodeName), ...this.#names.values()]);
     const unknown = names.filter((name) => !known.has(name)).slice(0, namesMax);
     const seek = (number: number): Message => ({ type: 'seek', number, names: unknown });
@@ -95,7 +95,7 @@ export class Introductions {
     return this.#named((id) => met.has(id));
   }
 
-  /** Must be called when there was no way to a machine. If it is a guest, it tries the other direction. */
+  /** Must be called when there was no way to a node. If it is a guest, it tries the other direction. */
   missed(host: string): void {
     const { transport } = this.#options;
     const holder = transport.isGuest(host) && !transport.connectedGuests().includes(host) && this.#holder();
@@ -114,7 +114,7 @@ export class Introductions {
     else if (this.#options.holdsState(from)) this.#obey(from, message);
   }
 
-  /** Tells workers, which may have admitted them, that these are members no more. Machines that hold the state call it. */
+  /** Tells workers, which may have admitted them, that these are members no more. Nodes that hold the state call it. */
   removed(peers: readonly string[]): void {
     for (const peer of peers) for (const to of this.#options.transport.connected()) this.#send(to, { type: 'removed', peer });
   }
@@ -123,7 +123,7 @@ export class Introductions {
     return [...this.#names].flatMap(([id, nodeName]) => (isWanted(id, nodeName) ? { id, nodeName } : []));
   }
 
-  /** The ids of those that this machine was introduced to meanwhile. */
+  /** The ids of those that this node was introduced to meanwhile. */
   async #ask(question: (number: number) => Message, timeoutMs: number, wanted: number): Promise<ReadonlySet<string>> {
     const holder = this.#holder();
     const wait: Wait = { met: new Set(), wanted, done: Promise.withResolvers() };
@@ -138,7 +138,7 @@ export class Introductions {
     return wait.met;
   }
 
-  /** One of the machines that hold the state: this one, or one with a link. */
+  /** One of the nodes that hold the state: this one, or one with a link. */
   #holder(): string | undefined {
     const { transport, holdsState, random } = this.#options;
     const holders = holdsState(transport.id) ? [transport.id] : transport.connected().filter(holdsState);
@@ -156,7 +156,7 @@ export class Introductions {
     this.#send(from, { type: 'asked', number, count });
   }
 
-  /** Makes introductions for a machine that wants an image which it has found nowhere. */
+  /** Makes introductions for a node that wants an image which it has found nowhere. */
   #introduceHosts(from: string, { number, image }: Message & { type: 'search' }): void {
     const { transport, members, holdsState, clock, random } = this.#options;
     // Everybody has asked everybody.
@@ -199,7 +199,7 @@ export class Introductions {
     if (host && byId.has(guest)) this.#send(guest, { type: 'meet', number, host });
   }
 
-  /** What a machine that holds the state says. */
+  /** What a node that holds the state says. */
   #obey(from: string, message: Message): void {
     const { transport, hasImage } = this.#options;
     if (message.type === 'removed') {
@@ -254,7 +254,7 @@ export class Introductions {
   #send(to: string, message: Message): boolean {
     const { transport, send } = this.#options;
     if (to !== transport.id) return send(to, frameOf(message));
-    // A machine that holds the state asks itself.
+    // A node that holds the state asks itself.
     this.receive(to, frameOf(message));
     return true;
   }

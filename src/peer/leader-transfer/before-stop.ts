@@ -1,4 +1,4 @@
-/** Hands leadership to the most advanced other voter before this peer stops, so that nobody has to wait for an election. */
+/** Transfers leadership to the most advanced other voter before this peer stops, so that no election is needed. */
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -6,7 +6,7 @@ import type { Logger } from '../../lib/logger.ts';
 export interface Leadership {
   status(signal: AbortSignal): Promise<ConsensusStatus>;
   transferLeadership(to: string, signal: AbortSignal): Promise<void>;
-  /** A witness would hand over again at once. */
+  /** A witness would transfer leadership again at once. */
   isWitness(peer: string): boolean;
 }
 

@@ -1,7 +1,4 @@
-/**
- * Hands leadership to a voter with a better disk when the leader's disk is slow. A slow leader holds up the whole cluster: every
- * write waits for its fsync, or for a place in its pipeline. The median of the log's write times decides.
- */
+/** Transfers leadership when the leader's disk is slow, because every write of the cluster waits for it. */
 import type { LogBatch, LogStorage, StoredLog } from '../../consensus/index.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { VoterHealth } from '../../gossip/types.ts';
@@ -9,7 +6,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { RepeatingTask } from '../../lib/repeating-task.ts';
 import { type TransferOptions, transferWhenDegraded } from './when-degraded.ts';
 
-/** A leader hands over when the median write of its log takes longer than this for some seconds (handover.ts). */
+/** A disk is slow when the median log write takes longer than this. */
 export const slowMs = 250;
 /** The median covers the writes of the last `windowMs`, at most this many. */
 const samplesMax = 31;

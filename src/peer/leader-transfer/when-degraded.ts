@@ -1,15 +1,12 @@
-/**
- * Hands leadership to a voter for whom something is better than for this leader, once that has lasted for a while. Leadership moves only once
- * in a while, because it would not help when all have the same trouble.
- */
+/** Transfers leadership to a healthier voter once the leader has been degraded for a while. A cooldown applies, since all may be degraded. */
 import type { ConsensusStatus } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 
 /** How long the reason must have lasted. */
 const lastsMs = 5_000;
-/** The shortest time between two handovers. */
+/** The shortest time between two transfers. */
 const cooldownMs = 60_000;
 const checkIntervalMs = 500;
 /** While nobody else votes. */
@@ -24,7 +21,7 @@ export interface TransferOptions {
 }
 
 interface Degradation {
-  /** The words for the log. */
+  /** For the log. */
   text: string;
   facts?: object;
   /** It would do harm to wait. */
@@ -33,16 +30,16 @@ interface Degradation {
   successor: (status: ConsensusStatus) => string | undefined;
 }
 
-/** `trouble`: what speaks against this peer as leader at the moment, if anything does. */
+/** `degradation` returns undefined while this peer is fit to lead. */
 export function transferWhenDegraded(
   { status, transfer, clock, logger }: TransferOptions,
-  trouble: () => Degradation | undefined,
+  degradation: () => Degradation | undefined,
 ): RepeatingTask {
   let sinceMs: number | undefined;
   let triedMs = Number.NEGATIVE_INFINITY;
   const run = async (signal: AbortSignal) => {
     const nowMs = clock.monotonicMs();
-    const present = trouble();
+    const present = degradation();
     if (!present) {
       sinceMs = undefined;
       return;
@@ -55,13 +52,7 @@ export function transferWhenDegraded(
     if (to === undefined) return;
     triedMs = nowMs;
     logger.warn({ ...present.facts, to }, `${present.text}: transferring leadership`);
-    const late = new AbortController();
-    const timer = clock.setTimer(transferTimeoutMs, () => late.abort(new Error('leadership transfer timed out')));
-    try {
-      await transfer(to, AbortSignal.any([signal, late.signal]));
-    } finally {
-      timer.cancel();
-    }
+    await transfer(to, timeoutSignal(clock, transferTimeoutMs, signal));
   };
   const onError = (error: unknown) => logger.warn({ error }, 'failed to transfer leadership');
   const intervalMs = () => (status().membership.voters.length > 1 ? checkIntervalMs : aloneIntervalMs);

@@ -1,14 +1,14 @@
-/** What the kernel counts about the connections between machines, as `ss` tells it. */
+/** What the kernel counts about the connections between nodes, as `ss` tells it. */
 import { execFile } from 'node:child_process';
 import type { Counted } from '../../gossip/index.ts';
 import { canonical, hostPort } from '../../lib/addresses.ts';
 
 const timeoutMs = 5_000;
-/** A thousand machines with two connections to each. */
+/** A thousand nodes with two connections to each. */
 const outputBytesMax = 8 * 1024 * 1024;
 
 /**
- * The counts by the other end, as HOST:PORT. `port`: where peers listen; of machines with another port only connections that they have made are
+ * The counts by the other end, as HOST:PORT. `port`: where peers listen; of nodes with another port only connections that they have made are
  * found. Rejects when `ss` cannot tell.
  */
 export function tcpStats(port: number): Promise<Map<string, Counted>> {

@@ -1,9 +1,8 @@
 /**
- * While a machine is the only one with a log, its main thread borrows the end of that log (src/consensus/borrowed-log.ts). The way through the peer
- * thread and back takes a quarter of a write's time.
+ * The main thread of a single voter borrows the end of the log (src/consensus/borrowed-log.ts), which saves a quarter of a write's latency.
  *
- * The order of messages keeps the two threads apart. Before the main thread asks anything else of the peer thread, it gives the log back, also
- * if it has only asked for it so far. A loan that arrives after that is void.
+ * Message order is the only synchronization. Before any other call to the peer, the main thread returns the log, even if it has only
+ * asked for it. A loan that arrives after that is void.
  */
 import type { BorrowedLog, ConsensusNode, FileLogStorage, LoanUse, LogLoan, LogStorage } from '../../consensus/index.ts';
 import type { Entry } from '../../consensus/types.ts';

@@ -1,9 +1,9 @@
-/** What comes before the bytes of a snapshot, on its way from machine to machine and on the disk of a witness: its index and its term. */
+/** What comes before the bytes of a snapshot, on its way from node to node and on the disk of a witness: its index and its term. */
 
 export interface OfferedSnapshot {
   index: number;
   term: number;
-  /** The machine that gives it. */
+  /** The node that gives it. */
   from: string;
   chunks: AsyncIterable<Uint8Array>;
 }

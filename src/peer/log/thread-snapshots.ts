@@ -1,7 +1,4 @@
-/**
- * The state's way between the store and the peer thread: snapshots that the peer thread reads, and restores to which it sends one chunk after
- * another.
- */
+/** Streams snapshots between the store and the peer, chunk by chunk, in both directions. */
 import { assert } from '../../lib/assert.ts';
 import { ownBytes } from '../../lib/thread-rpc.ts';
 import type { Store } from '../../store/index.ts';

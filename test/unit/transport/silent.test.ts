@@ -34,7 +34,7 @@ const idleStream = (more: object) => {
   return { status: 'open', writeStatus: 'writable', writeBufferLength: 0, ...quiet, ...more } as never;
 };
 
-test('a member with which there is silence may be silent for longer', async () => {
+test('a member with the long timeout may be silent for longer', async () => {
   const silentFor = async (allowsLongSilence: boolean) => {
     const writer = new FrameWriter(idleStream({ send: () => undefined }));
     let hasEnded = false;
@@ -72,7 +72,7 @@ test('signs of life go with heartbeats that come once a second, whenever the tic
   }
 });
 
-test('a member with which there is silence is not asked for a sign because of one tick without a frame', async () => {
+test('a member with the long timeout is not asked for a sign because of one tick without a frame', async () => {
   const askedAt = async (allowsLongSilence: boolean) => {
     let sent = 0;
     const writer = new FrameWriter(idleStream({ send: () => sent++ }));
