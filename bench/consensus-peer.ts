@@ -72,6 +72,7 @@ const cluster = new ConsensusStore({
   requestPrefix: `${options.name}-${process.pid}`,
   clock: systemClock,
   random: systemRandom,
+  immediate: setImmediate,
 });
 store.onDurable((position) => peer.setDurable(position));
 await peer.call('start', { members: options.members, bootstrap: options.bootstrap, expectsLog: false });

@@ -14,7 +14,7 @@ import { linuxHost } from '../src/host/linux/index.ts';
 import { daemonClock } from '../src/lib/aligned-clock.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import { createLogger } from '../src/lib/logger.ts';
-import { systemRandom as random } from '../src/lib/random.ts';
+import { systemRandom as random, systemRandom } from '../src/lib/random.ts';
 import type { ListOptions } from '../src/machinery/client/client.ts';
 import { createHttpClient, type HttpClient } from '../src/machinery/client/http-client.ts';
 import * as r from '../src/machinery/resources.ts';
@@ -131,7 +131,7 @@ export class FleetMachine {
       transport.ask(to, request, AbortSignal.any([signal, AbortSignal.timeout(10_000)]));
     let members: Member[] = [];
     await this.#insist(async () => {
-      members = await joinCluster({ address: join, token, self, ask });
+      members = await joinCluster({ random: systemRandom, address: join, token, self, ask });
     });
 
     const peer = createPeer(

@@ -1,7 +1,7 @@
 /** Notices that the machine has got another address while its daemon runs, as by DHCP. */
 
-import { type Devices, deviceOf, successorOf } from '../host/interfaces.ts';
-import { defaultDevice, ownDevices } from '../host/linux/network.ts';
+import type { HostNetwork } from '../host/host.ts';
+import { deviceOf, successorOf } from '../host/interfaces.ts';
 import { familyOf } from '../lib/addresses.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -23,8 +23,7 @@ export interface AddressWatchOptions {
   onMoved: (address: string) => void;
   clock: Clock;
   logger: Logger;
-  /** Left out: those of this machine. */
-  look?: () => { devices: Devices; defaultDevice: string | undefined };
+  network: Pick<HostNetwork, 'devices' | 'defaultDevice'>;
 }
 
 export class AddressWatch {
@@ -59,10 +58,9 @@ export class AddressWatch {
   }
 
   #look(): void {
-    const { look, onMoved, device: only } = this.#options;
-    const seen = look?.() ?? { devices: ownDevices(), defaultDevice: defaultDevice(familyOf(this.#address)) };
-    const { devices } = seen;
-    const fallback = only ?? seen.defaultDevice;
+    const { network, onMoved, device: only } = this.#options;
+    const devices = network.devices();
+    const fallback = only ?? network.defaultDevice(familyOf(this.#address));
     const device = deviceOf(this.#address, devices);
     const former = this.#former;
     if (former && !only && ![undefined, device].includes(deviceOf(former, devices))) {

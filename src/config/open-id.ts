@@ -1,6 +1,6 @@
 /** Reads the files that the OpenID Connect settings name. */
-import { readFileSync } from 'node:fs';
 import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
+import type { Files } from '../host/host.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { NodeError } from '../lib/node-error.ts';
 import type { NodeConfig } from './config.ts';
@@ -14,12 +14,18 @@ const refuse = (error: NodeError) => {
  * may go on: they are read again each time. Left out: the error is thrown.
  */
 export function openIdSettings(
+  files: Files,
   { openId }: Pick<NodeConfig, 'openId'>,
   onUnreadable: (error: NodeError) => void = refuse,
 ): OpenIdSettings | undefined {
   const { issuerUrl, clientId, clientSecret: secret, clientSecretFile, caFile: file, ...known } = openId;
   if (issuerUrl === undefined || clientId === undefined) return undefined;
-  const clientSecret = () => secret ?? readFileSync(clientSecretFile ?? '', 'utf8').trim();
+  const read = (path: string): string => {
+    const text = files.read(path);
+    if (text === undefined) throw new Error('ENOENT: no such file or directory');
+    return text;
+  };
+  const clientSecret = () => secret ?? read(clientSecretFile ?? '').trim();
   if (clientSecretFile !== undefined) {
     try {
       clientSecret();
@@ -32,7 +38,7 @@ export function openIdSettings(
   if (file === undefined) return { ...rest, issuerUrl, clientId };
   const ca = () => {
     // Before the first line, a byte order mark would hide the first certificate.
-    const text = readFileSync(file, 'utf8').trimStart();
+    const text = read(file).trimStart();
     if (!/^-----BEGIN .*CERTIFICATE-----/m.test(text)) throw new Error('no PEM certificate found');
     return text;
   };

@@ -65,7 +65,7 @@ export async function apiPart(node: Node & ApiNeeds) {
   const { settings, encryption, authority } = node.opened;
   const { local: store } = state;
   const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
-  const frontProxy = await frontProxyOf(authority, clock);
+  const frontProxy = await frontProxyOf(authority, node.host);
   const api: Api = createApi({
     kinds,
     store: encryption.store,
@@ -85,7 +85,7 @@ export async function apiPart(node: Node & ApiNeeds) {
     frontProxy,
     addressTrouble: node.checkAddress,
     audit: audit && { ...audit, confidential: () => shared.now.encryption.resources },
-    openId: openIdOf(shared, logger),
+    openId: openIdOf(node.host.files, shared, logger),
     record: node.journal.record,
     explain: node.explain,
     own: ownPathsOf({
@@ -121,12 +121,12 @@ export async function servePart(
   const sharedAddress = () => shared.sharedAddress;
   const tls = {
     ca: acceptedAuthorities(authority),
-    ...(await servingCertificate({ config, settings, authority, sharedAddress, clock })),
+    ...(await servingCertificate({ config, settings, authority, sharedAddress, host: node.host })),
   };
   // For clients that have connected to a worker. The key stays here.
   const certificateFor = async (names: readonly string[]) => ({
     ca: acceptedAuthorities(authority),
-    ...(await issueServerCertificate(authority, names, clock)),
+    ...(await issueServerCertificate(authority, names, node.host)),
   });
   await node.listenApi(api, { host: config.api.address, port: config.api.port, tls, certificateFor });
   agent.renewTls(tls);
@@ -148,7 +148,7 @@ export async function servePart(
     logger,
     isDue: (last = signer) => isAuthorityOld(authority, clock) || last !== authorityMark(authority),
     async cluster(signal) {
-      adoptAuthority(authority, await youngAuthority({ store: encryption.store, clock, logger }, signal));
+      adoptAuthority(authority, await youngAuthority({ store: encryption.store, host: node.host, logger }, signal));
       return opened;
     },
   });

@@ -7,6 +7,7 @@ import { historySettings } from '../cluster/history/open.ts';
 import type { FollowedSettings } from '../cluster/settings/followed-settings.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { openIdSettings } from '../config/open-id.ts';
+import type { Files } from '../host/host.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { AgentHandle } from './platform.ts';
@@ -16,8 +17,8 @@ const telling = (logger: Logger) => (error: unknown) =>
   logger.error({ problem: errorMessage(error) }, 'OIDC login through this node fails until it has this file');
 
 /** The settings for the start. Throws NodeError 'InvalidConfig' when this machine's own file names others that cannot be read. */
-export function openIdOf(settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {
-  return openIdSettings(settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
+export function openIdOf(files: Files, settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {
+  return openIdSettings(files, settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
 }
 
 export function applySettingsPart(node: {
@@ -27,6 +28,7 @@ export function applySettingsPart(node: {
   api: Pick<Api, 'signInWith'>;
   agent: Pick<AgentHandle, 'balanceAt'>;
   past: Pick<HistoryReconciler, 'limit'> | undefined;
+  host: { files: Files };
   logger: Logger;
 }): void {
   const { shared: settings, encryption, api, agent, past, logger } = node;
@@ -37,7 +39,7 @@ export function applySettingsPart(node: {
     past?.limit(historySettings(now.history));
     agent.balanceAt(now.loadBalancer.addresses);
     // A provider that stays keeps its keys.
-    if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(now, telling(logger)));
+    if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(node.host.files, now, telling(logger)));
     openId = now.openId;
   };
   apply();

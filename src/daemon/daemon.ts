@@ -18,9 +18,9 @@ import { DiskSpace } from '../data-dir/disk-space.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../data-dir/lock.ts';
 import { makePrivate, refuseTakenNames } from '../data-dir/private-folder.ts';
+import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { daemonClock } from '../lib/aligned-clock.ts';
 import { assert } from '../lib/assert.ts';
-import { systemClock } from '../lib/clock.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
@@ -79,9 +79,9 @@ class Machine implements Daemon {
     const { config, join, newCluster } = this.#options;
     const { dataDir, warnings } = config;
     for (const warning of warnings) this.#logger.warn({}, warning);
-    const note = readNote(config);
-    if (!newCluster) demandDisk(config, note, readIdentity(this.#paths));
-    if (!note && !readIdentity(this.#paths) && !isStaged(dataDir)) refuseTakenNames(dataDir);
+    const note = readNote(linuxFiles, config);
+    if (!newCluster) demandDisk(linuxFiles, config, note, readIdentity(linuxFiles, this.#paths));
+    if (!note && !readIdentity(linuxFiles, this.#paths) && !isStaged(dataDir)) refuseTakenNames(dataDir);
     try {
       const foreign = makePrivate(dataDir);
       if (foreign.length > 0) {
@@ -96,13 +96,13 @@ class Machine implements Daemon {
     takeLock(this.#paths);
     try {
       finishStaging(dataDir);
-      if (!readIdentity(this.#paths)?.member && !join && !newCluster) {
+      if (!readIdentity(linuxFiles, this.#paths)?.member && !join && !newCluster) {
         // With an address that is not this machine's, those of the others may be strangers'.
         await chooseNodeIp(config);
         await checkStart(config, undefined, true);
-        if ((await foundOrReturn(config, note)) === 'return') this.#returnBy(note);
+        if ((await foundOrReturn(linuxHost(), config, note)) === 'return') this.#rejoin(note);
       }
-      const identity = readIdentity(this.#paths);
+      const identity = readIdentity(linuxFiles, this.#paths);
       const former = await chooseNodeIp(config, join?.address);
       await checkStart(config, identity, join !== undefined);
       if (!identity?.member && !join) checkFamilies(config);
@@ -127,6 +127,7 @@ class Machine implements Daemon {
       });
     const clock = daemonClock(process.pid);
     this.#addressWatch = new AddressWatch({
+      network: linuxHost().network,
       address: config.nodeIp,
       device: config.nodeInterface,
       former,
@@ -137,9 +138,9 @@ class Machine implements Daemon {
     this.#addressWatch.start();
   }
 
-  #returnBy(note: MembershipNote | undefined): void {
+  #rejoin(note: MembershipNote | undefined): void {
     this.#logger.warn({}, "this node's data is lost: rejoining the cluster with an empty Raft log");
-    returnBy(note, this.#options.config.dataDir);
+    returnBy(linuxFiles, note, this.#options.config.dataDir);
   }
 
   /** A service that still has the options of its first start tries to join again when the data folder was wiped. */
@@ -147,7 +148,7 @@ class Machine implements Daemon {
     const { config, join } = this.#options;
     const isPast = errorCode(refusal) === 'JoinRefused' && join && note?.identity && note.nodeName === config.nodeName;
     if (!isPast || !isOfCluster(note, join.address)) throw refusal;
-    this.#returnBy(note);
+    this.#rejoin(note);
     try {
       await this.#begin();
     } catch (error) {
@@ -174,7 +175,7 @@ class Machine implements Daemon {
   }
 
   async #begin(): Promise<void> {
-    if (readIdentity(this.#paths)?.client) return this.#beginWorker();
+    if (readIdentity(linuxFiles, this.#paths)?.client) return this.#beginWorker();
     assert(this.#disk, 'disk space must be checked first');
     let dismissedAt: number | undefined;
     try {
@@ -208,7 +209,7 @@ class Machine implements Daemon {
     const { config, peerThread } = this.#options;
     const paths = this.#paths;
     const platform = linuxPlatform(peerThread);
-    const identity = await openIdentity(config.dataDir, paths, config.nodeName);
+    const identity = await openIdentity(linuxHost(), config.dataDir, paths, config.nodeName);
     const logger = createLogger('node', config.log.level).child({ node: config.nodeName });
     return { ...this.#options, ...platform, paths, identity, clock: platform.host.clock, logger };
   }
@@ -234,7 +235,7 @@ class Machine implements Daemon {
     const { client: _client, ...holder } = identity;
     await this.#daemon?.stop();
     this.#daemon = undefined;
-    saveIdentity(this.#paths, holder);
+    saveIdentity(linuxFiles, this.#paths, holder);
     await this.#begin();
   }
 
@@ -244,7 +245,7 @@ class Machine implements Daemon {
     const cluster = new ClusterRelay(this.#paths.streamsSocket);
     const announce = () => cluster.announceAway(nodeName, incarnation, AbortSignal.timeout(farewellMs));
     try {
-      await announceDemotion(this.#paths, systemClock, announce);
+      await announceDemotion(this.#paths, linuxHost(), announce);
     } catch (error) {
       this.#logger.warn({ error }, 'failed to notify other nodes of the restart');
     }
@@ -261,11 +262,11 @@ class Machine implements Daemon {
     const forgotten = { term, index: Math.max(identity.forgotten?.index ?? 0, index) };
     // Without `logged`, an empty disk does not count as a lost log when this machine is called again.
     const { logged: _logged, ...kept } = identity;
-    saveIdentity(this.#paths, { ...kept, client: true, founder: false, forgotten });
+    saveIdentity(linuxFiles, this.#paths, { ...kept, client: true, founder: false, forgotten });
   }
 
   #identity(): Identity {
-    const identity = readIdentity(this.#paths);
+    const identity = readIdentity(linuxFiles, this.#paths);
     assert(identity, 'a member must have an identity');
     return identity;
   }

@@ -132,7 +132,7 @@ export function workerBackupPart(node: Node<'relay' | 'updates'>) {
       // A worker passes on what it cannot read.
       snapshot: (stop) => relay.stream('POST /snapshot', { encrypted: true }, stop),
     },
-    knownBackup(config),
+    knownBackup(node.host.files, config),
   );
   node.updates(({ settings }) => {
     if (!settings) return;

@@ -2,8 +2,8 @@
 import type { AgentOptions } from '../agent/agent-options.ts';
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
-import type { depart } from '../cluster/membership/leaving/departure.ts';
 import type { openAudit } from '../config/audit.ts';
+import type { NodeConfig } from '../config/config.ts';
 import type { Host } from '../host/host.ts';
 import type { knock } from '../lib/knock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -21,8 +21,10 @@ export interface Platform extends Pick<StateNeeds, 'openStore'> {
   listenApi(api: Api, options: Parameters<Api['listen']>[0]): Promise<unknown>;
   listenApiSocket(server: Pick<Api, 'listenSocket'>, path: string, user: User): Promise<void>;
   programFacts(): ProgramFacts;
-  /** Stops the containers of a removed node, and marks its identity as used. */
-  depart: typeof depart;
+  /** Reads a join token from a file. `-` is standard input. */
+  readToken(file: string): Promise<string>;
+  /** Kills the containers of a removed node. */
+  endContainers(config: NodeConfig): Promise<void>;
   /** Tests whether a TCP port accepts connections. */
   probePort: typeof knock;
   /** Adapts the garbage collector to the size of the heap. */

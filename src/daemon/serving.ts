@@ -9,9 +9,9 @@ import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Host } from '../host/host.ts';
 import { secondNodeIp } from '../host/linux/network.ts';
 import { firstOf, formatAddress, hostPort, parseAddress, plus } from '../lib/addresses.ts';
-import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { AuthorityRecord, SettingsRecord } from '../records/cluster-records.ts';
+import type { PkiHost } from '../records/pki.ts';
 import {
   acceptedAuthorities,
   adminDays,
@@ -39,9 +39,9 @@ type TlsServer = Pick<Api, 'renewTls'>;
  * The certificate with which the API server authenticates as front proxy. Extension API servers then trust the user names that it
  * sends.
  */
-export async function frontProxyOf(authority: AuthorityRecord, clock: Clock) {
+export async function frontProxyOf(authority: AuthorityRecord, host: PkiHost) {
   const request = { commonName: frontProxyName, organizations: [], usage: 'client' as const, days: frontProxyDays };
-  return { ca: shownAuthorities(authority), ...(await issueCertificate(authority, request, clock)) };
+  return { ca: shownAuthorities(authority), ...(await issueCertificate(authority, request, host)) };
 }
 
 /**
@@ -60,7 +60,7 @@ export function certificateRenewal(context: {
   sharedAddress?: () => string | undefined;
   issuer?: KubeconfigIssuer;
   paths: NodePaths;
-  host: Pick<Host, 'clock' | 'files'>;
+  host: Pick<Host, 'files'> & PkiHost;
   logger: Logger;
 }): Reconciler {
   const { servers, frontProxy, config, cluster, isDue = () => false, issuer, paths, host, logger } = context;
@@ -86,10 +86,10 @@ export function certificateRenewal(context: {
       const mark = authorityMark(authority);
       const tls = {
         ca: acceptedAuthorities(authority),
-        ...(await servingCertificate({ config, settings, authority, sharedAddress, clock })),
+        ...(await servingCertificate({ config, settings, authority, sharedAddress, host })),
       };
       for (const server of servers) server.renewTls(tls);
-      if (frontProxy) Object.assign(frontProxy, await frontProxyOf(authority, clock));
+      if (frontProxy) Object.assign(frontProxy, await frontProxyOf(authority, host));
       await keepKubeconfig(config, authority, paths, host, issuer, signal);
       issuedMs = clock.wallMs();
       signer = mark;
@@ -110,11 +110,11 @@ export function servingCertificate(context: {
   settings: SettingsRecord;
   authority: AuthorityRecord;
   sharedAddress?: () => string | undefined;
-  clock: Clock;
+  host: PkiHost;
 }) {
-  const { config, settings, authority, sharedAddress, clock } = context;
+  const { config, settings, authority, sharedAddress, host } = context;
   const shared = sharedAddress?.();
-  return issueServerCertificate(authority, [...servedNames(config, settings), ...(shared ? [shared] : [])], clock);
+  return issueServerCertificate(authority, [...servedNames(config, settings), ...(shared ? [shared] : [])], host);
 }
 
 /** All by which clients know this machine's API; its own name comes first. */
@@ -133,9 +133,9 @@ export function servedNames(config: NodeConfig, settings: SettingsRecord): strin
   ];
 }
 
-export function issueServerCertificate(authority: AuthorityRecord, names: readonly string[], clock: Clock) {
+export function issueServerCertificate(authority: AuthorityRecord, names: readonly string[], host: PkiHost) {
   const request = { commonName: names[0] ?? '', organizations: [], usage: 'server' as const, days: serverCertificateDays };
-  return issueCertificate(authority, { ...request, names: [...names] }, clock);
+  return issueCertificate(authority, { ...request, names: [...names] }, host);
 }
 
 /** Writes the kubeconfig for administrators on this machine, unless the one that is there is good for months. */
@@ -143,16 +143,16 @@ export async function keepKubeconfig(
   config: NodeConfig,
   authority: AuthorityRecord,
   paths: NodePaths,
-  { clock, files }: Pick<Host, 'clock' | 'files'>,
+  host: Pick<Host, 'files'> & PkiHost,
   /** Left out: this machine has no registry of certificates. */
   issuer?: KubeconfigIssuer,
   signal?: AbortSignal,
 ): Promise<void> {
   const ownUrl = `https://${hostPort(config.nodeIp, config.api.port)}`;
-  const present = files.read(paths.kubeconfig);
-  const restMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - clock.wallMs() : 0;
+  const present = host.files.read(paths.kubeconfig);
+  const restMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - host.clock.wallMs() : 0;
   const isGood = restMs > adminRestMs && restMs <= adminRestMsMax && !issuer?.isRevoked(present ?? '');
   if (isGood) return;
-  const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(authority, ownUrl, clock);
-  files.write(paths.kubeconfig, made);
+  const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(authority, ownUrl, host);
+  host.files.write(paths.kubeconfig, made);
 }

@@ -1,6 +1,7 @@
 /** Starts and stops the parts of a control-plane node or a worker. */
 import type { DaemonContext } from '../cluster/context.ts';
 import type { Joining } from '../cluster/membership/entering/own-membership.ts';
+import { depart } from '../cluster/membership/leaving/departure.ts';
 import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { NodeError } from '../lib/node-error.ts';
@@ -74,7 +75,7 @@ function contextOf<Options extends NodeOptions>(options: Options, parent?: Abort
     // The daemon is stopping already. Its next start finds out again.
     if (context.signal.aborted) return;
     context.abort(new NodeError('Removed', 'this node was removed from the cluster'));
-    departure = options.depart({ ...options, stop: context.close }).then(options.onRemoved);
+    departure = depart({ ...options, stop: context.close }).then(options.onRemoved);
     await departure;
   }
   const context = roleContext({ ...options, leaveCluster }, parent);

@@ -30,7 +30,7 @@ export async function storePart(node: Node<'openStore'>) {
 }
 
 export function replicaPart(node: Node<'local' | 'health' | 'thread'>) {
-  const { config, identity, paths, local, health, thread, clock, logger } = node;
+  const { config, identity, paths, local, health, thread, host, clock, logger } = node;
   const common = commonPeerOptions(config, identity, paths, awayOf(local, config.nodeName, clock)?.untilMs);
   const state = new StateReplica({
     local,
@@ -39,12 +39,12 @@ export function replicaPart(node: Node<'local' | 'health' | 'thread'>) {
     onHealth: (views) => health.update(views),
     async onFatal(message, code) {
       try {
-        if (code === 'LogSetBack') await noteDamage(paths, identity, message, clock);
+        if (code === 'LogSetBack') await noteDamage(host, paths, identity, message);
       } finally {
         node.onFatal(message);
       }
     },
-    clock,
+    host,
     logger,
   });
   node.defer(() => state.close());

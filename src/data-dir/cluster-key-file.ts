@@ -3,20 +3,25 @@
  * one copy of the file opens old backups too. Earlier releases read only the first line.
  */
 
-import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
+import type { Files } from '../host/host.ts';
+import { type Random, randomBytes } from '../lib/random.ts';
 import { namedBySecret } from '../store/index.ts';
 
-const keyBytes = 32;
+export const clusterKeyBytes = 32;
 /** The oldest former keys are dropped beyond it; then nothing opens the backups of their time. */
 export const clusterKeysMax = 16;
 
+export const newClusterKey = (random: Random): Buffer => randomBytes(random, clusterKeyBytes);
+
 export class ClusterKeyFile {
   readonly path: string;
+  readonly #files: Files;
   #keys: readonly Buffer[];
 
-  constructor(path: string) {
+  constructor(files: Files, path: string) {
+    this.#files = files;
     this.path = path;
-    this.#keys = readClusterKeys(path);
+    this.#keys = readClusterKeys(files, path);
   }
 
   /** The one in use first. */
@@ -46,17 +51,17 @@ export class ClusterKeyFile {
   #write(wanted: readonly Buffer[]): void {
     const keys = wanted.filter((key, at) => wanted.findIndex((other) => other.equals(key)) === at).slice(0, clusterKeysMax);
     if (keys.length === this.#keys.length && keys.every((key, at) => this.#keys[at]?.equals(key))) return;
-    writeClusterKeys(this.path, keys);
+    writeClusterKeys(this.#files, this.path, keys);
     this.#keys = keys;
   }
 }
 
 /** Empty when the file does not exist or holds something else. */
-export function readClusterKeys(path: string): Buffer[] {
-  const lines = readIfExists(path)?.split('\n') ?? [];
-  return lines.map((line) => Buffer.from(line.trim(), 'base64')).filter(({ length }) => length === keyBytes);
+export function readClusterKeys(files: Files, path: string): Buffer[] {
+  const lines = files.read(path)?.split('\n') ?? [];
+  return lines.map((line) => Buffer.from(line.trim(), 'base64')).filter(({ length }) => length === clusterKeyBytes);
 }
 
-export function writeClusterKeys(path: string, keys: readonly Buffer[]): void {
-  writeDurably(path, keys.map((key) => `${key.toString('base64')}\n`).join(''));
+export function writeClusterKeys(files: Files, path: string, keys: readonly Buffer[]): void {
+  files.write(path, keys.map((key) => `${key.toString('base64')}\n`).join(''));
 }

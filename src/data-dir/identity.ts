@@ -2,11 +2,11 @@
  * The identity of this peer: a key pair made once, the number of daemon starts, and whether it belongs to a cluster. A machine
  * that lost its data folder gets a new key and thus a new identity: it can never vote under the old one.
  */
-import { mkdirSync } from 'node:fs';
 import type { NodePaths } from '../config/config.ts';
 import type { Forgotten } from '../consensus/types.ts';
-import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
+import type { Files, Host } from '../host/host.ts';
 import { NodeError } from '../lib/node-error.ts';
+import { type Random, randomBytes } from '../lib/random.ts';
 
 export interface Identity {
   /** The libp2p peer id that belongs to the key. */
@@ -49,17 +49,18 @@ export const removedMessage = (nodeName: string) =>
  * Reads or creates the identity, and counts this start. Throws NodeError 'InvalidConfig' when a member's name was changed, and
  * 'Removed' when the cluster has removed this machine.
  */
-export async function openIdentity(dataDir: string, paths: NodePaths, nodeName: string): Promise<Identity> {
-  mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  mkdirSync(paths.run, { recursive: true, mode: 0o700 });
-  const text = readIfExists(paths.identity);
+export async function openIdentity(
+  { files, random }: Pick<Host, 'files' | 'random'>,
+  dataDir: string,
+  paths: NodePaths,
+  nodeName: string,
+): Promise<Identity> {
+  files.makeDirectory(dataDir);
+  files.makeDirectory(paths.run);
+  const text = files.read(paths.identity);
   let identity: Identity;
   if (text === undefined) {
-    // Only a machine's first start needs it, and commands that read an identity would start slowly with it.
-    const { generateIdentity } = await import('../transport/identity.ts');
-    const { id, privateKey } = await generateIdentity();
-    const key = Buffer.from(privateKey).toString('base64');
-    identity = { id, privateKey: key, incarnation: 0, nodeName, member: false, founder: false };
+    identity = { ...(await newPeerKey(random)), incarnation: 0, nodeName, member: false, founder: false };
   } else {
     identity = JSON.parse(text) as Identity;
     if (identity.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
@@ -73,16 +74,23 @@ export async function openIdentity(dataDir: string, paths: NodePaths, nodeName: 
     }
   }
   identity.incarnation += 1;
-  saveIdentity(paths, identity);
+  saveIdentity(files, paths, identity);
   return identity;
 }
 
+export async function newPeerKey(random: Random): Promise<Pick<Identity, 'id' | 'privateKey'>> {
+  // Loaded late: libp2p would slow down every command that only reads an identity.
+  const { generateIdentity } = await import('../transport/identity.ts');
+  const { id, privateKey } = await generateIdentity(randomBytes(random, 32));
+  return { id, privateKey: Buffer.from(privateKey).toString('base64') };
+}
+
 /** Reads the identity for commands that run without the daemon. */
-export function readIdentity(paths: NodePaths): Identity | undefined {
-  const text = readIfExists(paths.identity);
+export function readIdentity(files: Files, paths: NodePaths): Identity | undefined {
+  const text = files.read(paths.identity);
   return text === undefined ? undefined : (JSON.parse(text) as Identity);
 }
 
-export function saveIdentity(paths: NodePaths, identity: Identity): void {
-  writeDurably(paths.identity, `${JSON.stringify(identity, null, 2)}\n`);
+export function saveIdentity(files: Files, paths: NodePaths, identity: Identity): void {
+  files.write(paths.identity, `${JSON.stringify(identity, null, 2)}\n`);
 }

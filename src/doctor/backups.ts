@@ -5,6 +5,7 @@ import { isKeyMissing } from '../cluster/backup/plan.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
 import { knownBackup } from '../cluster/settings/place-note.ts';
 import type { NodeConfig } from '../config/config.ts';
+import { linuxFiles } from '../host/linux/index.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { BackupStatus } from '../rpc/messages/backup.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
@@ -12,7 +13,7 @@ import { type Finding, good, problem, warning } from './finding.ts';
 const about = 'backups';
 
 export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]> {
-  const backup = knownBackup(config);
+  const backup = knownBackup(linuxFiles, config);
   const settings = backupSettings({ backup });
   if (!settings) return [];
   const { to } = settings.place;

@@ -7,6 +7,7 @@ import { checkStart } from '../cluster/membership/start-checks.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
 import { readIdentity } from '../data-dir/identity.ts';
 import { runningDaemon } from '../data-dir/lock.ts';
+import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { examineBackupTarget } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
@@ -23,7 +24,7 @@ import { examineVolumeDisk } from './volume-disk.ts';
 
 export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
   // A witness has no use for what pods need.
-  if (config.witness || readIdentity(pathsOf(config.dataDir))?.witness)
+  if (config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness)
     return [examineDisk(config), ...(await examineStart(config))];
   return [
     examinePrograms(config.agent.runtime),
@@ -50,11 +51,11 @@ async function examineStart(config: NodeConfig): Promise<Finding[]> {
   const pid = runningDaemon(paths);
   if (pid !== undefined) return [good('daemon', `running (PID ${pid})`)];
   try {
-    const [identity, note] = [readIdentity(paths), readNote(config)];
-    demandDisk(config, note, identity);
+    const [identity, note] = [readIdentity(linuxFiles, paths), readNote(linuxFiles, config)];
+    demandDisk(linuxFiles, config, note, identity);
     // The kernel has a finding of its own.
     await checkStart(config, identity, false, { checksKernel: false });
-    if (!identity?.member) await foundOrReturn(config, note);
+    if (!identity?.member) await foundOrReturn(linuxHost(), config, note);
     return [good('daemon', 'not running; start it with: kontiki up')];
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;

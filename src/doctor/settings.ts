@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { withSecrets } from '../cluster/alerts/receivers.ts';
 import { openIdSettings } from '../config/open-id.ts';
+import { linuxFiles } from '../host/linux/index.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { SettingsReport } from '../rpc/messages/settings.ts';
 import { type Finding, warning } from './finding.ts';
@@ -29,7 +30,7 @@ export async function examineNamedFiles({ alerts, openId }: SettingsReport['now'
     findings.push(warning(about, `${effect}: ${errorMessage(error)}`, cure));
   for (const receiver of alerts?.receivers ?? [])
     await withSecrets(receiver).catch(tell('alerts', 'a receiver gets no notifications while this node is the leader'));
-  if (openId) openIdSettings({ openId }, tell('sign-in', 'OIDC login through this node fails'));
+  if (openId) openIdSettings(linuxFiles, { openId }, tell('sign-in', 'OIDC login through this node fails'));
   return findings;
 }
 

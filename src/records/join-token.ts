@@ -2,8 +2,9 @@
  * Join tokens: `kontiki.<first 32 hex digits of the first CA certificate's SHA-256>.<id>.<secret>`. The secret never crosses the
  * network. Newcomer and member each prove that they know it, bound to both peer ids, which the transport has authenticated.
  */
-import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { NodeError } from '../lib/node-error.ts';
+import { type Random, randomBytes } from '../lib/random.ts';
 import type { AuthorityRecord } from './cluster-records.ts';
 
 export interface JoinToken {
@@ -17,8 +18,12 @@ export function hashOfAuthority({ cert, tokenHash = hashOf(cert) }: AuthorityRec
   return tokenHash;
 }
 
-export function createToken(caHash: string): JoinToken {
-  return { caHash: caHash.slice(0, 32), id: randomBytes(4).toString('hex'), secret: randomBytes(16).toString('hex') };
+export function createToken(caHash: string, random: Random): JoinToken {
+  return {
+    caHash: caHash.slice(0, 32),
+    id: randomBytes(random, 4).toString('hex'),
+    secret: randomBytes(random, 16).toString('hex'),
+  };
 }
 
 export function formatToken(token: JoinToken): string {

@@ -1,11 +1,10 @@
 /** The certificate of a worker's own server, its kubelet port: the machine makes the key, a machine that has the authority signs. */
 import { isIP } from 'node:net';
 import { canonical } from '../lib/addresses.ts';
-import type { Clock } from '../lib/clock.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { certificateRequest, extensions, requestedKey, subjectName } from './certificate-form.ts';
 import type { AuthorityRecord, MemberRecord } from './cluster-records.ts';
-import { keyToPem, newKeys, signCertificate } from './pki.ts';
+import { keyToPem, type PkiHost, signCertificate } from './pki.ts';
 
 const secondsMax = 365 * 86_400;
 const loopback = ['localhost', '127.0.0.1', '::1'];
@@ -23,8 +22,9 @@ export interface CertificateQuestion {
 export async function askedCertificate(
   nodeName: string,
   addresses: string[],
+  { keys }: Pick<PkiHost, 'keys'>,
 ): Promise<{ key: string; question: CertificateQuestion }> {
-  const { publicKey, privateKey } = newKeys();
+  const { publicKey, privateKey } = keys.ecdsa();
   const request = certificateRequest(subjectName([['CN', nodeName]]), publicKey, privateKey);
   return { key: keyToPem(privateKey), question: { request, addresses } };
 }
@@ -38,7 +38,7 @@ export async function signMachineCertificate(
   { request, addresses }: CertificateQuestion,
   machine: Pick<MemberRecord, 'id' | 'nodeName'>,
   members: readonly MemberRecord[],
-  clock: Clock,
+  host: PkiHost,
 ): Promise<string> {
   const taken = new Set(members.filter(({ id }) => id !== machine.id).map(({ apiAddress }) => canonical(apiAddress)));
   const foreign = addresses.filter((address) => !isIP(address) || taken.has(canonical(address)));
@@ -59,6 +59,6 @@ export async function signMachineCertificate(
       seconds: secondsMax,
       extensions: [extensions.signs, extensions.usage('server'), extensions.names(names)],
     },
-    clock,
+    host,
   );
 }

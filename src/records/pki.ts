@@ -1,6 +1,7 @@
 /** The cluster's certificate authority, and the certificates that it issues (ECDSA P-256). */
-import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
-import type { Clock } from '../lib/clock.ts';
+import { createHash, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import type { Host } from '../host/host.ts';
+import { randomBytes } from '../lib/random.ts';
 import { extensions, signedCertificate, subjectName, subjectOf } from './certificate-form.ts';
 import type { AuthorityRecord } from './cluster-records.ts';
 import { hashOfAuthority } from './join-token.ts';
@@ -13,15 +14,17 @@ const backdateMs = dayMs;
 /** The same for certificates from signing requests, which may be short-lived. Kubernetes' signer uses this value too. */
 const signedBackdateMs = 300_000;
 
+export type PkiHost = Pick<Host, 'clock' | 'random' | 'keys'>;
+
 export interface IssuedCertificate {
   /** PEM. */
   cert: string;
   key: string;
 }
 
-export async function createAuthority(clock: Clock, commonName: string): Promise<AuthorityRecord> {
-  const { publicKey, privateKey } = newKeys();
-  const cert = authorityCertificate(subjectName([['CN', commonName]]), publicKey, privateKey, clock);
+export async function createAuthority(host: PkiHost, commonName: string): Promise<AuthorityRecord> {
+  const { publicKey, privateKey } = host.keys.ecdsa();
+  const cert = authorityCertificate(subjectName([['CN', commonName]]), publicKey, privateKey, host);
   return { cert, key: keyToPem(privateKey) };
 }
 
@@ -29,9 +32,9 @@ export async function createAuthority(clock: Clock, commonName: string): Promise
  * The same authority with a certificate that is good for longer. Name and key stay, so all certificates that it has issued stay good, and
  * whoever trusts the former certificate trusts new ones until that ends.
  */
-export async function renewAuthority(authority: AuthorityRecord, clock: Clock): Promise<AuthorityRecord> {
+export async function renewAuthority(authority: AuthorityRecord, host: PkiHost): Promise<AuthorityRecord> {
   const former = new X509Certificate(authority.cert);
-  const cert = authorityCertificate(subjectOf(former), publicKeyOf(former), createPrivateKey(authority.key), clock);
+  const cert = authorityCertificate(subjectOf(former), publicKeyOf(former), createPrivateKey(authority.key), host);
   return { ...authority, cert, tokenHash: hashOfAuthority(authority) };
 }
 
@@ -39,10 +42,10 @@ export async function renewAuthority(authority: AuthorityRecord, clock: Clock): 
  * Another authority with a key and a name of its own. The present one signs its certificate too, as a bridge for clients that know only the
  * present one, and its private key is forgotten. `lostMs`: see FormerAuthority.
  */
-export async function replaceAuthority(present: AuthorityRecord, clock: Clock, lostMs?: number): Promise<AuthorityRecord> {
-  const next = await createAuthority(clock, `kontiki-ca-${randomBytes(4).toString('hex')}`);
-  const bridge = bridgeTo(next, present);
-  const replaced = { cert: present.cert, bridge, replacedMs: clock.wallMs(), ...(lostMs === undefined ? {} : { lostMs }) };
+export async function replaceAuthority(present: AuthorityRecord, host: PkiHost, lostMs?: number): Promise<AuthorityRecord> {
+  const next = await createAuthority(host, `kontiki-ca-${randomBytes(host.random, 4).toString('hex')}`);
+  const bridge = bridgeTo(next, present, host);
+  const replaced = { cert: present.cert, bridge, replacedMs: host.clock.wallMs(), ...(lostMs === undefined ? {} : { lostMs }) };
   // Whoever has the key of the present one may have those of former ones, from the same disk.
   const earlier = (present.former ?? []).map((each) =>
     lostMs === undefined ? each : { ...each, lostMs: Math.min(lostMs, each.lostMs ?? lostMs) },
@@ -51,12 +54,12 @@ export async function replaceAuthority(present: AuthorityRecord, clock: Clock, l
 }
 
 /** The certificate of `next` as `present` signs it. */
-function bridgeTo(next: AuthorityRecord, present: AuthorityRecord): string {
+function bridgeTo(next: AuthorityRecord, present: AuthorityRecord, host: PkiHost): string {
   const [subject, issuer] = [new X509Certificate(next.cert), new X509Certificate(present.cert)];
   const [publicKey, issuerKey] = [publicKeyOf(subject), publicKeyOf(issuer)];
   const { authority, signsCertificates, ownKey, keyOfIssuer } = extensions;
   const content = {
-    serialNumber: serialNumber(),
+    serialNumber: serialNumber(host),
     issuer: subjectOf(issuer),
     subject: subjectOf(subject),
     from: issuer.validFromDate,
@@ -90,14 +93,14 @@ export function authorityEndMs({ cert }: AuthorityRecord): number {
   return new X509Certificate(cert).validToDate.getTime();
 }
 
-function authorityCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyObject, clock: Clock): string {
+function authorityCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyObject, host: PkiHost): string {
   const content = {
-    serialNumber: serialNumber(),
+    serialNumber: serialNumber(host),
     issuer: name,
     subject: name,
     // Good at any time until its end: if this clock is ahead, nobody could reach the cluster before the time that it shows.
     from: new Date(0),
-    until: new Date(clock.wallMs() + authorityDays * dayMs),
+    until: new Date(host.clock.wallMs() + authorityDays * dayMs),
     publicKey,
     extensions: [extensions.authority, extensions.signsCertificates, extensions.ownKey(publicKey)],
   };
@@ -117,13 +120,13 @@ export interface CertificateRequest {
 export async function issueCertificate(
   authority: AuthorityRecord,
   request: CertificateRequest,
-  clock: Clock,
+  host: PkiHost,
 ): Promise<IssuedCertificate> {
   const { commonName, organizations, usage, names = [], days } = request;
-  const { publicKey, privateKey } = newKeys();
-  const cert = issued(authority, {
-    from: new Date(clock.wallMs() - backdateMs),
-    until: new Date(clock.wallMs() + days * dayMs),
+  const { publicKey, privateKey } = host.keys.ecdsa();
+  const cert = issued(authority, host, {
+    from: new Date(host.clock.wallMs() - backdateMs),
+    until: new Date(host.clock.wallMs() + days * dayMs),
     subject: subjectName([...organizations.map((name) => ['O', name] as const), ['CN', commonName]]),
     publicKey,
     extensions: [extensions.signs, extensions.usage(usage), ...(names.length > 0 ? [extensions.names(names)] : [])],
@@ -140,17 +143,21 @@ export interface AskedCertificate {
 }
 
 /** Signs a certificate for somebody else's key, valid no longer than the authority itself. Returns PEM. */
-export function signCertificate(authority: AuthorityRecord, { seconds, ...asked }: AskedCertificate, clock: Clock): string {
-  const endMs = Math.min(clock.wallMs() + seconds * 1000, authorityEndMs(authority));
-  return issued(authority, { ...asked, from: new Date(clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
+export function signCertificate(authority: AuthorityRecord, { seconds, ...asked }: AskedCertificate, host: PkiHost): string {
+  const endMs = Math.min(host.clock.wallMs() + seconds * 1000, authorityEndMs(authority));
+  return issued(authority, host, { ...asked, from: new Date(host.clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
 }
 
-function issued(authority: AuthorityRecord, content: Omit<AskedCertificate, 'seconds'> & Record<'from' | 'until', Date>): string {
+function issued(
+  authority: AuthorityRecord,
+  host: PkiHost,
+  content: Omit<AskedCertificate, 'seconds'> & Record<'from' | 'until', Date>,
+): string {
   const issuer = new X509Certificate(authority.cert);
   const certificate = signedCertificate(
     {
       ...content,
-      serialNumber: serialNumber(),
+      serialNumber: serialNumber(host),
       issuer: subjectOf(issuer),
       extensions: [extensions.noAuthority, extensions.keyOfIssuer(publicKeyOf(issuer)), ...content.extensions],
     },
@@ -160,16 +167,10 @@ function issued(authority: AuthorityRecord, content: Omit<AskedCertificate, 'sec
 }
 
 /** 16 random bytes as a positive number. */
-function serialNumber(): Buffer {
-  const bytes = randomBytes(16);
+function serialNumber({ random }: PkiHost): Buffer {
+  const bytes = randomBytes(random, 16);
   bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x01;
   return bytes;
-}
-
-/** The public one in DER. */
-export function newKeys(): { publicKey: Buffer; privateKey: KeyObject } {
-  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  return { publicKey: publicKey.export({ type: 'spki', format: 'der' }), privateKey };
 }
 
 const publicKeyOf = ({ publicKey }: X509Certificate) => publicKey.export({ type: 'spki', format: 'der' });
@@ -235,10 +236,10 @@ export const administrator = { name: 'kubernetes-admin', groups: ['system:master
 export async function newKubeconfig(
   authority: AuthorityRecord,
   { name, groups, days, server, namespace }: KubeconfigRequest,
-  clock: Clock,
+  host: PkiHost,
 ): Promise<{ cert: string; kubeconfig: string }> {
   const request = { commonName: name, organizations: groups, usage: 'client' as const, days };
-  const client = await issueCertificate(authority, request, clock);
+  const client = await issueCertificate(authority, request, host);
   const user = name === administrator.name ? 'admin' : name;
   return {
     cert: client.cert,
@@ -247,8 +248,8 @@ export async function newKubeconfig(
 }
 
 /** Makes a kubeconfig for a new administrator, valid for a year. Only for machines without the registry of certificates. */
-export async function adminKubeconfig(authority: AuthorityRecord, server: string, clock: Clock): Promise<string> {
-  return (await newKubeconfig(authority, { ...administrator, server }, clock)).kubeconfig;
+export async function adminKubeconfig(authority: AuthorityRecord, server: string, host: PkiHost): Promise<string> {
+  return (await newKubeconfig(authority, { ...administrator, server }, host)).kubeconfig;
 }
 
 /** The wall time until which the certificate in an administrator's kubeconfig is good; 0 when it is unreadable or not of this authority. */

@@ -1,5 +1,5 @@
 /** A peer's identity is its Ed25519 key. Its id is derived from the public key, which TLS proves to the other side. */
-import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
+import { generateKeyPair, generateKeyPairFromSeed, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { PeerId } from './types.ts';
@@ -10,8 +10,9 @@ export interface Identity {
   privateKey: Uint8Array;
 }
 
-export async function generateIdentity(): Promise<Identity> {
-  const key = await generateKeyPair('Ed25519');
+/** `seed`: 32 secret random bytes. */
+export async function generateIdentity(seed?: Uint8Array): Promise<Identity> {
+  const key = await (seed ? generateKeyPairFromSeed('Ed25519', seed) : generateKeyPair('Ed25519'));
   return { id: peerIdFromPrivateKey(key).toString(), privateKey: privateKeyToProtobuf(key) };
 }
 

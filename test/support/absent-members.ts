@@ -5,6 +5,7 @@
 
 import { joinCluster } from '../../src/cluster/membership/entering/join.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
+import { systemRandom } from '../../src/lib/random.ts';
 import type { MemberRecord } from '../../src/records/cluster-records.ts';
 import { createTransport, generateIdentity } from '../../src/transport/index.ts';
 
@@ -18,6 +19,6 @@ for (let number = 1; number <= Number(count); number++) {
     ...{ ownKeysOnly: true, followsKeys: true, knowsWitness: true },
   };
   const ask = (to: string, request: Uint8Array) => transport.ask(to, request, AbortSignal.timeout(10_000));
-  await joinCluster({ address, token, self, ask });
+  await joinCluster({ random: systemRandom, address, token, self, ask });
   await transport.close();
 }

@@ -8,6 +8,7 @@ import { addressesOf, chooseNodeIp } from '../../config/node-ip.ts';
 import { type Remembered, remembered } from '../../config/remembered.ts';
 import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
 import { runningDaemon } from '../../data-dir/lock.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/addresses.ts';
 import { parseToken } from '../../records/join-token.ts';
@@ -27,7 +28,7 @@ export async function preflight(
 ): Promise<NodeKeys> {
   const config = loadDaemonConfig(undefined, keys);
   const paths = pathsOf(config.dataDir);
-  const identity = readIdentity(paths);
+  const identity = readIdentity(linuxFiles, paths);
   if (identity?.removed) throw new CliError('Usage', removedMessage(identity.nodeName));
   const endpoint = join && endpointOf(join.address);
   if (join && !endpoint) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');

@@ -6,6 +6,7 @@ import { resetMachine } from '../../cluster/membership/leaving/machine-reset.ts'
 import { loadConfig, pathsOf } from '../../config/config.ts';
 import { readIdentity } from '../../data-dir/identity.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger, silentLogger } from '../../lib/logger.ts';
 import { destroy, removeScratchSync } from '../../lib/removal.ts';
@@ -133,10 +134,10 @@ export async function mendLab(state: LabState, report: Report): Promise<LabPeer[
   const alive = state.peers.filter(isAlive);
   for (const peer of alive) await signalPeer(peer, 'SIGCONT');
   await Promise.all(alive.map(healDisk));
-  const members = state.peers.filter((peer) => readIdentity(pathsOf(peer.dataDir))?.removed !== true);
+  const members = state.peers.filter((peer) => readIdentity(linuxFiles, pathsOf(peer.dataDir))?.removed !== true);
   const down = members.filter((peer) => !isAlive(peer));
-  const isMember = (peer: LabPeer) => readIdentity(pathsOf(peer.dataDir))?.member === true;
-  const isWorker = (peer: LabPeer) => peer.isWitness || readIdentity(pathsOf(peer.dataDir))?.client === true;
+  const isMember = (peer: LabPeer) => readIdentity(linuxFiles, pathsOf(peer.dataDir))?.member === true;
+  const isWorker = (peer: LabPeer) => peer.isWitness || readIdentity(linuxFiles, pathsOf(peer.dataDir))?.client === true;
   const known = down.filter(isMember);
   for (const peer of known) startPeer(state, peer);
   if (known.length > 0) report(`restarting ${known.map((peer) => peer.name).join(' and ')}`);

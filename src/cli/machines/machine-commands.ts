@@ -8,6 +8,7 @@ import { configHelp, loadConfig, loadDaemonConfig, type NodePaths, pathsOf } fro
 import { isContainer } from '../../config/remembered.ts';
 import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
 import { replacedCode } from '../../data-dir/own-program.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { formatVariable } from '../../lib/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { loadAhead } from '../../peer/linux/loading-thread.ts';
@@ -123,7 +124,7 @@ async function up(options: UpOptions): Promise<void> {
   delete process.env[tokenVariable];
   const config = loadDaemonConfig(options.config, nodeKeysOf(options));
   if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
-  if (options.witness || config.witness || readIdentity(pathsOf(config.dataDir))?.witness) {
+  if (options.witness || config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness) {
     if (options.newCluster)
       throw new CliError('Usage', '--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
     return (await import('../../daemon/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
@@ -220,7 +221,7 @@ async function status(paths: NodePaths): Promise<MachineStatus> {
     ]);
     return { ...known, ...(losses && { losses }), needed: neededOfTwo(members) };
   } catch (error) {
-    const identity = error instanceof CliError && error.code === 'DaemonNotRunning' ? readIdentity(paths) : undefined;
+    const identity = error instanceof CliError && error.code === 'DaemonNotRunning' ? readIdentity(linuxFiles, paths) : undefined;
     if (!identity?.removed) throw error;
     return { nodeName: identity.nodeName, removed: true, message: removedMessage(identity.nodeName) };
   }

@@ -7,6 +7,7 @@ import { readNote } from '../../cluster/membership/membership-note.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { placeOf } from '../../doctor/peers.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -89,7 +90,7 @@ export async function askCluster(config: NodeConfig): Promise<ClusterView | stri
 
 /** URLs of other members, control-plane nodes first. Their ports are not on this disk, so this node's is assumed. */
 function otherApisOf(config: NodeConfig): string[] {
-  const others = readNote(config)?.members.filter(({ nodeName }) => nodeName !== config.nodeName) ?? [];
+  const others = readNote(linuxFiles, config)?.members.filter(({ nodeName }) => nodeName !== config.nodeName) ?? [];
   const sorted = others.toSorted((a, b) => Number(a.log === 'none') - Number(b.log === 'none'));
   return sorted.slice(0, nodesMax).flatMap(({ addresses }) => {
     const host = placeOf(addresses[0] ?? '')?.host;

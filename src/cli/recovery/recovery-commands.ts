@@ -11,6 +11,7 @@ import { RecoveryError } from '../../cluster/backup/recovery/errors.ts';
 import type { LonePeer } from '../../cluster/backup/recovery/lone-peer.ts';
 import { knownBackup } from '../../cluster/settings/place-note.ts';
 import { loadConfig, pathsOf } from '../../config/config.ts';
+import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/output.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
@@ -189,7 +190,10 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
       tell(
         'Nodes of the old cluster must be reset before they can join. Make sure that they are powered off: their pods may still be running.',
       );
-      const alive = await withProgress('checking whether the old nodes are still reachable', answering(snapshot.header.members));
+      const alive = await withProgress(
+        'checking whether the old nodes are still reachable',
+        answering(linuxHost().network, snapshot.header.members),
+      );
       found.alive = alive;
       for (const line of aliveLines(alive)) tell(line);
       if (!(await confirm('Restore it?'))) return undefined;
@@ -222,7 +226,7 @@ async function recoverHere(options: RecoverCommandOptions): Promise<void> {
       },
       progress: withProgress,
     }).catch((error: unknown) => {
-      const { to } = knownBackup(config);
+      const { to } = knownBackup(linuxFiles, config);
       if (errorCode(error) !== 'NothingToRecover' || to === undefined) throw error;
       const cure = `to restore the latest backup in ${to}: kontiki backup restore latest`;
       throw new RecoveryError('NothingToRecover', `${errorMessage(error)}; ${cure}`, {}, error);

@@ -6,6 +6,7 @@ import { backupOf } from '../../cluster/backup/names.ts';
 import { targetAt } from '../../cluster/backup/settings.ts';
 import { knownBackup } from '../../cluster/settings/place-note.ts';
 import type { NodeConfig } from '../../config/config.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { trustSystemAuthorities } from '../../lib/system-trust.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -19,7 +20,7 @@ export interface SnapshotSource {
 
 /** `named`: a folder or bucket; left out: where the cluster or this machine's configuration has the backups. */
 export async function openedPlace(named: string | undefined, config: NodeConfig): Promise<{ to: string; place: BackupTarget }> {
-  const backup = knownBackup(config);
+  const backup = knownBackup(linuxFiles, config);
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
   if (to === undefined) {
     const cure = 'pass a directory with backups, or s3://BUCKET/PREFIX';
@@ -44,7 +45,7 @@ export async function snapshotSource(named: string, config: NodeConfig): Promise
   if (isBucket(named))
     return named.endsWith('.snapshot') ? one(dirname(named), basename(named), config) : latestAt(named, config);
   // The name is as `snapshot list` shows it.
-  const { to } = knownBackup(config);
+  const { to } = knownBackup(linuxFiles, config);
   if (backupOf(named) && to !== undefined) return one(to, named, config);
   return { name: named };
 }

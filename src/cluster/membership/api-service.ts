@@ -3,11 +3,10 @@
  * connections elsewhere: otherwise some would find a closed port. The next one takes it in again when it serves.
  */
 
-import { askLed } from '../../agent/lease-watch.ts';
 import type { NodePaths } from '../../config/paths.ts';
-import { linuxSockets } from '../../host/linux/sockets.ts';
+import type { Host } from '../../host/host.ts';
 import { canonical } from '../../lib/addresses.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { endpointSlices } from '../../machinery/resources.ts';
@@ -64,17 +63,18 @@ async function changeService(
 }
 
 /** Resolves when all other machines lead new connections by what the service says at the revision. */
-function clientsOfOthersLeft({ leaseSocket }: NodePaths, revision: number): Promise<void> {
-  return askLed(leaseSocket, revision, AbortSignal.timeout(ledMsMax));
+function clientsOfOthersLeft({ leaseSocket }: NodePaths, host: Host, revision: number): Promise<void> {
+  // The lease socket serves the same request as the agent's, for all other nodes.
+  return agentSynced(host.sockets, leaseSocket, revision, timeoutSignal(host.clock, ledMsMax));
 }
 
 /** Resolves when this machine does so, too. Its agent may have ended first, and the others must be waited for all the same. */
-export async function clientsLeft(paths: NodePaths, revision: number): Promise<void> {
+export async function clientsLeft(paths: NodePaths, host: Host, revision: number): Promise<void> {
   await Promise.all([
-    agentSynced(linuxSockets, paths.agentSocket, revision, AbortSignal.timeout(ledMsMax)).catch(
+    agentSynced(host.sockets, paths.agentSocket, revision, timeoutSignal(host.clock, ledMsMax)).catch(
       ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET'),
     ),
-    clientsOfOthersLeft(paths, revision),
+    clientsOfOthersLeft(paths, host, revision),
   ]);
 }
 
@@ -82,11 +82,7 @@ export async function clientsLeft(paths: NodePaths, revision: number): Promise<v
  * Announces the restart of a demoted control-plane node, and waits until the other nodes have stopped routing to its API server. Its own
  * agent gets no more updates, so waiting for it would always time out.
  */
-export async function announceDemotion(
-  paths: NodePaths,
-  clock: Clock,
-  announce: () => Promise<number | undefined>,
-): Promise<void> {
-  const revision = await leaveOpenly(paths.awayFile, clock, announce);
-  if (revision !== undefined) await clientsOfOthersLeft(paths, revision);
+export async function announceDemotion(paths: NodePaths, host: Host, announce: () => Promise<number | undefined>): Promise<void> {
+  const revision = await leaveOpenly(paths.awayFile, host, announce);
+  if (revision !== undefined) await clientsOfOthersLeft(paths, host, revision);
 }

@@ -1,18 +1,17 @@
 /** Renews the certificate of the cluster's authority while everybody who has a copy of it can still get the new one. */
 import { isDeepStrictEqual } from 'node:util';
-import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import { type AuthorityRecord, authorityKey, encodeRecord } from '../../records/cluster-records.ts';
-import { authorityEndMs, renewAuthority } from '../../records/pki.ts';
+import { type AuthorityRecord, authorityRecord } from '../../records/cluster-records.ts';
+import { authorityEndMs, type PkiHost, renewAuthority } from '../../records/pki.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
 /** Throws NodeError 'NotAMember' when the record is missing. */
 export function authorityOf(store: StoreReader): AuthorityRecord {
-  const record = store.get(authorityKey);
+  const record = authorityRecord.get(store);
   if (!record) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
-  return decodeJson<AuthorityRecord>(record.value);
+  return record;
 }
 
 /** Half of its life. Copies are in kubeconfig files, which hold a year's certificate, and in pods and Secrets. */
@@ -31,22 +30,16 @@ export function adoptAuthority(shared: AuthorityRecord, present: AuthorityRecord
 
 /** The authority as the cluster has it, renewed if it is old. `store` shows it decrypted. */
 export async function youngAuthority(
-  { store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger },
+  { store, host, logger }: { store: ClusterStore; host: PkiHost; logger: Logger },
   signal: AbortSignal,
 ): Promise<AuthorityRecord> {
   for (;;) {
     await store.barrier(signal);
-    const modRevision = store.get(authorityKey)?.modRevision ?? 0;
+    const { unchanged } = authorityRecord.read(store);
     const present = authorityOf(store);
-    if (!isAuthorityOld(present, clock)) return present;
-    const renewed = await renewAuthority(present, clock);
-    const { ok } = await store.write(
-      {
-        conditions: [{ key: authorityKey, modRevision }],
-        operations: [{ type: 'put', key: authorityKey, value: encodeRecord(renewed) }],
-      },
-      signal,
-    );
+    if (!isAuthorityOld(present, host.clock)) return present;
+    const renewed = await renewAuthority(present, host);
+    const { ok } = await store.write({ conditions: [unchanged], operations: [authorityRecord.put(renewed)] }, signal);
     // Otherwise another machine was faster.
     if (!ok) continue;
     const formerUntil = new Date(authorityEndMs(present)).toISOString();

@@ -4,9 +4,11 @@
  * daemon, and is void once heartbeats of a later start arrive. So nobody has to delete it, which might happen before the first
  * heartbeat.
  */
-import { writeFileSync } from 'node:fs';
+
+import type { Host } from '../../host/host.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 
 /** Longer than a restart takes. After that, the machine counts as dead like any other silent one. */
@@ -22,7 +24,8 @@ export interface Away {
   incarnation?: number | undefined;
 }
 
-export const awayKey = (nodeName: string) => `/kontiki/away/${nodeName}`;
+/** By node name. */
+export const awayRecords = new RecordSet<Away>('/kontiki/away/');
 
 /** When this process first saw each record, on the monotonic clock, and whether the daemon that wrote it was still heard then. */
 const seen = new WeakMap<StoreRecord, { sinceMs: number; isFresh: boolean }>();
@@ -33,7 +36,7 @@ const seen = new WeakMap<StoreRecord, { sinceMs: number; isFresh: boolean }>();
  * at each restart.
  */
 export function awayOf(store: StoreReader, nodeName: string, clock: Clock, heard?: number): Away | undefined {
-  const record = store.get(awayKey(nodeName));
+  const record = store.get(awayRecords.at(nodeName).key);
   if (!record) return undefined;
   const nowMs = clock.monotonicMs();
   const away = decodeJson<Away>(record.value);
@@ -48,23 +51,27 @@ export async function announceAway(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const value = Buffer.from(JSON.stringify({ untilMs: clock.wallMs() + awayMs, incarnation } satisfies Away));
-  await store.write({ conditions: [], operations: [{ type: 'put', key: awayKey(nodeName), value }] }, signal);
+  const operations = [awayRecords.at(nodeName).put({ untilMs: clock.wallMs() + awayMs, incarnation })];
+  await store.write({ conditions: [], operations }, signal);
 }
 
 /**
  * Announces the stop, then notes on this machine that its silence will not count as death. Until then, pods that must not run
  * twice may run on (src/agent/host/lease-guard.pl). Resolves with the answer.
  */
-export async function leaveOpenly<T>(file: string, clock: Clock, announce: () => Promise<T>): Promise<T> {
+export async function leaveOpenly<T>(
+  file: string,
+  { clock, files }: Pick<Host, 'clock' | 'files'>,
+  announce: () => Promise<T>,
+): Promise<T> {
   const untilMs = clock.wallMs() + awayMs;
   const answer = await announce();
-  writeFileSync(file, String(untilMs), { mode: 0o600 });
+  files.write(file, String(untilMs));
   return answer;
 }
 
 /** Called by workers of earlier versions when they are back. */
 export async function forgetAway(store: ClusterStore, nodeName: string, signal: AbortSignal): Promise<void> {
-  if (!store.get(awayKey(nodeName))) return;
-  await store.write({ conditions: [], operations: [{ type: 'delete', key: awayKey(nodeName) }] }, signal);
+  if (!store.get(awayRecords.at(nodeName).key)) return;
+  await store.write({ conditions: [], operations: [awayRecords.at(nodeName).delete()] }, signal);
 }

@@ -2,13 +2,11 @@
  * A file beside the data folder that says to which cluster this machine belongs. A machine whose data folder was wiped, or lies on a disk that
  * comes late, would otherwise found a cluster of its own. It holds the machine's key, so that the machine can prove who it was.
  */
-import { readFileSync, rmSync } from 'node:fs';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
-import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
-import { realFolder } from '../../host/linux/real-folder.ts';
-import { errorCode, errorMessage } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
+import { type RetryContext, retriedWriter } from '../../data-dir/retried-write.ts';
+import type { Files } from '../../host/host.ts';
+import { errorCode } from '../../lib/errors.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { multiaddrOf } from './multiaddr.ts';
 
@@ -27,9 +25,9 @@ export interface MembershipNote {
 type Place = Pick<NodeConfig, 'dataDir' | 'noteFile'>;
 
 /** Undefined also for a file that cannot be understood: it only ever helps. */
-export function readNote({ noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipNote | undefined {
+export function readNote(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipNote | undefined {
   try {
-    const note = JSON.parse(readIfExists(noteFile) ?? 'null') as MembershipNote | null;
+    const note = JSON.parse(files.read(noteFile) ?? 'null') as MembershipNote | null;
     return typeof note?.nodeName === 'string' && Array.isArray(note.members) ? note : undefined;
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
@@ -37,43 +35,46 @@ export function readNote({ noteFile }: Pick<NodeConfig, 'noteFile'>): Membership
   }
 }
 
-/** Called at each start, and when the members have changed. A machine that cannot write it works all the same. */
-export function noteMembership(config: Place, identity: Identity, members: Member[], logger: Logger): void {
-  const { id, privateKey, incarnation, nodeName } = identity;
-  const note: MembershipNote = {
-    nodeName,
-    members,
-    identity: { id, privateKey, incarnation },
-    disk: diskOf(config.dataDir),
-    agentDisk: diskOf(realFolder(pathsOf(config.dataDir).agent)),
-  };
-  try {
-    writeDurably(config.noteFile, `${JSON.stringify(note)}\n`);
-  } catch (error) {
-    logger.warn(
-      { file: config.noteFile, error: errorMessage(error) },
-      'failed to write the membership file; if the data directory is lost, this node cannot rejoin automatically',
-    );
-  }
+/** The result is called at each start, and when the members change. A node that cannot write the file works all the same. */
+export function noteWriter(
+  context: RetryContext & { host: { files: Files }; config: Place; identity: Identity },
+): (members: Member[]) => void {
+  const { config, identity } = context;
+  const { files } = context.host;
+  const failure = 'failed to write the membership file; if the data directory is lost, this node cannot rejoin automatically';
+  const write = retriedWriter(context, config.noteFile, failure);
+  return (members) =>
+    write(() => {
+      const { id, privateKey, incarnation, nodeName } = identity;
+      const table = mountTable(files);
+      const note: MembershipNote = {
+        nodeName,
+        members,
+        identity: { id, privateKey, incarnation },
+        disk: diskOf(config.dataDir, table),
+        agentDisk: diskOf(files.realPath(pathsOf(config.dataDir).agent), table),
+      };
+      files.write(config.noteFile, `${JSON.stringify(note)}\n`);
+    });
 }
 
 /**
  * Must be called before a reset removes the data folder. Others may still count on the machine, and then its next start must not found a cluster without a
  * word. Nothing is noted of a machine that was alone or was removed.
  */
-export function noteReset(config: Place): void {
+export function noteReset(files: Files, config: Place): void {
   const paths = pathsOf(config.dataDir);
-  const identity = readIdentity(paths);
-  const note = readNote(config);
+  const identity = readIdentity(files, paths);
+  const note = readNote(files, config);
   const { id = note?.identity?.id, nodeName = note?.nodeName } = identity ?? {};
-  const known = readIfExists(paths.members);
+  const known = files.read(paths.members);
   const members = (known ? (JSON.parse(known) as Member[]) : (note?.members ?? [])).filter((member) => member.id !== id);
   if (identity?.removed || nodeName === undefined || members.length === 0) {
-    rmSync(config.noteFile, { force: true });
+    files.remove(config.noteFile);
     return;
   }
   try {
-    writeDurably(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipNote)}\n`);
+    files.write(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipNote)}\n`);
   } catch (error) {
     // Where nothing can be written, the daemon could not write a note either.
     if (errorCode(error) !== 'EROFS') throw error;
@@ -81,12 +82,12 @@ export function noteReset(config: Place): void {
 }
 
 /** Gives an empty data folder the identity of the note. As its log is lost, the cluster replaces it by a new one: see replacement.ts. */
-export function returnBy(note: MembershipNote | undefined, dataDir: string): void {
+export function returnBy(files: Files, note: MembershipNote | undefined, dataDir: string): void {
   if (!note?.identity) throw new TypeError('the node has left its cluster');
   const { nodeName, members, identity } = note;
   const paths = pathsOf(dataDir);
-  writeDurably(paths.members, JSON.stringify(members));
-  saveIdentity(paths, { ...identity, nodeName, member: true, founder: false, logged: true });
+  files.write(paths.members, JSON.stringify(members));
+  saveIdentity(files, paths, { ...identity, nodeName, member: true, founder: false, logged: true });
 }
 
 /** Whether a member of the note was known at this address. */
@@ -95,7 +96,7 @@ export function isOfCluster({ members }: MembershipNote, address: string): boole
   return members.some(({ addresses }) => addresses.some((known) => `${known}/`.startsWith(`${wanted}/`)));
 }
 
-export const mountTable = () => readFileSync('/proc/self/mountinfo', 'utf8');
+export const mountTable = (files: Files): string => files.read('/proc/self/mountinfo') ?? '';
 
 /** All mount points in /proc/PID/mountinfo (proc(5)). */
 export const mountPoints = (table: string): string[] =>
@@ -110,7 +111,7 @@ export const mountPoints = (table: string): string[] =>
 export const isBelow = (folder: string, point: string) => `${folder}/`.startsWith(point === '/' ? '/' : `${point}/`);
 
 /** The mount point that the folder is below, or is. */
-export function diskOf(folder: string, table = mountTable()): string {
+export function diskOf(folder: string, table: string): string {
   const above = mountPoints(table).filter((point) => isBelow(folder, point));
   return above.sort((a, b) => b.length - a.length)[0] ?? '/';
 }

@@ -1,7 +1,7 @@
 /** The membership parts of a control-plane node. */
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import type { MemberRecord } from '../../records/cluster-records.ts';
+import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
@@ -18,6 +18,9 @@ export const announceTimeoutMs = 2_000;
 
 interface Needs {
   join?: Joining;
+  /** `-` is standard input. */
+  readToken(file: string): Promise<string>;
+  programFacts(): ProgramFacts;
   /** This node should no longer hold the log: see Forgotten. */
   demote(index: number): void;
   /** Stops all parts, calls `between`, and starts them again. Never resolves. */
@@ -33,14 +36,20 @@ interface Needs {
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 
 /** Starts consensus: bootstraps a cluster, joins one, or rejoins. */
-export async function joinPart(node: Node<'state' | 'join' | 'demote' | 'restart'>) {
+export async function joinPart(node: Node<'state' | 'readToken' | 'programFacts' | 'join' | 'demote' | 'restart'>) {
   const { config, paths, identity, host, clock, logger, state } = node;
   const context = { config, paths, identity, host, clock, logger };
-  const membership = new OwnMembership({ ...context, state, onRemoved: node.leaveCluster, onDismissed: node.demote });
+  const membership = new OwnMembership({
+    ...context,
+    state,
+    readToken: node.readToken,
+    onRemoved: node.leaveCluster,
+    onDismissed: node.demote,
+  });
   node.defer(() => membership.close());
-  const self = await membership.ownRecord();
+  const self = await membership.ownRecord(node.programFacts());
   if ((await membership.enter(self, node.join)) === 'replaced') {
-    await node.restart(() => finishReplacement(config.dataDir, paths, identity, logger));
+    await node.restart(() => finishReplacement(host.files, config.dataDir, paths, identity, logger));
   }
   return { membership, self };
 }
@@ -87,6 +96,7 @@ export function announcePart({
   self,
   api,
   signal,
+  host,
   clock,
   logger,
 }: Node<'state' | 'self' | 'api'>) {
@@ -102,9 +112,9 @@ export function announcePart({
     /** Fails without a quorum. The failure detector then treats the node like any other silent one. */
     async announceShutdown(): Promise<void> {
       const timeout = timeoutSignal(clock, announceTimeoutMs);
-      await leaveOpenly(paths.awayFile, clock, () => announceAway(state.cluster, identity, clock, timeout));
+      await leaveOpenly(paths.awayFile, host, () => announceAway(state.cluster, identity, clock, timeout));
       const left = await leaveService(api.client(), config.nodeIp, timeout);
-      if (left !== undefined) await clientsLeft(paths, left);
+      if (left !== undefined) await clientsLeft(paths, host, left);
     },
   };
 }

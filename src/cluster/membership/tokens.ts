@@ -1,8 +1,7 @@
 /** Lists and revokes join tokens, and deletes them some time after they have expired. */
-import { decodeJson } from '../../lib/bytes.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
-import { type TokenRecord, tokenKey, tokenPrefix } from '../../records/cluster-records.ts';
+import { type TokenRecord, tokenRecords } from '../../records/cluster-records.ts';
 import type { TokenView } from '../../rpc/messages/membership.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
@@ -16,10 +15,8 @@ export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: Token
   return expiresMs < nowMs - skewMs || isInFuture(expiresMs - ttlMs, nowMs + skewMs);
 }
 
-const tokensIn = (store: StoreReader) => store.list(tokenPrefix).records.map(({ value }) => decodeJson<TokenRecord>(value));
-
 export function listTokens(store: StoreReader, nowMs: number): TokenView[] {
-  return tokensIn(store).map((token) => {
+  return tokenRecords.list(store).map((token) => {
     const { id, expiresMs, machinesLeft } = token;
     return { id, expiresMs, expired: isExpired(token, nowMs), ...(machinesLeft === undefined ? {} : { machinesLeft }) };
   });
@@ -28,16 +25,15 @@ export function listTokens(store: StoreReader, nowMs: number): TokenView[] {
 /** Nobody can join with the token from now on. Throws NodeError 'InvalidToken' when there is none with this id. */
 export async function revokeToken(store: ClusterStore, id: string, signal?: AbortSignal): Promise<void> {
   await store.barrier(signal);
-  const key = tokenKey(id);
-  const found = store.get(key);
-  if (!found) throw new NodeError('InvalidToken', `join token ${id} not found; see: kontiki token list`);
-  await store.write({ conditions: [], operations: [{ type: 'delete', key }] }, signal);
+  const token = tokenRecords.at(id);
+  if (!token.get(store)) throw new NodeError('InvalidToken', `join token ${id} not found; see: kontiki token list`);
+  await store.write({ conditions: [], operations: [token.delete()] }, signal);
 }
 
 /** Returns how many were deleted. */
 export async function deleteExpiredTokens(store: ClusterStore, nowMs: number, signal: AbortSignal): Promise<number> {
-  const expired = tokensIn(store).filter((token) => isExpired(token, nowMs, expiredKeptMs));
-  const operations = expired.slice(0, deletedAtOnceMax).map(({ id }) => ({ type: 'delete' as const, key: tokenKey(id) }));
+  const expired = tokenRecords.list(store).filter((token) => isExpired(token, nowMs, expiredKeptMs));
+  const operations = expired.slice(0, deletedAtOnceMax).map(({ id }) => tokenRecords.at(id).delete());
   if (operations.length > 0) await store.write({ conditions: [], operations }, signal);
   return operations.length;
 }

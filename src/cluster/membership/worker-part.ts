@@ -11,7 +11,7 @@ import { clientsLeft } from './api-service.ts';
 import { leaveOpenly } from './away.ts';
 import type { Joining } from './entering/own-membership.ts';
 import { watchForRemoval } from './leaving/removal-watch.ts';
-import { noteMembership } from './membership-note.ts';
+import { noteWriter } from './membership-note.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import { announceTimeoutMs } from './part.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
@@ -28,11 +28,12 @@ export type Updates = (listener: (update: MemberUpdate) => void) => void;
 export async function workerPeerPart(
   node: PartContext & { join?: Joining; loadPeer(): PeerRunner; programFacts(): ProgramFacts },
 ) {
-  const { config, identity, paths, join, signal, host, clock, logger } = node;
+  const { config, identity, paths, join, signal, host, clock } = node;
   const { id, incarnation } = identity;
   const relay = new ClusterRelay(paths.streamsSocket);
   const known = new KnownMembers(paths.members);
-  noteMembership(config, identity, known.list, logger);
+  const writeNote = noteWriter(node);
+  writeNote(known.list);
 
   const unused = () => Promise.reject(new NodeError('NoVoter', 'a worker node does not participate in Raft'));
   const peer = new PeerThread(
@@ -79,13 +80,13 @@ export async function workerPeerPart(
   updates(({ members }) =>
     known.take(members, (changed) => {
       peer.setMembers(changed);
-      noteMembership(config, identity, changed, logger);
+      writeNote(changed);
     }),
   );
   async function announceShutdown(): Promise<void> {
     const announce = () => relay.announceAway(config.nodeName, incarnation, timeoutSignal(clock, announceTimeoutMs));
-    const left = await leaveOpenly(paths.awayFile, clock, announce);
-    if (left !== undefined) await clientsLeft(paths, left);
+    const left = await leaveOpenly(paths.awayFile, host, announce);
+    if (left !== undefined) await clientsLeft(paths, host, left);
   }
   return { relay, known, peer, self, updates, updateListeners, announceShutdown };
 }

@@ -6,10 +6,9 @@ import { webcrypto } from 'node:crypto';
 import type { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
 import { frontProxyName } from '../../api/aggregation/front-proxy.ts';
 import type { CertificateSigner } from '../../controllers/index.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { type CertificateLibrary, certificateLibrary } from '../../machinery/access/certificate-library.ts';
 import type { AuthorityRecord } from '../../records/cluster-records.ts';
-import { signCertificate } from '../../records/pki.ts';
+import { type PkiHost, signCertificate } from '../../records/pki.ts';
 
 /** The longest life of a certificate that is signed on request. Longer ones are shortened to it, and to that of the authority. */
 const secondsMax = 365 * 86_400;
@@ -18,7 +17,7 @@ const alternativeNamesId = '2.5.29.17';
 /** `record` keeps a client certificate in the registry, before it is handed out. */
 export function certificateSigner(
   authority: AuthorityRecord,
-  clock: Clock,
+  host: PkiHost,
   record: (cert: string, authority: string) => Promise<void>,
 ): CertificateSigner {
   return {
@@ -72,7 +71,7 @@ export function certificateSigner(
           seconds: Math.min(expirationSeconds, secondsMax),
           extensions: extensions.map(({ rawData }) => new Uint8Array(rawData)),
         },
-        clock,
+        host,
       );
       if (usages.includes('client auth')) await record(certificate, signedBy.cert);
       return certificate;

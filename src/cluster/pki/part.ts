@@ -1,6 +1,5 @@
 /** The parts that issue certificates and rotate the cluster's keys. */
 import type { Api } from '../../api/types.ts';
-import { secondNodeIp } from '../../host/linux/network.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
 import type { OpenedCluster } from '../membership/entering/founding.ts';
@@ -12,7 +11,7 @@ import { keepOwnCertificate } from '../membership/workers/own-certificate.ts';
 import type { PartContext } from '../part.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { certificateSigner } from './certificate-requests.ts';
-import { ClusterKeyKeeper } from './rotation/cluster-key-keeper.ts';
+import { clusterKeySync } from './rotation/cluster-key-keeper.ts';
 import { PresentKeys } from './rotation/present-keys.ts';
 import { RotationTask } from './rotation/rotation-task.ts';
 import { KubeconfigIssuer } from './users/issuer.ts';
@@ -36,10 +35,10 @@ interface Needs {
 
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 
-export function issuerPart({ config, api, opened: { authority }, clock }: Node<'api' | 'opened'>) {
+export function issuerPart({ config, api, opened: { authority }, host, clock }: Node<'api' | 'opened'>) {
   const machine = config.nodeName;
-  const issuer = new KubeconfigIssuer({ authority, registry: api.certificates, machine, clock });
-  const certificates = certificateSigner(authority, clock, (cert, signer) =>
+  const issuer = new KubeconfigIssuer({ authority, registry: api.certificates, machine, host });
+  const certificates = certificateSigner(authority, host, (cert, signer) =>
     api.certificates.add(cert, { purpose: 'request', machine, authority: signer }, timeoutSignal(clock, recordTimeoutMs)),
   );
   return { issuer, certificates, people: new People({ api, issuer, clock }) };
@@ -49,8 +48,8 @@ export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'members
   const { api, opened, membership, health, agent, renewal, host, clock, logger } = node;
   const { encryption, authority } = opened;
   const common = { keys: opened.clusterKeys, store: node.state.cluster, ownId: node.identity.id, logger };
-  node.run(new ClusterKeyKeeper({ ...common, ask: membership.ask, clock }));
-  node.whileLeading(() => [new RotationTask({ ...common, encryption, api, nodeHealth: health, clock: host.alignedClock })]);
+  node.run(clusterKeySync({ ...common, ask: membership.ask, clock }));
+  node.whileLeading(() => [new RotationTask({ ...common, encryption, api, nodeHealth: health, host, clock: host.alignedClock })]);
   const keys = new PresentKeys({ store: encryption.store, authority, clock, logger });
   keys.onChange(() => {
     api.certificates.review();
@@ -61,13 +60,23 @@ export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'members
 }
 
 /** A worker's kubelet certificate and token key. The caller starts `certificate` once the control plane knows this node. */
-export function workerKeysPart({ config, relay, agent, updates, defer, clock, logger }: Node<'relay' | 'agent' | 'updates'>) {
-  const second = secondNodeIp(config.nodeIp);
+export function workerKeysPart({
+  config,
+  relay,
+  agent,
+  updates,
+  defer,
+  host,
+  clock,
+  logger,
+}: Node<'relay' | 'agent' | 'updates'>) {
+  const second = host.network.secondAddress(config.nodeIp);
   const certificate = keepOwnCertificate({
     relay,
     nodeName: config.nodeName,
     addresses: [config.nodeIp, ...(second ? [second] : [])],
     onTls: (tls) => agent.renewTls(tls),
+    keys: host.keys,
     clock,
     logger,
   });

@@ -5,10 +5,10 @@ import { abortable, deferred } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { backupOfFiles, type ClusterSection, clusterSections } from '../../machinery/settings/cluster-settings.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
-import { followRecords } from '../../records/followed-records.ts';
 import { settingsObjectKey } from '../../records/settings-object.ts';
 import type { ClusterPart, SettingsNews, SettingsReport } from '../../rpc/messages/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { records } from '../part.ts';
 import { heededSections, heldSections, inForce, unheeded } from './in-force.ts';
 import type { PlaceNote } from './place-note.ts';
 
@@ -47,7 +47,7 @@ export class FollowedSettings {
     this.#logger = logger;
     this.#now = inForce(file, undefined).now;
     this.#read();
-    this.#stop = followRecords(store, [settingsObjectKey], () => this.#read());
+    this.#stop = records(store, settingsObjectKey)(() => this.#read());
   }
 
   get now(): ClusterPart {

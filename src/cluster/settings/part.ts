@@ -6,13 +6,14 @@ import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import { FollowedSettings } from './followed-settings.ts';
 import { workerReport } from './in-force.ts';
-import { notePlace } from './place-note.ts';
+import { placeWriter } from './place-note.ts';
 
-export function settingsPart({ config, encryption, defer, logger }: PartContext & { encryption: Encryption }) {
+export function settingsPart(node: PartContext & { encryption: Encryption }) {
+  const { config, encryption, defer, logger } = node;
   const shared = new FollowedSettings({
     file: config,
     store: encryption.store.local,
-    notePlace: (note) => notePlace(config, note, logger),
+    notePlace: placeWriter(node),
     logger: logger.child({ part: 'settings' }),
   });
   defer(() => shared.close());
@@ -22,7 +23,8 @@ export function settingsPart({ config, encryption, defer, logger }: PartContext 
 export function workerSettingsPart(
   node: PartContext & { updates: Updates; agent: { balanceAt(addresses: readonly string[]): void } },
 ) {
-  const { config, agent, logger } = node;
+  const { config, agent } = node;
+  const writePlace = placeWriter(node);
   let latest: SettingsNews | undefined;
   node.updates(({ settings }) => {
     if (!settings) return;
@@ -30,7 +32,7 @@ export function workerSettingsPart(
     const { now, held } = workerReport(config, settings);
     agent.balanceAt((now.loadBalancer ?? config.loadBalancer).addresses);
     const note = held.includes('backup') ? { backup: now.backup, backupOfFiles: settings.backupOfFiles } : undefined;
-    notePlace(config, note, logger);
+    writePlace(note);
   });
   return { latestSettings: () => latest };
 }

@@ -61,6 +61,8 @@ export interface ConsensusStoreOptions {
   requestPrefix: string;
   clock: Clock;
   random: Random;
+  /** See Host. */
+  immediate: (callback: () => void) => void;
 }
 
 interface PendingWrite extends Deferred<TransactionResult> {
@@ -204,7 +206,7 @@ export class ConsensusStore implements ClusterStore {
     if (!this.#gathering) {
       const proposal: Proposal = { requestIds: [], transactions: [], bytes: 0 };
       this.#gathering = proposal;
-      setImmediate(() => this.#gathering === proposal && this.#send());
+      this.#options.immediate(() => this.#gathering === proposal && this.#send());
     }
     this.#gathering.requestIds.push(requestId);
     this.#gathering.transactions.push(data);

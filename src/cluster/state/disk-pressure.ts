@@ -7,11 +7,11 @@ import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { DiskSpace, DiskState } from '../../data-dir/disk-space.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
-import { memberIn, memberKey } from '../../records/cluster-records.ts';
+import { memberRecords } from '../../records/cluster-records.ts';
 import type { Store } from '../../store/index.ts';
+import { Reconciler } from '../part.ts';
 import { showDisk } from './metrics.ts';
 
 const lookMsMin = 250;
@@ -43,8 +43,7 @@ export function voterDisks(context: {
 }): VoterDisk[] {
   const { status, store, health, ownId, ownLow } = context;
   return (status?.membership.voters ?? []).map((id) => {
-    const record = store.get(memberKey(id));
-    const nodeName = record ? memberIn(record).nodeName : id;
+    const nodeName = memberRecords.at(id).get(store)?.nodeName ?? id;
     return { nodeName, low: id === ownId ? ownLow : health.get(nodeName)?.diskLow === true };
   });
 }
@@ -59,15 +58,15 @@ export function nextDiskLookMs({ low, freeBytes, lowBytes }: DiskState): number 
 export function watchDiskSpace(
   disk: DiskSpace,
   { peer, clock, logger }: { peer: Pick<PeerThread, 'setDiskLow'>; clock: Clock; logger: Logger },
-): RepeatingTask {
+): Reconciler {
   let told: boolean | undefined;
-  const run = () => {
+  const reconcile = () => {
     disk.look();
     const { low } = disk.state;
     if (low !== told) peer.setDiskLow(low);
     told = low;
     showDisk(disk.state);
   };
-  const onError = (error: unknown) => logger.warn({ error }, 'failed to check free disk space; retrying');
-  return new RepeatingTask({ clock, intervalMs: () => nextDiskLookMs(disk.state), run, onError });
+  const failure = 'failed to check free disk space; retrying';
+  return new Reconciler({ clock, logger, intervalMs: () => nextDiskLookMs(disk.state), reconcile, failure });
 }

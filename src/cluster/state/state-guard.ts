@@ -5,7 +5,7 @@
 
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
 import type { StateJudgement } from '../../gossip/state-hashes.ts';
-import { linuxSockets } from '../../host/linux/sockets.ts';
+import type { Sockets } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
@@ -16,6 +16,7 @@ import { StateRepair } from './state-repair.ts';
 
 export interface StateGuardOptions {
   store: Store;
+  sockets: Sockets;
   streamsSocket: string;
   apply: (entries: Entry[]) => Promise<void>;
   status: () => Promise<ConsensusStatus>;
@@ -34,7 +35,7 @@ export class StateGuard {
   constructor(options: StateGuardOptions) {
     this.#options = options;
     const { store, apply, onChange, clock, logger } = options;
-    this.repair = new StateRepair({ store, apply, fetch: (signal) => this.#fetch(signal), onChange, clock, logger });
+    this.repair = new StateRepair({ store, apply, fetch: (signal) => this.#fetchSnapshot(signal), onChange, clock, logger });
   }
 
   /** Why this peer does not serve; undefined while its state is trusted. */
@@ -75,14 +76,14 @@ export class StateGuard {
   }
 
   /** Fetches a snapshot from the leader, or from the others in turn: a member that distrusts its own state refuses. */
-  async #fetch(signal: AbortSignal): Promise<OfferedSnapshot> {
-    const { status, streamsSocket, handOver } = this.#options;
+  async #fetchSnapshot(signal: AbortSignal): Promise<OfferedSnapshot> {
+    const { status, sockets, streamsSocket, handOver } = this.#options;
     await handOver();
     const { id, leader, membership } = await status();
     const others = [...membership.voters, ...membership.learners].filter((peer) => peer !== id);
     const ordered = [...others.filter((peer) => peer === leader), ...others.filter((peer) => peer !== leader)];
     const peer = ordered[this.#attempts++ % ordered.length];
     if (peer === undefined) throw new NodeError('StateDamaged', 'no other member has the state');
-    return fetchState(linuxSockets, streamsSocket, peer, signal);
+    return fetchState(sockets, streamsSocket, peer, signal);
   }
 }

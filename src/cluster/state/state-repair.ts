@@ -5,7 +5,7 @@
  */
 
 import type { Entry } from '../../consensus/types.ts';
-import { type Clock, delay } from '../../lib/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
 import { abortable, type Deferred, deferred } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { OfferedSnapshot } from '../../peer/log/snapshot-head.ts';
@@ -144,9 +144,9 @@ export class StateRepair {
   }
 
   async #replace(): Promise<string> {
-    const { store } = this.#options;
+    const { store, clock } = this.#options;
     const abort = new AbortController();
-    const signal = AbortSignal.any([abort.signal, this.#stop.signal, AbortSignal.timeout(attemptTimeoutMs)]);
+    const signal = AbortSignal.any([abort.signal, this.#stop.signal, timeoutSignal(clock, attemptTimeoutMs)]);
     const lastIndex = store.applied.index;
     const attempt: Attempt = { abort, ended: deferred(), held: [], heldBytes: 0, lastIndex, reached: undefined };
     this.#attempt = attempt;

@@ -4,18 +4,17 @@
  * During a repair the guard keeps the entries until the copy has been replaced.
  */
 
-import { randomBytes } from 'node:crypto';
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
-import { decodeJson } from '../../lib/bytes.ts';
+import type { Host } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { systemRandom } from '../../lib/random.ts';
+import { randomBytes } from '../../lib/random.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { yieldLeadership } from '../../peer/leader-transfer/before-stop.ts';
 import type { PeerRunner, PeerThreadOptions } from '../../peer/peer-protocol.ts';
 import { PeerThread, type PeerThreadEvents } from '../../peer/peer-thread-handle.ts';
-import { isWitness, type MemberRecord, memberKey } from '../../records/cluster-records.ts';
+import { isWitness, memberRecords } from '../../records/cluster-records.ts';
 import type { Store } from '../../store/index.ts';
 import { ConsensusStore } from './consensus-store.ts';
 import { StateGuard } from './state-guard.ts';
@@ -28,7 +27,7 @@ export interface StateReplicaOptions {
   onHealth: (views: NodeHealthView[]) => void;
   /** Called when something failed that only a restart can fix. */
   onFatal: PeerThreadEvents['onFatal'];
-  clock: Clock;
+  host: Host;
   logger: Logger;
 }
 
@@ -47,7 +46,8 @@ export class StateReplica {
   #toldHashes: ReturnType<Store['stateHashes']>;
 
   /** Consensus starts with the peer thread's call `start`; `check` must follow. */
-  constructor({ local, peer, thread, onHealth, onFatal, clock, logger }: StateReplicaOptions) {
+  constructor({ local, peer, thread, onHealth, onFatal, host, logger }: StateReplicaOptions) {
+    const { clock, random, immediate } = host;
     this.#clock = clock;
     this.local = local;
     this.#logger = logger;
@@ -60,12 +60,14 @@ export class StateReplica {
         readIndex: (signal) => this.peer.call('readIndex', null, signal),
         solePeriod: () => this.peer.solePeriod,
       },
-      requestPrefix: `${peer.id.slice(-8)}-${peer.incarnation}-${randomBytes(3).toString('hex')}`,
+      requestPrefix: `${peer.id.slice(-8)}-${peer.incarnation}-${randomBytes(random, 3).toString('hex')}`,
       clock,
-      random: systemRandom,
+      random,
+      immediate,
     });
     this.#guard = new StateGuard({
       store: local,
+      sockets: host.sockets,
       streamsSocket: peer.streamsSocket,
       apply: (entries) => this.#apply(entries),
       status: () => this.status(),
@@ -147,8 +149,8 @@ export class StateReplica {
         status: (signal) => this.status(signal),
         transferLeadership: (to, signal) => this.peer.call('transferLeadership', to, signal),
         isWitness: (peer) => {
-          const record = this.local.get(memberKey(peer));
-          return record !== undefined && isWitness(decodeJson<MemberRecord>(record.value));
+          const record = memberRecords.at(peer).get(this.local);
+          return record !== undefined && isWitness(record);
         },
       },
       this.#clock,

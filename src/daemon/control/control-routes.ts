@@ -57,6 +57,7 @@ export function controlRoutes(context: DaemonContext, controlled: ControlledPart
       shared.backup && nodeName && (await savesVolumes(api.client(), nodeName)) ? { backup: shared.backup } : {},
     'GET /cluster/backups': () => backupReport(local, api.client(), clock),
     ...clusterRoutes({
+      host: context.host,
       store,
       applied: () => local.applied.index,
       asks: questions,

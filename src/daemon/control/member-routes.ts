@@ -5,7 +5,7 @@ import { type Inviter, parseDialTarget } from '../../cluster/membership/entering
 import { listTokens, revokeToken } from '../../cluster/membership/tokens.ts';
 import type { MemberAdministration } from '../../cluster/membership/voting/administration.ts';
 import type { KeyOrders } from '../../cluster/pki/rotation/orders.ts';
-import { rotationIn } from '../../cluster/pki/rotation/record.ts';
+import { rotationRecord } from '../../cluster/pki/rotation/record.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -44,7 +44,7 @@ export function memberRoutes({ administration, orders, joinService, inviter, con
       const options = { abandonReplicas: abandonReplicas === true };
       return { message: await administration.remove(required(name, 'name'), force === true, signal, options) };
     },
-    'GET /rotation': async () => ({ step: rotationIn(store)?.record.step ?? null }),
+    'GET /rotation': async () => ({ step: rotationRecord.get(store)?.step ?? null }),
     'POST /rotation': async (_request, signal) => ({ isReplaced: await orders.replaceAll(signal) }),
     'POST /members/promote': async ({ name, impatient }, signal) => ({
       message: await administration.promote(required(name, 'name'), signal, impatient !== true),

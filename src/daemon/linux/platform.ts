@@ -1,6 +1,8 @@
 /** The composition root: the real implementations that the parts are given. */
+
+import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
 import { openState } from '../../cluster/membership/entering/replacement.ts';
-import { depart } from '../../cluster/membership/leaving/departure.ts';
+import { endContainers } from '../../cluster/membership/leaving/machine-reset.ts';
 import { openAudit } from '../../config/audit.ts';
 import { OwnProgram } from '../../data-dir/own-program.ts';
 import { linuxHost } from '../../host/linux/index.ts';
@@ -16,13 +18,14 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
   return {
     host,
     loadPeer: () => threadRunner(loadPeer(), host.alignedClock),
-    openStore: ({ paths, config, clock, logger }, options) => openState(paths, config.dataDir, options, clock, logger),
+    openStore: ({ paths, config, logger }, options) => openState(host, paths, config.dataDir, options, logger),
     createAgent: (agent, logger) => new AgentProcess({ agent, clock: host.alignedClock, logger }),
     openAudit,
     listenApi: (api, options) => api.listen(options),
     listenApiSocket: (server, path, user) => server.listenSocket(path, user),
     programFacts: () => new OwnProgram().facts,
-    depart,
+    readToken: readGivenToken,
+    endContainers: (config) => endContainers(config, host.clock),
     probePort: knock,
     limitHeapGrowth: heapGrowthKeeper(),
   };

@@ -8,6 +8,7 @@ import type { AskPeer } from '../../cluster/membership/questions.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { type Identity, saveIdentity } from '../../data-dir/identity.ts';
 import { writeDurably } from '../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { ownNetworks } from '../../host/linux/network.ts';
 import { peerAddress } from '../../lib/addresses.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -54,8 +55,8 @@ export async function becomeMember({ config, paths, identity, members, reason, j
       knowsWitness: true,
     };
     if (reason !== undefined) {
-      await askForReplacement({ paths, identity, self, members, reason, ask, clock: systemClock, logger });
-      finishReplacement(config.dataDir, paths, identity, logger);
+      await askForReplacement({ paths, identity, self, members, reason, ask, host: linuxHost(), logger });
+      finishReplacement(linuxFiles, config.dataDir, paths, identity, logger);
       return members;
     }
     if (!join) return members;
@@ -68,10 +69,10 @@ export async function becomeMember({ config, paths, identity, members, reason, j
     const joiner = new Joiner(systemClock);
     const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));
     transport.onAsk(async (from, request) => joiner.answer(from, request) ?? refusal);
-    const all = await joiner.join({ address, token, self, networks: ownNetworks(), ask });
+    const all = await joiner.join({ address, token, self, networks: ownNetworks(), ask, random: linuxHost().random });
     const holders = all.filter(({ log }) => log !== 'none');
     writeDurably(paths.members, JSON.stringify(holders));
-    saveIdentity(paths, Object.assign(identity, { member: true, witness: true }));
+    saveIdentity(linuxFiles, paths, Object.assign(identity, { member: true, witness: true }));
     return holders;
   } finally {
     await transport.close();

@@ -5,15 +5,16 @@
 import { existsSync } from 'node:fs';
 import { demandDisk } from '../../cluster/membership/entering/founding-check.ts';
 import type { Joining } from '../../cluster/membership/entering/own-membership.ts';
-import { noteMembership, readNote, returnBy } from '../../cluster/membership/membership-note.ts';
+import { noteWriter, readNote, returnBy } from '../../cluster/membership/membership-note.ts';
 import { multiaddrOf } from '../../cluster/membership/multiaddr.ts';
 import { checkStart } from '../../cluster/membership/start-checks.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { chooseNodeIp } from '../../config/node-ip.ts';
-import { openIdentity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
+import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../data-dir/lock.ts';
 import { makePrivate } from '../../data-dir/private-folder.ts';
 import { readIfExists } from '../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { entryFile } from '../../lib/entry-points.ts';
 import { createLogger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
@@ -29,9 +30,9 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
   const paths = pathsOf(dataDir);
   const logger = createLogger('witness', config.log.level).child({ node: nodeName });
   for (const warning of config.warnings) logger.warn({}, warning);
-  const note = readNote(config);
-  const before = readIdentity(paths);
-  demandDisk(config, note, before);
+  const note = readNote(linuxFiles, config);
+  const before = readIdentity(linuxFiles, paths);
+  demandDisk(linuxFiles, config, note, before);
   if (before?.member && !before.witness) {
     const cure = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
     throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${cure}`);
@@ -45,8 +46,8 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
         throw new NodeError('JoinRefused', `--witness requires --join: ${cure}`);
       }
       logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
-      returnBy(note, dataDir);
-      saveIdentity(paths, { ...readIdentity(paths)!, witness: true });
+      returnBy(linuxFiles, note, dataDir);
+      saveIdentity(linuxFiles, paths, { ...readIdentity(linuxFiles, paths)!, witness: true });
     }
     await enter(config, join);
   } finally {
@@ -73,14 +74,17 @@ async function enter(config: NodeConfig, join: Joining | undefined): Promise<voi
   const { dataDir, nodeName } = config;
   const paths = pathsOf(dataDir);
   const logger = createLogger('witness', config.log.level).child({ node: nodeName });
-  const identity = await openIdentity(dataDir, paths, nodeName);
+  const host = linuxHost();
+  const writeNote = (identity: Identity, members: Member[]) =>
+    noteWriter({ host, clock: host.clock, config, identity, logger })(members);
+  const identity = await openIdentity(host, dataDir, paths, nodeName);
   const members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
   await chooseNodeIp(config, join?.address);
   await checkStart(config, identity, join !== undefined);
   const reason =
     identity.replacement?.reason ?? (identity.logged && !existsSync(paths.raft) ? 'the Raft log is lost' : undefined);
-  if (identity.member && reason === undefined) return noteMembership(config, identity, members, logger);
+  if (identity.member && reason === undefined) return writeNote(identity, members);
   const { becomeMember } = await import('./become-member.ts');
   const others = await becomeMember({ config, paths, identity, members, reason, join, logger });
-  noteMembership(config, readIdentity(paths) ?? identity, others, logger);
+  writeNote(readIdentity(linuxFiles, paths) ?? identity, others);
 }

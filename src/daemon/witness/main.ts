@@ -22,6 +22,7 @@ import { releaseLock, takeLock } from '../../data-dir/lock.ts';
 import { replacedCode } from '../../data-dir/own-program.ts';
 import { GossipLoop } from '../../gossip/gossip-loop.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { peerAddress } from '../../lib/addresses.ts';
 import { daemonClock } from '../../lib/aligned-clock.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -58,7 +59,7 @@ const thriftMs = 3_600_000;
 const options = JSON.parse(process.argv.at(-1) ?? '') as WitnessOptions;
 const paths = pathsOf(options.dataDir);
 const clock = daemonClock(process.pid);
-const identity = readIdentity(paths);
+const identity = readIdentity(linuxFiles, paths);
 if (!identity?.witness) throw new Error(`${options.dataDir} is not a witness's data directory`);
 const { id, nodeName, incarnation } = identity;
 const logger = createLogger('witness', options.logLevel).child({ node: nodeName });
@@ -173,7 +174,7 @@ const removal = new RemovalWatch({
   refusers: async () => members.filter((member) => transport.refusedBy().includes(member.id)),
   ask,
   onRemoved: (toldBy) => {
-    saveIdentity(paths, { ...identity, removed: true });
+    saveIdentity(linuxFiles, paths, { ...identity, removed: true });
     logger.error({ toldBy }, removedMessage(nodeName));
     void stop(0);
   },
@@ -245,6 +246,7 @@ const control = await serveControl({
 const addresses = options.isNodeIpGiven
   ? undefined
   : new AddressWatch({
+      network: linuxHost().network,
       address: options.nodeIp,
       device: options.nodeInterface,
       onMoved: () => void startAnew("the node's IP address changed"),
@@ -294,7 +296,7 @@ async function fail(error: unknown): Promise<void> {
   logger.error({ error }, 'this witness cannot continue');
   const damage = logDamage(error);
   if (damage === undefined) return stop(70);
-  await noteDamage(paths, identity!, damage, systemClock);
+  await noteDamage(linuxHost(), paths, identity!, damage);
   await startAnew(damage);
 }
 
@@ -302,7 +304,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => 
 setMembers(members);
 try {
   await node.start();
-  if (!identity.logged) saveIdentity(paths, Object.assign(identity, { logged: true }));
+  if (!identity.logged) saveIdentity(linuxFiles, paths, Object.assign(identity, { logged: true }));
   gossip.start();
   follow.start();
   removal.start();

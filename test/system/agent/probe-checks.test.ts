@@ -9,8 +9,7 @@ import type { ProbeResult } from '../../../src/agent/pod-facts/probe-counts.ts';
 import { type HookParts, runPostStart } from '../../../src/agent/pods/probes/hooks.ts';
 import { httpProbe, tcpProbe } from '../../../src/agent/pods/probes/linux/probe-checks.ts';
 import { portComplaint, portNumber } from '../../../src/agent/pods/probes/network-checks.ts';
-
-import { systemClock } from '../../../src/lib/clock.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import type { Container } from '../../../src/machinery/types.ts';
 import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
 import { until } from './support/lab.ts';
@@ -52,10 +51,10 @@ test('answers from 200 to 399 are success', async () => {
 });
 
 test('HTTPS is spoken where the probe says so, whoever signed, with its headers, and to the host that it names', async () => {
-  const authority = await createAuthority(systemClock, 'nobody knows it');
+  const authority = await createAuthority(linuxHost(), 'nobody knows it');
   const request = { commonName: 'pod', organizations: [], usage: 'server' as const, names: ['elsewhere'], days: 1 };
   const heard: unknown[] = [];
-  const secure = createSecureServer(await issueCertificate(authority, request, systemClock), ({ headers }, response) => {
+  const secure = createSecureServer(await issueCertificate(authority, request, linuxHost()), ({ headers }, response) => {
     heard.push([headers.host, headers['x-mine'], headers['user-agent']]);
     response.end();
   });

@@ -11,6 +11,7 @@ import { computePodStatus } from '../../../src/agent/pod-facts/status.ts';
 import { kubeletVersion, runtimeVersion } from '../../../src/agent/version.ts';
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { certificateSigner } from '../../../src/cluster/pki/certificate-requests.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';
@@ -112,7 +113,7 @@ type Authority = Awaited<ReturnType<typeof testAuthority>>;
 async function startApi(agents: AgentWorld, authority: Authority, store?: MemoryCluster) {
   const nodeHealth = new TestHealth();
   nodeHealth.views.push({ nodeName, verdict: 'alive', agentReady: true, lastHeartbeatMs: Date.now() });
-  const signer = certificateSigner(await createAuthority(systemClock, 'test'), systemClock, async () => undefined);
+  const signer = certificateSigner(await createAuthority(linuxHost(), 'test'), linuxHost(), async () => undefined);
   return definingApi({ kinds, agents: agents.agents, nodeHealth, authority, ...(store && { store }) }, () => {
     return { credentials: { rootCertificate: authority.ca }, certificates: signer };
   });

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gitOpsPrograms } from '../../../scripts/package/gitops-programs.ts';
-import { systemClock } from '../../../src/lib/clock.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
 import { condaPrograms } from '../../support/conda.ts';
 
@@ -36,9 +36,9 @@ export function encrypted(
 
 /** Writes a certificate for 127.0.0.1, and ca.pem. Returns the CA, and the section `tls` for docker-registry. */
 export async function registryTls(directory: string): Promise<{ ca: string; tls: object }> {
-  const authority = await createAuthority(systemClock, 'ca');
+  const authority = await createAuthority(linuxHost(), 'ca');
   const request = { commonName: 'registry', organizations: [], usage: 'server' as const, days: 1, names: ['127.0.0.1'] };
-  const { cert, key } = await issueCertificate(authority, request, systemClock);
+  const { cert, key } = await issueCertificate(authority, request, linuxHost());
   writeTree(directory, { 'ca.pem': authority.cert, 'tls.crt': cert, 'tls.key': key });
   return { ca: authority.cert, tls: { certificate: join(directory, 'tls.crt'), key: join(directory, 'tls.key') } };
 }

@@ -11,6 +11,7 @@ import { isAlive, type LabPeer } from '../../../src/cli/lab-state/state.ts';
 import { authorityOf } from '../../../src/cluster/membership/authority.ts';
 import { Encryption } from '../../../src/cluster/state/encryption.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
+import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { pods } from '../../../src/machinery/resources.ts';
@@ -43,7 +44,7 @@ interface Loot {
 
 /** Reads the disk as the daemon does. */
 async function loot(data: string, account: { uid: string }): Promise<Loot> {
-  const clusterKeys = readClusterKeys(`${data}/cluster.key`);
+  const clusterKeys = readClusterKeys(linuxFiles, `${data}/cluster.key`);
   const local = await Store.open({ dir: `${data}/store` });
   const keys = (name: string) => clusterKeys.find((key) => namedBySecret(key).id === name);
   const encryption = new Encryption({
@@ -68,7 +69,7 @@ async function loot(data: string, account: { uid: string }): Promise<Loot> {
     Buffer.from(new RegExp(`${name}: (\\S+)`).exec(kubeconfig)?.[1] ?? '', 'base64').toString();
   const found = {
     clusterKeys,
-    forged: await issueCertificate(authority, admin, systemClock),
+    forged: await issueCertificate(authority, admin, linuxHost()),
     token: signToken(claims, new SigningKeys(state as ClusterStore).newest),
     own: { cert: inKubeconfig('client-certificate-data'), key: inKubeconfig('client-key-data') },
   };
@@ -171,7 +172,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
         const { cert, key } = certificate;
         assert.is(await codeFor({ cert, key }, '/api/v1/secrets', at), 401);
       }
-      const [inUse] = readClusterKeys(`${lab.state.peers[at - 1]!.dataDir}/cluster.key`);
+      const [inUse] = readClusterKeys(linuxFiles, `${lab.state.peers[at - 1]!.dataDir}/cluster.key`);
       const isKnown = taken.clusterKeys.some((key) => key.equals(inUse!));
       assert.not.ok(isKnown, 'the disk opens nothing that is written from now on');
 

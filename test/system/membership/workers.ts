@@ -11,6 +11,7 @@ import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { ClusterRelay } from '../../../src/cluster/membership/workers/cluster-relay.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { readIdentity } from '../../../src/data-dir/identity.ts';
+import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { askedCertificate } from '../../../src/records/machine-certificate.ts';
@@ -63,7 +64,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       () => assert.unreachable(String(why)),
       (error: Error) => assert.match(error.message, why),
     );
-  const asked = async (addresses: string[]) => (await askedCertificate(`peer-${worker}`, addresses)).question;
+  const asked = async (addresses: string[]) => (await askedCertificate(`peer-${worker}`, addresses, linuxHost())).question;
 
   /** The role of one peer, as another one sees it. */
   function roleWhen(peer: number, by: number, wanted: (member: MemberView) => boolean): Promise<MemberView> {
@@ -158,7 +159,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       ['cluster.key', 'admin.kubeconfig', 'raft', 'store', 'past'].filter((name) => files.includes(name)),
       [],
     );
-    const { id, privateKey } = readIdentity(pathsOf(dataOf(worker))) ?? {};
+    const { id, privateKey } = readIdentity(linuxFiles, pathsOf(dataOf(worker))) ?? {};
     assert.ok(id && privateKey);
     const { streamsSocket, controlSocket } = pathsOf(dataOf(worker));
     // What its own daemon uses, by its key.

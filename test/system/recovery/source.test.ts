@@ -16,6 +16,7 @@ import { saveBackup } from '../../../src/cluster/backup/tasks.ts';
 import { marked, unmarked } from '../../../src/cluster/backup/whole-input.ts';
 import { answering } from '../../../src/cluster/membership/reachable.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
+import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { ControlServer } from '../../../src/rpc/control-server.ts';
@@ -81,7 +82,7 @@ test('with a recovery key a snapshot is encrypted for its owner, who needs nothi
     const options = { keyFiles: [], discard: false };
     assert.is(await codeOf(restoreSnapshot(config, file, { ...options, secrets: async () => [] })), 'WrongKey');
     assert.is((await restoreSnapshot(config, file, { ...options, secrets })).formerClusterId, 'one-cluster');
-    assert.ok(readClusterKeys(join(config.dataDir, 'cluster.key'))[0]?.equals(clusterKey));
+    assert.ok(readClusterKeys(linuxFiles, join(config.dataDir, 'cluster.key'))[0]?.equals(clusterKey));
   });
 });
 
@@ -166,7 +167,7 @@ test('a machine that still answers is named', async () => {
       { id: 'b', nodeName: 'gone', addresses: ['/ip4/127.0.0.1/tcp/1/p2p/b'] },
       { id: 'c', nodeName: 'strange', addresses: ['/unix/x'] },
     ];
-    assert.equal(await answering(members), [{ nodeName: 'alive', address: `127.0.0.1:${port}` }]);
+    assert.equal(await answering(linuxHost().network, members), [{ nodeName: 'alive', address: `127.0.0.1:${port}` }]);
   } finally {
     server.close();
   }

@@ -10,14 +10,15 @@ function watch(at: Record<string, string[]>, more: { device?: string; former?: s
   const clock = new ManualClock();
   const moved: string[] = [];
   let devices = at;
-  const look = () => ({
-    devices: Object.fromEntries(
-      Object.entries(devices).map(([name, addresses]) => [name, addresses.map((address) => ({ address, internal: false }))]),
-    ) as unknown as Devices,
-    defaultDevice: Object.keys(devices).find((name) => name !== 'docker0'),
-  });
+  const network = {
+    devices: () =>
+      Object.fromEntries(
+        Object.entries(devices).map(([name, addresses]) => [name, addresses.map((address) => ({ address, internal: false }))]),
+      ) as unknown as Devices,
+    defaultDevice: () => Object.keys(devices).find((name) => name !== 'docker0'),
+  };
   const onMoved = (address: string) => void moved.push(address);
-  const watched = new AddressWatch({ address: '10.0.0.5', onMoved, clock, logger: silentLogger, look, ...more });
+  const watched = new AddressWatch({ address: '10.0.0.5', onMoved, clock, logger: silentLogger, network, ...more });
   watched.start();
   const become = async (next: Record<string, string[]>) => {
     devices = next;

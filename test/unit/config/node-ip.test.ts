@@ -10,16 +10,17 @@ import { familyProblem } from '../../../src/config/ranges.ts';
 import { remembered } from '../../../src/config/remembered.ts';
 import { openIdentity, saveIdentity } from '../../../src/data-dir/identity.ts';
 import { bestAddress, type Devices, defaultDeviceIn6 } from '../../../src/host/interfaces.ts';
+import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-const hostWith = (addresses: () => string[], routes: Record<string, string> = {}): HostNetwork => ({
+const networkWith = (addresses: () => string[], routes: Record<string, string> = {}): HostNetwork => ({
   addresses,
   sourceTowards: async (address) => routes[address],
   defaultAddress: async () => addresses()[0],
 });
 
 test('a new node takes its address towards the cluster, else that of the default route', async () => {
-  const host = hostWith(() => ['10.0.2.15', '10.0.0.2'], { '10.0.0.1': '10.0.0.2', '127.0.0.1': '127.0.0.1' });
+  const host = networkWith(() => ['10.0.2.15', '10.0.0.2'], { '10.0.0.1': '10.0.0.2', '127.0.0.1': '127.0.0.1' });
   const pick = (...destinations: string[]) => pickAddress({ kept: [], destinations, waitMs: 0 }, host, new ManualClock());
   assert.is(await pick('fd00::1', '10.0.0.1'), '10.0.0.2');
   assert.is(await pick('127.0.0.1'), '10.0.2.15');
@@ -30,7 +31,7 @@ test('a member keeps its address whatever the routes say, waits for it at boot, 
   const clock = new ManualClock();
   const wanted = { kept: ['203.0.113.7', '10.0.0.1'], destinations: ['10.0.0.3'], waitMs: 10_000 };
   let present = ['172.17.0.1'];
-  const host = hostWith(() => present, { '10.0.0.3': '10.0.0.9' });
+  const host = networkWith(() => present, { '10.0.0.3': '10.0.0.9' });
   const late = pickAddress(wanted, host, clock);
   await clock.advance(3_000);
   present = ['172.17.0.1', '10.0.0.9', '10.0.0.1'];
@@ -79,12 +80,12 @@ test('a host can change its name until it has joined; then only a container may 
   const [file, paths] = [join(dataDir, 'config.yaml'), pathsOf(dataDir)];
   try {
     writeFileSync(file, JSON.stringify({ dataDir }));
-    await openIdentity(dataDir, paths, 'pi');
+    await openIdentity(linuxHost(), dataDir, paths, 'pi');
     assert.is(loadConfig(file).nodeName, hostname().toLowerCase());
-    const identity = await openIdentity(dataDir, paths, 'pi2');
+    const identity = await openIdentity(linuxHost(), dataDir, paths, 'pi2');
     assert.is(identity.nodeName, 'pi2');
-    saveIdentity(paths, { ...identity, member: true });
-    assert.match(await openIdentity(dataDir, paths, 'pi3').then(String, String), 'belongs to node pi2');
+    saveIdentity(linuxFiles, paths, { ...identity, member: true });
+    assert.match(await openIdentity(linuxHost(), dataDir, paths, 'pi3').then(String, String), 'belongs to node pi2');
     assert.equal([loadConfig(file).nodeName, loadDaemonConfig(file).nodeName], ['pi2', hostname().toLowerCase()]);
     process.env.KONTIKI_CONTAINER = '1';
     assert.equal([loadDaemonConfig(file).nodeName, loadDaemonConfig(file, { nodeName: 'b' }).nodeName], ['pi2', 'b']);

@@ -15,6 +15,7 @@ import * as r from '../../../src/machinery/resources.ts';
 import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { ClusterRole } from '../../../src/machinery/types.ts';
 import { createAuthority } from '../../../src/records/pki.ts';
+import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { authority as rootCertificate } from '../api/kinds/examples.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';
@@ -71,7 +72,10 @@ async function withControllers(run: (world: World) => Promise<void>): Promise<vo
       signal: abort.signal,
     });
     const tokenKey = signingKeyOf(token) ?? '';
-    const credentials = { rootCertificate: `${(await createAuthority(clock, 'next')).cert}\n${rootCertificate}`, tokenKey };
+    const credentials = {
+      rootCertificate: `${(await createAuthority(hostWith(clock), 'next')).cert}\n${rootCertificate}`,
+      tokenKey,
+    };
     present = credentials;
     for (const listener of listeners) listener();
     return credentials;

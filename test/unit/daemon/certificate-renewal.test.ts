@@ -17,9 +17,10 @@ import { KubeconfigIssuer } from '../../../src/cluster/pki/users/issuer.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { certificateRenewal, frontProxyOf, keepKubeconfig, servingCertificate } from '../../../src/daemon/serving.ts';
 import { readIfExists } from '../../../src/host/linux/durable-file.ts';
-import { linuxFiles as files } from '../../../src/host/linux/index.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { systemRandom } from '../../../src/lib/random.ts';
 import {
   type AuthorityRecord,
   authorityKey,
@@ -28,6 +29,7 @@ import {
   type SettingsRecord,
 } from '../../../src/records/cluster-records.ts';
 import { adminEndMs, createAuthority, issueCertificate } from '../../../src/records/pki.ts';
+import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';
 import { storeOfOne } from '../cluster/state/store-of-one.ts';
@@ -49,19 +51,19 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
   const folder = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
   const paths = pathsOf(folder);
   const clock = new SetClock();
-  const authority = await createAuthority(clock, 'ca');
+  const authority = await createAuthority(hostWith(clock), 'ca');
   const service = {
     userOf: () => anonymous,
     request: (_: unknown, response: ServerResponse) => void response.end(),
     upgrade: () => undefined,
   };
   const api = new Listeners({ service, logger: silentLogger });
-  const server = await servingCertificate({ config, settings, authority, clock });
+  const server = await servingCertificate({ config, settings, authority, host: hostWith(clock) });
   const port = await api.listenTls({ host: '127.0.0.1', port: 0, tls: { ca: authority.cert, ...server } });
-  const frontProxy = await frontProxyOf(authority, clock);
-  await keepKubeconfig(config, authority, paths, { clock, files });
+  const frontProxy = await frontProxyOf(authority, hostWith(clock));
+  await keepKubeconfig(config, authority, paths, hostWith(clock));
   const renewal = certificateRenewal({
-    ...{ servers: [api], frontProxy, config, paths, host: { clock, files }, logger: silentLogger },
+    ...{ servers: [api], frontProxy, config, paths, host: hostWith(clock), logger: silentLogger },
     cluster: async () => ({ settings, authority }),
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
@@ -97,16 +99,16 @@ test("a machine's kubeconfig that was revoked is made anew within a minute, and 
   const folder = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
   const paths = pathsOf(folder);
   const clock = new ManualClock();
-  const authority = await createAuthority(clock, 'ca');
+  const authority = await createAuthority(hostWith(clock), 'ca');
   const registry = new CertificateRegistry({ store: await MemoryCluster.open(), clock });
-  const issuer = new KubeconfigIssuer({ authority, registry, machine: 'one', clock });
+  const issuer = new KubeconfigIssuer({ authority, registry, machine: 'one', host: hostWith(clock) });
   const cluster = async () => ({ settings, authority });
   const renewal = certificateRenewal({
     servers: [],
     issuer,
     config,
     paths,
-    host: { clock, files },
+    host: hostWith(clock),
     logger: silentLogger,
     cluster,
   });
@@ -141,9 +143,9 @@ test('certificates are made anew when the clock was ahead or behind at the start
   const clock = new SetClock();
   for (const offMs of [2 * 3_600_000, 700 * dayMs, -700 * dayMs]) {
     clock.offMs = offMs;
-    const authority = await createAuthority(clock, 'ca');
-    let shown = await servingCertificate({ config, settings, authority, clock });
-    await keepKubeconfig(config, authority, paths, { clock, files });
+    const authority = await createAuthority(hostWith(clock), 'ca');
+    let shown = await servingCertificate({ config, settings, authority, host: hostWith(clock) });
+    await keepKubeconfig(config, authority, paths, hostWith(clock));
     const renewal = certificateRenewal({
       servers: [
         {
@@ -152,7 +154,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
           },
         },
       ],
-      ...{ config, paths, host: { clock, files }, logger: silentLogger, cluster: async () => ({ settings, authority }) },
+      ...{ config, paths, host: hostWith(clock), logger: silentLogger, cluster: async () => ({ settings, authority }) },
     });
     renewal.start();
     clock.offMs = 0;
@@ -171,12 +173,12 @@ test('certificates are made anew when the clock was ahead or behind at the start
 test('the authority gets a new certificate after five years, and nobody who trusts or was trusted before notices', async () => {
   const { store, put } = await storeOfOne();
   const clock = new ManualClock(systemClock.wallMs());
-  const former = await createAuthority(clock, 'ca');
+  const former = await createAuthority(hostWith(clock), 'ca');
   await put(authorityKey, encodeRecord(former));
   await put(memberKey('one'), encodeRecord({ id: 'one', nodeName: 'one', addresses: [], apiAddress: '10.0.0.1', apiPort: 6443 }));
-  const service = new JoinService(store, systemClock);
+  const service = new JoinService(store, linuxHost());
   const token = await service.issueToken(dayMs);
-  const young = () => youngAuthority({ store, clock, logger: silentLogger }, AbortSignal.timeout(240_000));
+  const young = () => youngAuthority({ store, host: hostWith(clock), logger: silentLogger }, AbortSignal.timeout(240_000));
   assert.equal(await young(), former);
   await clock.advance(6 * 365 * dayMs);
   assert.ok(isAuthorityOld(former, clock));
@@ -185,7 +187,7 @@ test('the authority gets a new certificate after five years, and nobody who trus
   assert.equal(await young(), renewed, 'once');
 
   const issue = (authority: AuthorityRecord, usage: 'server' | 'client') =>
-    issueCertificate(authority, { commonName: 'ann', organizations: [], usage, names: ['localhost'], days: 1 }, systemClock);
+    issueCertificate(authority, { commonName: 'ann', organizations: [], usage, names: ['localhost'], days: 1 }, linuxHost());
   for (const [server, client] of [
     [renewed, former],
     [former, renewed],
@@ -202,7 +204,11 @@ test('the authority gets a new certificate after five years, and nobody who trus
 
   const self = { id: 'two', nodeName: 'two', addresses: ['/ip4/10.0.0.2/tcp/7420'], apiAddress: '10.0.0.2', apiPort: 6443 };
   const ask = async (_: string, request: Uint8Array) => ({ from: 'one', answer: await service.answer('one', 'two', request) });
-  assert.is((await joinCluster({ address: '10.0.0.1:7420', token, self, ask })).length, 2, 'a token of before is good');
+  assert.is(
+    (await joinCluster({ random: systemRandom, address: '10.0.0.1:7420', token, self, ask })).length,
+    2,
+    'a token of before is good',
+  );
 });
 
 test.run();

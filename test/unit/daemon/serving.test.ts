@@ -4,8 +4,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { keepKubeconfig } from '../../../src/daemon/serving.ts';
-import { linuxFiles as files } from '../../../src/host/linux/index.ts';
 import { createAuthority } from '../../../src/records/pki.ts';
+import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const dayMs = 86_400_000;
@@ -16,9 +16,12 @@ test("a start renews the machine's kubeconfig before its certificate ends, and w
   try {
     const paths = pathsOf(folder);
     const { startMs } = new ManualClock();
-    const [first, second] = [await createAuthority(new ManualClock(), 'ca'), await createAuthority(new ManualClock(), 'ca')];
+    const [first, second] = [
+      await createAuthority(hostWith(new ManualClock()), 'ca'),
+      await createAuthority(hostWith(new ManualClock()), 'ca'),
+    ];
     const after = async (days: number, authority = first) => {
-      await keepKubeconfig(config, authority, paths, { clock: new ManualClock(startMs + days * dayMs), files });
+      await keepKubeconfig(config, authority, paths, hostWith(new ManualClock(startMs + days * dayMs)));
       return readFileSync(paths.kubeconfig, 'utf8');
     };
     const made = await after(0);

@@ -13,8 +13,10 @@ import { examineBackups, examineBackupTarget } from '../../../src/doctor/backups
 import { examineCgroups, examinePrograms } from '../../../src/doctor/machine.ts';
 import { examineNames, examineSearches } from '../../../src/doctor/names.ts';
 import { examinePeer, pathMtu, placeOf } from '../../../src/doctor/peers.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
+import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { accessKey, startS3Server } from '../../support/s3-server.ts';
 
@@ -149,11 +151,11 @@ test('a peer that nobody listens for is a problem with a cure below its line', a
 });
 
 test('a clock that is days ahead is told as such, though the certificate of that machine is not good yet', async () => {
-  const authority = await createAuthority(systemClock, 'ca');
+  const authority = await createAuthority(linuxHost(), 'ca');
   /** What is found about the clock of a machine with this time, by the authority that is trusted here. */
   const clockOf = async (clock: Clock, { cert: ca }: typeof authority) => {
     const request = { commonName: 'two', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
-    const server = createServer(await issueCertificate(authority, request, clock), (_, response) => {
+    const server = createServer(await issueCertificate(authority, request, hostWith(clock)), (_, response) => {
       response.setHeader('date', new Date(clock.wallMs()).toUTCString()).end();
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -168,7 +170,7 @@ test('a clock that is days ahead is told as such, though the certificate of that
   const { state, message } = await clockOf(new ManualClock(systemClock.wallMs() + 3 * 86_400_000), authority);
   assert.is(state, 'warning');
   assert.match(message, /^differs from this node's clock by 2[56]\d{4} s$/);
-  const stranger = await clockOf(systemClock, await createAuthority(systemClock, 'another'));
+  const stranger = await clockOf(systemClock, await createAuthority(linuxHost(), 'another'));
   assert.is(stranger.state, 'problem');
   assert.match(stranger.message, /^the node at 127\.0\.0\.1:\d+ belongs to another cluster$/);
 });

@@ -7,6 +7,7 @@ import { writeFreshLog } from '../../../consensus/index.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../data-dir/cluster-key-file.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
 import { writeDurably } from '../../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../../host/linux/index.ts';
 import { peerAddress } from '../../../lib/addresses.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
@@ -56,7 +57,7 @@ function clusterKeysFor(
   const record = image.records.flat().find(({ key }) => key === encryptionKeysKey);
   if (!record) return undefined;
   const { clusterKey } = decodeKeys(record.value);
-  for (const keys of [known.clusterKey ? [known.clusterKey] : [], ...files.map(readClusterKeys)]) {
+  for (const keys of [known.clusterKey ? [known.clusterKey] : [], ...files.map((file) => readClusterKeys(linuxFiles, file))]) {
     const key = keys.find((each) => namedBySecret(each).id === clusterKey);
     if (key) return [key, ...keys.filter((other) => other !== key)];
   }
@@ -100,8 +101,8 @@ export async function becomeLonePeer(options: {
   };
   const clusterId = randomUUID();
   const keys = clusterKeysFor(image, [...encrypted.keyFiles, pathsOf(config.dataDir).clusterKey], encrypted);
-  if (keys) writeClusterKeys(join(staging, 'cluster.key'), keys);
-  const authority = encrypted.discard ? await createAuthority(clock, 'kontiki-ca') : undefined;
+  if (keys) writeClusterKeys(linuxFiles, join(staging, 'cluster.key'), keys);
+  const authority = encrypted.discard ? await createAuthority({ ...linuxHost(), clock }, 'kontiki-ca') : undefined;
   const refounding: Refounding = refound(image, self, clusterId, Math.max(clock.wallMs(), passedMs), {
     discardEncrypted: encrypted.discard,
     authority,

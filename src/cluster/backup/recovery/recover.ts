@@ -5,6 +5,7 @@ import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/lock.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
+import { linuxHost } from '../../../host/linux/index.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
@@ -69,7 +70,12 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Lone
   onInspected(inspected);
   const plan = planRecovery(inspected);
   const others = plan.best.found.members.filter(({ id }) => id !== identity.id);
-  if (!(await confirm(plan, await progress('checking whether the other members are still reachable', answering(others)))))
+  if (
+    !(await confirm(
+      plan,
+      await progress('checking whether the other members are still reachable', answering(linuxHost().network, others)),
+    ))
+  )
     return undefined;
   const encrypted = { keyFiles: [...keyFiles, ...from.map((folder) => pathsOf(resolve(folder)).clusterKey)], discard };
   const goOn = async () => {

@@ -4,9 +4,8 @@
  * docs/adr/0008-secrets-at-rest.md. How it is replaced: ../rotation.
  */
 
-import { randomBytes } from 'node:crypto';
-import { ClusterKeyFile } from '../../../data-dir/cluster-key-file.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import { ClusterKeyFile, clusterKeyBytes, newClusterKey } from '../../../data-dir/cluster-key-file.ts';
+import type { Host } from '../../../host/host.ts';
 import { delay } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -17,7 +16,6 @@ import type { ClusterStore } from '../../../store/types.ts';
 import type { AskPeer } from '../questions.ts';
 import { type ClusterKeyAnswer, decodeAnswer, encodeQuestion } from '../questions.ts';
 
-const keyBytes = 32;
 /** How often the other members are asked for the key, one after another. The daemon does not start without it. */
 const roundMs = 500;
 const warnEveryRounds = 20;
@@ -28,7 +26,7 @@ export interface ClusterKeyOptions {
   store: ClusterStore;
   ownId: string;
   ask: AskPeer;
-  clock: Clock;
+  host: Pick<Host, 'clock' | 'files' | 'random'>;
   logger: Logger;
   signal: AbortSignal;
 }
@@ -38,10 +36,10 @@ export interface ClusterKeyOptions {
  * has it. Throws NodeError 'ClusterKeyMissing' when this machine is alone and has a wrong key or none.
  */
 export async function openClusterKey(options: ClusterKeyOptions): Promise<ClusterKeyFile> {
-  const { store, clock, logger, signal } = options;
+  const { store, host, logger, signal } = options;
   for (let round = 0; ; round++) {
     // Read anew each time: somebody may have put a copy there.
-    const own = new ClusterKeyFile(options.file);
+    const own = new ClusterKeyFile(host.files, options.file);
     const record = store.get(encryptionKeysKey);
     if (record) {
       const { clusterKey } = decodeKeys(record.value);
@@ -53,18 +51,18 @@ export async function openClusterKey(options: ClusterKeyOptions): Promise<Cluste
       await makeFirst(options, own);
       if (store.get(encryptionKeysKey)) continue;
     }
-    await delay(clock, roundMs, signal);
+    await delay(host.clock, roundMs, signal);
   }
 }
 
 /**
  * Writes the key to the file before anything is encrypted with it. If another machine was first, the next round asks that one.
  */
-async function makeFirst({ store, logger, signal }: ClusterKeyOptions, own: ClusterKeyFile): Promise<void> {
+async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own: ClusterKeyFile): Promise<void> {
   try {
     await store.barrier(signal);
     if (store.get(encryptionKeysKey)) return;
-    const key = own.inUse ?? newClusterKey();
+    const key = own.inUse ?? newClusterKey(host.random);
     own.add([key]);
     const value = encodeKeys(firstKeys(key));
     await store.write(
@@ -77,14 +75,12 @@ async function makeFirst({ store, logger, signal }: ClusterKeyOptions, own: Clus
   }
 }
 
-export const newClusterKey = (): Buffer => randomBytes(keyBytes);
-
 /**
  * All keys of the first other member that has the one with this name; none when nobody answers with it. Throws NodeError
  * 'ClusterKeyMissing' when there is no other member.
  */
 export async function askForClusterKey(
-  { file, store, ownId, ask, logger }: Omit<ClusterKeyOptions, 'clock' | 'signal'>,
+  { file, store, ownId, ask, logger }: Omit<ClusterKeyOptions, 'host' | 'signal'>,
   name: string,
 ): Promise<Buffer[]> {
   const listed = () => {
@@ -113,7 +109,7 @@ export async function askForClusterKey(
         const { from, answer } = await ask(address, encodeQuestion({ type: 'cluster-key' }), id);
         if (from !== id) continue;
         const { key = '', others: more = [] } = decodeAnswer<ClusterKeyAnswer>('cluster-key', answer) ?? {};
-        const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === keyBytes);
+        const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === clusterKeyBytes);
         if (keys.some((each) => namedBySecret(each).id === name)) return keys;
       } catch (error) {
         logger.debug({ address, reason: errorMessage(error) }, 'failed to request the cluster key from a member');

@@ -2,8 +2,7 @@
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { familyProblem } from '../../../config/ranges.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
-import { readIfExists } from '../../../host/linux/durable-file.ts';
-import { realFolder } from '../../../host/linux/real-folder.ts';
+import type { Files, Host } from '../../../host/host.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { isBelow, type MembershipNote, mountPoints, mountTable } from '../membership-note.ts';
 import { answering } from '../reachable.ts';
@@ -13,10 +12,11 @@ const service = { options: '/etc/default/kontiki', noteFile: '/var/lib/kontiki.m
 
 /** Nothing may be written to the data folder before. Throws NodeError 'DataMissing' when it is not the one that the machine had, or its agent's is not. */
 export function demandDisk(
+  files: Files,
   { dataDir, noteFile }: Pick<NodeConfig, 'dataDir' | 'noteFile'>,
   note: MembershipNote | undefined,
   identity: Identity | undefined,
-  table = mountTable(),
+  table = mountTable(files),
 ): void {
   if (!note?.identity) return;
   const isThere = (disk: string | undefined) => disk === undefined || mountPoints(table).includes(disk);
@@ -29,7 +29,7 @@ export function demandDisk(
   }
   const { agent } = pathsOf(dataDir);
   // Where the folder is elsewhere by now, somebody has moved it.
-  if (!isThere(note.agentDisk) && isBelow(realFolder(agent), note.agentDisk ?? '/')) {
+  if (!isThere(note.agentDisk) && isBelow(files.realPath(agent), note.agentDisk ?? '/')) {
     const cure = `remove ${noteFile}: the node then starts without them`;
     throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + cure);
   }
@@ -46,9 +46,10 @@ export function checkFamilies({ cluster, nodeIp }: Pick<NodeConfig, 'cluster' | 
  * the note names are asked.
  */
 export async function foundOrReturn(
+  { files, network }: Pick<Host, 'files' | 'network'>,
   { nodeName, noteFile }: Pick<NodeConfig, 'nodeName' | 'noteFile'>,
   note: MembershipNote | undefined,
-  serviceOptions = noteFile === service.noteFile ? readIfExists(service.options) : undefined,
+  serviceOptions = noteFile === service.noteFile ? files.read(service.options) : undefined,
 ): Promise<'found' | 'return'> {
   if (note?.identity && note.members.every(({ id }) => id === note.identity?.id)) {
     const cure = 'if you have a backup: kontiki backup restore FILE';
@@ -60,7 +61,7 @@ export async function foundOrReturn(
   const others = (note?.members ?? []).filter(({ id }) => id !== note?.identity?.id);
   if (note && others.length > 0) {
     if (note.identity && note.nodeName === nodeName) return 'return';
-    const [alive] = await answering(others);
+    const [alive] = await answering(network, others);
     const names = others.map((member) => member.nodeName).join(', ');
     if (note.identity) {
       const cure = `to rejoin, set nodeName: ${note.nodeName}; to join as a new node: ${joining(alive?.address)}`;

@@ -1,22 +1,20 @@
 /** The first writes of a cluster, and what every start must find in the store before it may serve. */
 
-import { randomUUID } from 'node:crypto';
-import type { NodeConfig } from '../../../config/config.ts';
 import { ClusterKeyFile } from '../../../data-dir/cluster-key-file.ts';
-import { ownNetworks } from '../../../host/linux/network.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
+import { assert } from '../../../lib/assert.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { delay } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
+import { randomUuid } from '../../../lib/random.ts';
 import {
   type AuthorityRecord,
   authorityKey,
-  encodeRecord,
+  authorityRecord,
   type MemberRecord,
-  memberKey,
-  nodeNameKey,
+  memberRecords,
+  nodeNameRecords,
   type SettingsRecord,
   settingsKey,
+  settingsRecord,
 } from '../../../records/cluster-records.ts';
 import { putOwnFacts } from '../../../records/member-record.ts';
 import { createAuthority } from '../../../records/pki.ts';
@@ -42,7 +40,7 @@ export interface OpenedCluster {
 
 /** Waits until this machine has the state of a founded cluster and can decrypt it. The founder founds the cluster. */
 export async function openCluster(
-  { config, paths, identity, clock, logger }: DaemonContext,
+  context: DaemonContext,
   {
     state,
     membership,
@@ -50,16 +48,17 @@ export async function openCluster(
     signal,
   }: { state: StateReplica; membership: OwnMembership; self: MemberRecord; signal: AbortSignal },
 ): Promise<OpenedCluster> {
+  const { config, paths, identity, host, logger } = context;
   const { cluster: store } = state;
-  let clusterKeys = new ClusterKeyFile(paths.clusterKey);
+  let clusterKeys = new ClusterKeyFile(host.files, paths.clusterKey);
   const openEncryption = async () => {
     const [file, ownId, ask] = [paths.clusterKey, identity.id, membership.ask];
-    clusterKeys = await openClusterKey({ file, ownId, ask, store, clock, logger, signal });
+    clusterKeys = await openClusterKey({ file, ownId, ask, store, host, logger, signal });
     return new Encryption({ store, clusterKeys: clusterKeys.find, resources: config.encryption.resources, logger });
   };
-  const founded = identity.founder ? await foundCluster(store, openEncryption, config, self, clock, signal) : undefined;
+  const founded = identity.founder ? await foundCluster(context, store, openEncryption, self, signal) : undefined;
   await awaitFoundation(store, signal);
-  const settings = await currentSettings(store, config, { clock, logger, signal });
+  const settings = await currentSettings(context, store, signal);
   membership.followMembers();
   const encryption = founded ?? (await openEncryption());
   membership.opened(encryption);
@@ -72,27 +71,24 @@ export async function openCluster(
  * what it has opened.
  */
 async function foundCluster(
+  { config, host, clock }: DaemonContext,
   store: ClusterStore,
   openEncryption: () => Promise<Encryption>,
-  config: NodeConfig,
   self: MemberRecord,
-  clock: Clock,
   signal: AbortSignal,
 ): Promise<Encryption | undefined> {
   await barrierUntilReady(store, clock, signal);
   if (store.get(settingsKey)) return undefined;
-  const authority = await createAuthority(clock, 'kontiki-ca');
-  const settings: SettingsRecord = { clusterId: randomUUID(), ...config.cluster };
-  const keys = [settingsKey, authorityKey, memberKey(self.id), nodeNameKey(self.nodeName)];
-  const values = [encodeRecord(settings), encodeRecord(authority), encodeRecord(self), Buffer.from(JSON.stringify(self.id))];
+  const authority = await createAuthority(host, 'kontiki-ca');
+  const settings: SettingsRecord = { clusterId: randomUuid(host.random), ...config.cluster };
+  const operations = [
+    settingsRecord.put(settings),
+    authorityRecord.put(authority),
+    memberRecords.at(self.id).put(self),
+    nodeNameRecords.at(self.nodeName).put(self.id),
+  ];
   const encryption = await openEncryption();
-  await encryption.store.write(
-    {
-      conditions: keys.map((key) => ({ key, modRevision: 0 })),
-      operations: keys.map((key, position) => ({ type: 'put', key, value: values[position] as Uint8Array })),
-    },
-    signal,
-  );
+  await encryption.store.write({ conditions: operations.map(({ key }) => ({ key, modRevision: 0 })), operations }, signal);
   return encryption;
 }
 
@@ -106,26 +102,21 @@ async function awaitFoundation(store: ClusterStore, signal: AbortSignal): Promis
 
 /** The cluster's settings, with the second address family if this machine's configuration is the first to have it. */
 async function currentSettings(
+  { config, host, clock, logger }: DaemonContext,
   store: ClusterStore,
-  { cluster, nodeIp }: NodeConfig,
-  { clock, logger, signal }: { clock: Clock; logger: Logger; signal: AbortSignal },
+  signal: AbortSignal,
 ): Promise<SettingsRecord> {
+  const { cluster, nodeIp } = config;
   for (;;) {
-    const stored = store.get(settingsKey)!;
-    const settings = decodeJson<SettingsRecord>(stored.value);
+    const { value: settings, unchanged } = settingsRecord.read(store);
+    assert(settings, 'a bootstrapped cluster must have settings');
     const wider = withSecondFamily(settings, cluster);
-    const problems = rangeProblems(wider ?? settings, nodeIp, ownNetworks());
+    const problems = rangeProblems(wider ?? settings, nodeIp, host.network.subnets());
     // What a cluster has cannot be changed, so these are only told.
     for (const problem of problems) logger.warn({ problem }, "the cluster's CIDRs overlap");
     if (!wider || problems.length > 0) return settings;
     await barrierUntilReady(store, clock, signal);
-    const written = await store.write(
-      {
-        conditions: [{ key: settingsKey, modRevision: stored.modRevision }],
-        operations: [{ type: 'put', key: settingsKey, value: encodeRecord(wider) }],
-      },
-      signal,
-    );
+    const written = await store.write({ conditions: [unchanged], operations: [settingsRecord.put(wider)] }, signal);
     if (written.ok) return wider;
   }
 }

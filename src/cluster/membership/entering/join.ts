@@ -3,26 +3,24 @@
  * membership keeper takes it in. Both proofs are bound to the peer ids, which the transport has authenticated.
  */
 
-import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { familyProblem } from '../../../config/ranges.ts';
+import type { Host } from '../../../host/host.ts';
 import type { Network } from '../../../host/interfaces.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import { type Random, randomBytes } from '../../../lib/random.ts';
 import { version } from '../../../lib/version.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import {
-  encodeRecord,
   isWitness,
   type MemberRecord,
-  memberKey,
-  nodeNameKey,
-  type SettingsRecord,
-  settingsKey,
+  memberRecords,
+  nodeNameRecords,
+  settingsRecord,
   type TokenRecord,
-  tokenKey,
+  tokenRecords,
 } from '../../../records/cluster-records.ts';
 import {
   createToken,
@@ -64,6 +62,7 @@ export interface JoinOptions {
   /** The networks of this machine, which must not overlap the cluster's ranges. */
   networks?: readonly Network[];
   ask: AskPeer;
+  random: Random;
 }
 
 const wrongToken = 'the join token is invalid; create a new one on a member with: kontiki token create';
@@ -77,14 +76,14 @@ const apiPortUsual = 6443;
 const networksMax = 100;
 
 /** Returns the members to connect to. Throws NodeError 'InvalidToken' or 'JoinRefused'. */
-export async function joinCluster({ address, token: text, self, networks = [], ask }: JoinOptions): Promise<Member[]> {
+export async function joinCluster({ address, token: text, self, networks = [], ask, random }: JoinOptions): Promise<Member[]> {
   const token = parseToken(text);
   const multiaddr = multiaddrOf(address);
   try {
     const { from, answer: greeting } = await ask(multiaddr, encode({ type: 'hello' }));
     const { knowsWitness } = decodeJson<{ knowsWitness?: true }>(greeting);
     if (isWitness(self) && !knowsWitness) throw new NodeError('JoinRefused', `${address}: ${tooOldForWitness}`);
-    const nonce = randomBytes(16).toString('hex');
+    const nonce = randomBytes(random, 16).toString('hex');
     const secretHash = hashOf(token.secret);
     const { id: _id, ...record } = self;
     const member: Newcomer = { ...record, networks: networks.slice(0, networksMax) };
@@ -113,20 +112,20 @@ export async function joinCluster({ address, token: text, self, networks = [], a
 /** Answers joining machines on a member. */
 export class JoinService {
   readonly #opening: Promise<ClusterStore>;
-  readonly #clock: Clock;
+  readonly #host: Pick<Host, 'clock' | 'random'>;
 
   /** `store` shows tokens and authority decrypted. Requests wait until it resolves; it must not reject. */
-  constructor(store: ClusterStore | Promise<ClusterStore>, clock: Clock) {
+  constructor(store: ClusterStore | Promise<ClusterStore>, host: Pick<Host, 'clock' | 'random'>) {
     this.#opening = Promise.resolve(store);
-    this.#clock = clock;
+    this.#host = host;
   }
 
   /** Creates a token that is valid for `ttlMs`, and admits so many machines; without their number, any. */
   async issueToken(ttlMs: number, machines?: number, forWorkers = false): Promise<string> {
     const store = await this.#opening;
     await store.barrier();
-    const token = createToken(hashOfAuthority(authorityOf(store)));
-    const expiresMs = this.#clock.wallMs() + ttlMs;
+    const token = createToken(hashOfAuthority(authorityOf(store)), this.#host.random);
+    const expiresMs = this.#host.clock.wallMs() + ttlMs;
     const counted = machines === undefined ? {} : { machinesLeft: machines };
     const record: TokenRecord = {
       id: token.id,
@@ -136,10 +135,8 @@ export class JoinService {
       ...counted,
       ...(forWorkers && { forWorkers }),
     };
-    await store.write({
-      conditions: [{ key: tokenKey(token.id), modRevision: 0 }],
-      operations: [{ type: 'put', key: tokenKey(token.id), value: encodeRecord(record) }],
-    });
+    const stored = tokenRecords.at(token.id);
+    await store.write({ conditions: [stored.absent()], operations: [stored.put(record)] });
     return formatToken(token);
   }
 
@@ -159,16 +156,17 @@ export class JoinService {
   async #admit(ownId: string, from: string, request: Extract<JoinRequest, { type: 'join' }>): Promise<JoinAnswer> {
     const store = await this.#opening;
     await store.barrier();
-    const found = typeof request.tokenId === 'string' ? store.get(tokenKey(request.tokenId)) : undefined;
-    const token = found && decodeJson<TokenRecord>(found.value);
+    const token = typeof request.tokenId === 'string' ? tokenRecords.at(request.tokenId).get(store) : undefined;
     const content = JSON.stringify(request.member);
     const expected = token && joinProof('newcomer', token.secretHash, from, ownId, String(request.nonce), content);
     if (!token || !expected || !sameProof(expected, String(request.proof))) {
       return { type: 'refused', message: wrongToken };
     }
-    if (isExpired(token, this.#clock.wallMs())) {
+    if (isExpired(token, this.#host.clock.wallMs())) {
       const why =
-        token.expiresMs < this.#clock.wallMs() ? 'has expired' : "was created on a node whose clock was ahead of this member's";
+        token.expiresMs < this.#host.clock.wallMs()
+          ? 'has expired'
+          : "was created on a node whose clock was ahead of this member's";
       return { type: 'refused', message: `the join token ${why}; create a new one on a member with: kontiki token create` };
     }
     const { nodeName, addresses, apiAddress, apiPort, incarnation, networks, ownKeysOnly } = request.member;
@@ -190,7 +188,7 @@ export class JoinService {
       ...(isWitness({ log }) && { log }),
     };
     const member = { id: from, nodeName, addresses, apiAddress, apiPort, incarnation, ...kept };
-    const refusal = await this.#record(store, member, tokenKey(token.id));
+    const refusal = await this.#record(store, member, token.id);
     if (refusal) return { type: 'refused', message: refusal };
     // All of a large cluster would not fit into an answer.
     const members = knownAmong(membersIn(store))(from).map(({ id, addresses, nodeName, log }) => ({
@@ -208,7 +206,7 @@ export class JoinService {
    * Writes the newcomer's record, and in the same transaction that the token admits one machine less. A member that asks again, because it did
    * not hear the answer, needs no second use. Returns the reason when it is refused.
    */
-  async #record(store: ClusterStore, member: MemberRecord, admission: string): Promise<string | undefined> {
+  async #record(store: ClusterStore, member: MemberRecord, tokenId: string): Promise<string | undefined> {
     for (;;) {
       const holder = membersIn(store).find((other) => other.nodeName === member.nodeName && other.id !== member.id);
       if (holder) {
@@ -217,36 +215,25 @@ export class JoinService {
           `lost, run on a member: kontiki member remove ${member.nodeName}, then join again; otherwise choose another nodeName`
         );
       }
-      const key = memberKey(member.id);
-      const known = store.get(key);
-      const modRevision = known?.modRevision ?? 0;
-      const before = known && decodeJson<MemberRecord>(known.value);
+      const own = memberRecords.at(member.id);
+      const { value: before, unchanged } = own.read(store);
       const wanted = before?.wanted ?? member.wanted;
       const others = membersIn(store).filter(({ id }) => id !== member.id);
       const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : placeOfNewcomer(others));
       const next = { ...member, log, ...(wanted ? { wanted } : {}) };
       if (wanted === 'gone') return `${member.nodeName} is being removed; join again when the removal has finished`;
       // Somebody may have revoked it meanwhile.
-      const found = store.get(admission);
-      if (!found) return wrongToken;
-      const token = decodeJson<TokenRecord>(found.value);
+      const admission = tokenRecords.at(tokenId);
+      const { value: token, unchanged: tokenUnchanged } = admission.read(store);
+      if (!token) return wrongToken;
       const { machinesLeft } = token;
-      const isCounted = machinesLeft !== undefined && !known;
+      const isCounted = machinesLeft !== undefined && !before;
       if (isCounted && machinesLeft < 1) return usedToken;
-      const nameKey = nodeNameKey(member.nodeName);
-      const name = store.get(nameKey);
-      const less = isCounted ? encodeRecord({ ...token, machinesLeft: machinesLeft - 1 }) : undefined;
+      const name = nodeNameRecords.at(member.nodeName);
+      const use = isCounted ? [admission.put({ ...token, machinesLeft: machinesLeft - 1 })] : [];
       const result = await store.write({
-        conditions: [
-          { key, modRevision },
-          { key: nameKey, modRevision: name?.modRevision ?? 0 },
-          { key: admission, modRevision: found.modRevision },
-        ],
-        operations: [
-          { type: 'put', key, value: encodeRecord(next) },
-          { type: 'put', key: nameKey, value: Buffer.from(JSON.stringify(member.id)) },
-          ...(less ? [{ type: 'put' as const, key: admission, value: less }] : []),
-        ],
+        conditions: [unchanged, name.read(store).unchanged, tokenUnchanged],
+        operations: [own.put(next), name.put(member.id), ...use],
       });
       if (result.ok) return undefined;
     }
@@ -258,9 +245,8 @@ export class JoinService {
  * ranges keep accepting them.
  */
 function misplacement(store: StoreReader, id: string, apiAddress: string, networks?: readonly Network[]): string | undefined {
-  const record = store.get(settingsKey);
-  if (!record || !isIP(apiAddress)) return undefined;
-  const settings = decodeJson<SettingsRecord>(record.value);
+  const settings = settingsRecord.get(store);
+  if (!settings || !isIP(apiAddress)) return undefined;
   const [problem] = rangeProblems(settings, apiAddress, networks);
   if (problem === undefined) return undefined;
   const others = membersIn(store).filter((member) => isIP(member.apiAddress));
@@ -270,9 +256,9 @@ function misplacement(store: StoreReader, id: string, apiAddress: string, networ
 
 /** A node of an IP family that the pod CIDR lacks would never become Ready. A witness has no pods. */
 function wrongFamily(store: StoreReader, { apiAddress, log }: Newcomer): string | undefined {
-  const record = store.get(settingsKey);
-  if (!record || !isIP(apiAddress) || isWitness({ log })) return undefined;
-  return familyProblem(decodeJson<SettingsRecord>(record.value), apiAddress);
+  const settings = settingsRecord.get(store);
+  if (!settings || !isIP(apiAddress) || isWitness({ log })) return undefined;
+  return familyProblem(settings, apiAddress);
 }
 
 /** Why a cluster with these members cannot admit the newcomer `id`: it, or they, cannot deal with a witness. Pure. */

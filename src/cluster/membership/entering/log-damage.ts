@@ -1,9 +1,12 @@
 /** When a log counts as damaged or gone, and what is written down then. What follows is in replacement.ts. */
 
 import type { NodePaths } from '../../../config/paths.ts';
-import { type Identity, saveIdentity } from '../../../data-dir/identity.ts';
+import { type Identity, newPeerKey, saveIdentity } from '../../../data-dir/identity.ts';
+import type { Host } from '../../../host/host.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
+
+export type IdentityHost = Pick<Host, 'clock' | 'files' | 'random'>;
 
 const damageCodes: readonly string[] = ['LogCorrupt', 'LogMissing', 'LogSetBack', 'StateMismatch'];
 
@@ -15,13 +18,14 @@ export function logDamage(error: unknown): string | undefined {
 }
 
 /** Writes down that the log has turned out to be damaged while the peer took part. Its next start asks for the replacement. */
-export async function noteDamage(paths: NodePaths, identity: Identity, reason: string, clock: Clock): Promise<void> {
-  identity.replacement ??= await newReplacement(reason, clock);
-  saveIdentity(paths, identity);
+export async function noteDamage(host: IdentityHost, paths: NodePaths, identity: Identity, reason: string): Promise<void> {
+  identity.replacement ??= await newReplacement(host, reason);
+  saveIdentity(host.files, paths, identity);
 }
 
-export async function newReplacement(reason: string, clock: Clock): Promise<NonNullable<Identity['replacement']>> {
-  const { generateIdentity } = await import('../../../transport/identity.ts');
-  const { id, privateKey } = await generateIdentity();
-  return { id, privateKey: Buffer.from(privateKey).toString('base64'), folder: `damaged-${stampOf(clock)}`, reason };
+export async function newReplacement(
+  { clock, random }: IdentityHost,
+  reason: string,
+): Promise<NonNullable<Identity['replacement']>> {
+  return { ...(await newPeerKey(random)), folder: `damaged-${stampOf(clock)}`, reason };
 }

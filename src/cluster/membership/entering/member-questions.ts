@@ -1,8 +1,8 @@
 /** Answers the questions of other peers, and of strangers, on a member that holds the state. */
 import type { ConsensusStatus } from '../../../consensus/types.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { HoldsAnswer } from '../../../peer/state-holders.ts';
-import { holdsState, type MemberRecord, memberKey } from '../../../records/cluster-records.ts';
+import { holdsState, type MemberRecord, memberKey, memberRecords } from '../../../records/cluster-records.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import {
   type AnswersQuestions,
@@ -21,6 +21,7 @@ import { replaceMember } from './replacement-by-member.ts';
 export interface MemberQuestionsOptions {
   id: string;
   store: ClusterStore;
+  clock: Clock;
   joinService: JoinService;
   status: () => Promise<ConsensusStatus>;
   loggedBy: (peer: string) => Promise<number | undefined>;
@@ -76,8 +77,7 @@ export class MemberQuestions implements AnswersQuestions {
   async #clusterKey(from: string): Promise<ClusterKeyAnswer> {
     const { store, clusterKeys } = this.#options;
     await store.barrier();
-    const asker = store.get(memberKey(from));
-    const record = asker && decodeJson<MemberRecord>(asker.value);
+    const record = memberRecords.at(from).get(store);
     const [key, ...others] = clusterKeys().map((each) => each.toString('base64'));
     if (!key || !record || record.wanted === 'gone' || !holdsState(record)) return { type: 'cluster-key' };
     return { type: 'cluster-key', key, others };
@@ -86,8 +86,8 @@ export class MemberQuestions implements AnswersQuestions {
   async #holds(peer: string): Promise<HoldsAnswer> {
     const { store } = this.#options;
     await store.barrier();
-    const found = store.get(memberKey(peer));
-    return { type: 'holds', holds: found !== undefined && holdsState(decodeJson<MemberRecord>(found.value)) };
+    const found = memberRecords.at(peer).get(store);
+    return { type: 'holds', holds: found !== undefined && holdsState(found) };
   }
 
   /** A witness has no state in which it could look. */
@@ -104,7 +104,7 @@ export class MemberQuestions implements AnswersQuestions {
     if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
       return { type: 'replace', outcome: 'malformed request' };
     }
-    return { type: 'replace', outcome: await replaceMember(this.#options.store, from, { ...member, id }) };
+    return { type: 'replace', outcome: await replaceMember(this.#options, from, { ...member, id }) };
   }
 
   async #progress(from: string): Promise<ProgressAnswer> {

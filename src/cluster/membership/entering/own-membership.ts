@@ -5,27 +5,23 @@
 
 import { readClusterKeys } from '../../../data-dir/cluster-key-file.ts';
 import { saveIdentity } from '../../../data-dir/identity.ts';
-import { OwnProgram } from '../../../data-dir/own-program.ts';
-import { readIfExists, writeDurably } from '../../../host/linux/durable-file.ts';
-import { ownNetworks } from '../../../host/linux/network.ts';
-import { daemonClock } from '../../../lib/aligned-clock.ts';
 import { delay } from '../../../lib/clock.ts';
 import { deferred } from '../../../lib/deferred.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import { type MemberRecord, memberPrefix } from '../../../records/cluster-records.ts';
+import { type MemberRecord, memberPrefix, type ProgramFacts } from '../../../records/cluster-records.ts';
 import type { DaemonContext } from '../../context.ts';
+import { records } from '../../part.ts';
 import type { Encryption } from '../../state/encryption.ts';
 import type { StateReplica } from '../../state/state-replica.ts';
 import { DismissalWatch } from '../leaving/dismissal-watch.ts';
 import { watchForRemoval } from '../leaving/removal-watch.ts';
-import { noteMembership } from '../membership-note.ts';
+import { memberListPublisher } from '../member-list.ts';
 import { multiaddrOf } from '../multiaddr.ts';
 import type { AskPeer } from '../questions.ts';
 import { ClusterRelay } from '../workers/cluster-relay.ts';
 import { membersOf } from '../workers/cluster-routes.ts';
 import { askConfirmed } from './confirmed.ts';
-import { readGivenToken } from './given-token.ts';
 import { JoinService } from './join.ts';
 import { logDamage } from './log-damage.ts';
 import { MemberQuestions } from './member-questions.ts';
@@ -46,6 +42,7 @@ export interface Joining {
 
 export interface OwnMembershipOptions extends DaemonContext {
   state: StateReplica;
+  readToken: (file: string) => Promise<string>;
   onRemoved: () => Promise<void>;
   /** Called when this machine should no longer hold the log (see Forgotten). */
   onDismissed: (index: number) => void;
@@ -66,27 +63,36 @@ export class OwnMembership {
   readonly #watches: { stop(): Promise<void> }[] = [];
 
   constructor(options: OwnMembershipOptions) {
-    const { identity, state, paths, clock, logger } = options;
+    const { identity, state, paths, host, clock, logger } = options;
     this.#options = options;
     this.ask = (address, request, peer) => state.peer.call('ask', { address, request, peer });
     const decrypted = this.#encryption.promise.then(({ store }) => store);
-    this.joinService = new JoinService(decrypted, clock);
+    this.joinService = new JoinService(decrypted, host);
     const { signal } = this.#closing;
-    this.inviter = new Inviter({ ownId: identity.id, store: decrypted, ask: this.ask, clock, logger, signal });
+    this.inviter = new Inviter({
+      ownId: identity.id,
+      store: decrypted,
+      ask: this.ask,
+      network: host.network,
+      clock,
+      logger,
+      signal,
+    });
     this.#joiner = new Joiner(clock);
     this.questions = new MemberQuestions({
       id: identity.id,
       store: state.cluster,
+      clock,
       joinService: this.joinService,
       status: () => state.status(),
       loggedBy: (peer) => state.peer.call('loggedBy', peer),
-      clusterKeys: () => readClusterKeys(paths.clusterKey),
+      clusterKeys: () => readClusterKeys(host.files, paths.clusterKey),
     });
     state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
   }
 
   /** This machine's record, as of this start. */
-  async ownRecord(): Promise<MemberRecord> {
+  async ownRecord(program: ProgramFacts): Promise<MemberRecord> {
     const { config, identity, state } = this.#options;
     return {
       id: identity.id,
@@ -98,7 +104,7 @@ export class OwnMembership {
       log: 'held',
       ownKeysOnly: true,
       followsKeys: true,
-      program: new OwnProgram().facts,
+      program,
       knowsWitness: true,
     };
   }
@@ -109,14 +115,14 @@ export class OwnMembership {
    * new identity. Then everything must be closed, `finishReplacement` called, and the daemon started again.
    */
   async enter(self: MemberRecord, join: Joining | undefined): Promise<'entered' | 'replaced'> {
-    const { identity, state, clock, logger, paths } = this.#options;
+    const { identity, state, host, logger, paths } = this.#options;
     const hint = join && identity.member ? multiaddrOf(join.address) : undefined;
     if (hint && !self.addresses.includes(hint)) state.peer.hintAddress(hint);
     const members = await this.#becomeMember(self, join);
     this.#earlier = members;
     const damage = identity.replacement?.reason ?? (await this.#startConsensus(members));
     if (damage !== undefined) {
-      await askForReplacement({ paths, identity, self, members, reason: damage, ask: this.ask, clock, logger });
+      await askForReplacement({ paths, identity, self, members, reason: damage, ask: this.ask, host, logger });
       return 'replaced';
     }
     this.#watch(members);
@@ -128,31 +134,20 @@ export class OwnMembership {
    * up goes through the members of former times. To forget the others meanwhile could cut this machine off from the leader for good.
    */
   followMembers(): void {
-    const { state, paths, config, identity, logger } = this.#options;
-    let last = '';
-    const tell = () => {
+    const { state } = this.#options;
+    const publish = memberListPublisher({ ...this.#options, signal: this.#closing.signal }, (members) =>
+      state.peer.setMembers(members),
+    );
+    const update = () => {
       const recorded = membersOf(state.local);
-      const members = [...recorded, ...this.#earlier.filter(({ id }) => !recorded.some((member) => member.id === id))];
-      const text = JSON.stringify(members);
-      if (text === last) return;
-      last = text;
-      writeDurably(paths.members, text);
-      noteMembership(config, identity, members, logger);
-      state.peer.setMembers(members);
+      publish([...recorded, ...this.#earlier.filter(({ id }) => !recorded.some((member) => member.id === id))]);
     };
-    const follow = () => {
-      state.local.watch(memberPrefix, state.local.revision, {
-        onEvents: tell,
-        onEnd: (reason) => {
-          if (reason === 'restored') follow();
-        },
-      });
-      tell();
-    };
-    follow();
+    // The watch ends with the store: the transport needs the members until consensus has stopped.
+    records(state.local, memberPrefix)(update);
+    update();
     void this.#caughtUp().then(() => {
       this.#earlier = [];
-      tell();
+      update();
     });
   }
 
@@ -182,35 +177,42 @@ export class OwnMembership {
 
   /** Returns the members to connect to. */
   async #becomeMember(self: MemberRecord, join: Joining | undefined): Promise<Member[]> {
-    const { identity, paths } = this.#options;
-    const known = readIfExists(paths.members);
+    const { identity, paths, host } = this.#options;
+    const known = host.files.read(paths.members);
     if (identity.member && known) return JSON.parse(known) as Member[];
     let members: Member[] = [{ id: self.id, addresses: self.addresses, nodeName: self.nodeName }];
     if (join && !identity.member) {
       const { address, tokenFile } = join;
-      const token = join.token ?? (tokenFile === undefined ? undefined : await readGivenToken(tokenFile));
+      const token = join.token ?? (tokenFile === undefined ? undefined : await this.#options.readToken(tokenFile));
       if (token === undefined) {
         throw new NodeError(
           'JoinRefused',
           'this host is not a cluster member yet: also pass a join token, from: kontiki token create',
         );
       }
-      members = await this.#joiner.join({ address, token, self, networks: ownNetworks(), ask: this.ask });
+      members = await this.#joiner.join({
+        address,
+        token,
+        self,
+        networks: host.network.subnets(),
+        ask: this.ask,
+        random: host.random,
+      });
     } else if (!identity.member) {
       identity.founder = true;
     }
     const worker = members.find(({ id }) => id === self.id)?.log === 'none';
-    writeDurably(paths.members, JSON.stringify(members));
+    host.files.write(paths.members, JSON.stringify(members));
     identity.member = true;
     if (worker) identity.client = true;
-    saveIdentity(paths, identity);
+    saveIdentity(host.files, paths, identity);
     if (worker) throw new NodeError('BecomesWorker', 'the cluster has enough control-plane nodes; running as a worker node');
     return members;
   }
 
   /** Resolves when this peer takes part in consensus, or with the reason why its log is unusable under this identity. */
   async #startConsensus(members: Member[]): Promise<string | undefined> {
-    const { identity, paths, state, clock } = this.#options;
+    const { identity, paths, state, host, clock } = this.#options;
     try {
       const expectsLog = identity.logged === true;
       const confirmed = expectsLog ? await askConfirmed(identity.id, members, this.ask, clock) : undefined;
@@ -222,15 +224,15 @@ export class OwnMembership {
     }
     if (!identity.logged) {
       identity.logged = true;
-      saveIdentity(paths, identity);
+      saveIdentity(host.files, paths, identity);
     }
     return undefined;
   }
 
   /** `members` are those to ask while this machine has no state yet. */
   #watch(members: Member[]): void {
-    const { identity, paths, state, onRemoved, onDismissed, logger } = this.#options;
-    const clock = daemonClock(process.pid);
+    const { identity, paths, state, onRemoved, onDismissed, host, logger } = this.#options;
+    const clock = host.alignedClock;
     const removal = watchForRemoval({
       peer: state.peer,
       onRemoved,

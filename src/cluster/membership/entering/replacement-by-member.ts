@@ -1,14 +1,8 @@
 /** The member's part in replacing a damaged peer: one transaction gives the machine's name and place to its new identity. */
-import { decodeJson } from '../../../lib/bytes.ts';
+
+import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
-import {
-  encodeRecord,
-  holdsState,
-  isWitness,
-  type MemberRecord,
-  memberKey,
-  nodeNameKey,
-} from '../../../records/cluster-records.ts';
+import { holdsState, isWitness, type MemberRecord, memberRecords, nodeNameRecords } from '../../../records/cluster-records.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 
 /** The asker has its own timeout, and retries. */
@@ -18,18 +12,20 @@ const timeoutMs = 5_000;
  * `former` is the asker's old identity, which the transport has authenticated. Returns 'replaced' when it is done, now or
  * earlier, 'unknown' when a quorum has confirmed that the asker is no member, or else the reason why it failed.
  */
-export async function replaceMember(store: ClusterStore, former: string, next: MemberRecord): Promise<string> {
-  const signal = AbortSignal.timeout(timeoutMs);
+export async function replaceMember(
+  { store, clock }: { store: ClusterStore; clock: Clock },
+  former: string,
+  next: MemberRecord,
+): Promise<string> {
+  const signal = timeoutSignal(clock, timeoutMs);
+  const [old, fresh] = [memberRecords.at(former), memberRecords.at(next.id)];
   try {
     for (;;) {
       await store.barrier(signal);
-      const known = store.get(memberKey(former));
-      const done = store.get(memberKey(next.id));
-      if (done) return 'replaced';
-      if (!known) return 'unknown';
-      const record = decodeJson<MemberRecord>(known.value);
-      if (record.wanted === 'gone') return 'unknown';
-      const nameKey = nodeNameKey(record.nodeName);
+      const { value: record, unchanged } = old.read(store);
+      if (fresh.get(store)) return 'replaced';
+      if (!record || record.wanted === 'gone') return 'unknown';
+      const name = nodeNameRecords.at(record.nodeName);
       const { wanted, nodeName, ownKeysOnly, knowsWitness } = record;
       // The old identity must leave Raft before its record can go. Until then, only the new identity has the name.
       const gone: MemberRecord = { ...record, nodeName: `${nodeName} (replaced)`, wanted: 'gone' };
@@ -44,27 +40,11 @@ export async function replaceMember(store: ClusterStore, former: string, next: M
         ...(wanted && { wanted }),
         ...(ownKeysOnly && { ownKeysOnly }),
         ...(knowsWitness && { knowsWitness }),
+        ...(incarnation !== undefined && { incarnation }),
       };
-      const result = await store.write(
-        {
-          conditions: [
-            { key: known.key, modRevision: known.modRevision },
-            { key: nameKey, modRevision: store.get(nameKey)?.modRevision ?? 0 },
-            { key: memberKey(next.id), modRevision: 0 },
-          ],
-          operations: [
-            { type: 'put', key: known.key, value: encodeRecord(gone) },
-            {
-              type: 'put',
-              key: memberKey(next.id),
-              value: encodeRecord(incarnation === undefined ? member : { ...member, incarnation }),
-            },
-            { type: 'put', key: nameKey, value: Buffer.from(JSON.stringify(next.id)) },
-          ],
-        },
-        signal,
-      );
-      if (result.ok) return 'replaced';
+      const conditions = [unchanged, name.read(store).unchanged, fresh.absent()];
+      const operations = [old.put(gone), fresh.put(member), name.put(next.id)];
+      if ((await store.write({ conditions, operations }, signal)).ok) return 'replaced';
     }
   } catch (error) {
     return signal.aborted ? 'the cluster has no quorum' : errorMessage(error);

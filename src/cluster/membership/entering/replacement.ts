@@ -5,24 +5,21 @@
  * docs/adr/0006-damaged-log.md explains why this is safe.
  */
 
-import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodePaths } from '../../../config/config.ts';
 import { type Identity, removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
-import { writeDurably } from '../../../host/linux/durable-file.ts';
-import { type Clock, delay } from '../../../lib/clock.ts';
+import type { Files } from '../../../host/host.ts';
+import { delay } from '../../../lib/clock.ts';
 import { isCorruption } from '../../../lib/corruption.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { removeDataSync } from '../../../lib/removal.ts';
-import { syncNow } from '../../../lib/sync.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
 import type { AskPeer } from '../questions.ts';
 import { decodeAnswer, encodeQuestion, type ReplacementAnswer } from '../questions.ts';
-import { newReplacement, stampOf } from './log-damage.ts';
+import { type IdentityHost, newReplacement, stampOf } from './log-damage.ts';
 
 /** The machine cannot be admitted again without a quorum. The daemon then ends and says what to do. */
 const patienceMs = 60_000;
@@ -37,14 +34,14 @@ const damagedName = /^damaged-\d{8}T\d{9}Z$/;
  * Opens the state. An unreadable state is set aside and replaced by an empty one. The log then fills it; if the log does not
  * reach back far enough, it counts as damaged too.
  */
-export async function openState(paths: NodePaths, dataDir: string, options: StoreOptions, clock: Clock, logger: Logger) {
+export async function openState(host: IdentityHost, paths: NodePaths, dataDir: string, options: StoreOptions, logger: Logger) {
   try {
     return await Store.open({ ...options, dir: paths.store });
   } catch (error) {
     if (!isCorruption(error)) throw error;
-    const folder = `damaged-${stampOf(clock)}`;
+    const folder = `damaged-${stampOf(host.clock)}`;
     logger.error({ error, folder }, 'the on-disk state is unreadable; moving it aside');
-    setAside(dataDir, folder, [paths.store]);
+    setAside(host.files, dataDir, folder, [paths.store]);
     return await Store.open({ ...options, dir: paths.store });
   }
 }
@@ -60,7 +57,7 @@ export interface ReplacementOptions {
   reason: string;
   /** Asks under the old identity, which proves that this machine may give its place away. */
   ask: AskPeer;
-  clock: Clock;
+  host: IdentityHost;
   logger: Logger;
   patienceMs?: number;
 }
@@ -70,16 +67,17 @@ export interface ReplacementOptions {
  * 'LogDamaged' when nobody can do that, and 'Removed' when the old identity is no member any more.
  */
 export async function askForReplacement(options: ReplacementOptions): Promise<void> {
-  const { paths, identity, members, reason, clock, logger } = options;
+  const { paths, identity, members, reason, host, logger } = options;
+  const { clock, files } = host;
   const others = members.filter(({ id }) => id !== identity.id);
   if (others.length === 0) {
     const what = 'no other cluster member is known. No file was changed';
     throw new NodeError('LogDamaged', `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/recovery.md`);
   }
-  const next = identity.replacement ?? (await newReplacement(reason, clock));
+  const next = identity.replacement ?? (await newReplacement(host, reason));
   // Written before anybody is asked: from here on the old identity must not be used, even if the log is readable next time.
   identity.replacement = next;
-  saveIdentity(paths, identity);
+  saveIdentity(files, paths, identity);
   logger.error(
     { code: 'IdentityReplaced', reason, former: identity.id, next: next.id },
     "this node's Raft log is corrupt: rejoining with a new identity",
@@ -92,7 +90,7 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
       if (answer === 'replaced') return;
       if (answer === 'unknown') {
         identity.removed = true;
-        saveIdentity(paths, identity);
+        saveIdentity(files, paths, identity);
         throw new NodeError('Removed', removedMessage(identity.nodeName));
       }
       refusals.push(`${member.nodeName}: ${answer}`);
@@ -129,36 +127,44 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
  * Sets the damaged files aside and takes the new identity. Log and state must be closed. Can be repeated after a crash at any
  * point, because the identity is written last.
  */
-export function finishReplacement(dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
+export function finishReplacement(files: Files, dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
   const { replacement: next } = identity;
   if (!next) throw new TypeError('no member replacement is in progress');
-  setAside(dataDir, next.folder, [paths.raft, paths.store]);
-  writeDurably(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
+  setAside(files, dataDir, next.folder, [paths.raft, paths.store]);
+  files.write(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
   const { incarnation, nodeName, witness } = identity;
   const { id, privateKey } = next;
-  saveIdentity(paths, { id, privateKey, incarnation, nodeName, member: true, founder: false, ...(witness && { witness }) });
-  dropOldest(dataDir, next.folder, logger);
+  saveIdentity(files, paths, {
+    id,
+    privateKey,
+    incarnation,
+    nodeName,
+    member: true,
+    founder: false,
+    ...(witness && { witness }),
+  });
+  dropOldest(files, dataDir, next.folder, logger);
 }
 
 /** Moves existing pieces into a folder below `dataDir`. */
-function setAside(dataDir: string, folder: string, pieces: readonly string[]): void {
+function setAside(files: Files, dataDir: string, folder: string, pieces: readonly string[]): void {
   const kept = join(dataDir, folder);
-  mkdirSync(kept, { recursive: true, mode: 0o700 });
+  files.makeDirectory(kept);
   for (const piece of pieces) {
     const target = join(kept, piece.slice(dataDir.length + 1));
-    if (!existsSync(piece)) continue;
+    if (!files.exists(piece)) continue;
     // An interrupted attempt may have moved the damaged piece already. What was made since is kept beside it.
     let free = target;
-    for (let number = 2; existsSync(free); number++) free = `${target}.${number}`;
-    renameSync(piece, free);
+    for (let number = 2; files.exists(free); number++) free = `${target}.${number}`;
+    files.rename(piece, free);
   }
-  syncNow(kept);
-  syncNow(dataDir);
+  files.sync(kept);
+  files.sync(dataDir);
 }
 
 /** `latest` stays even if a wrong clock gave it the oldest name. */
-function dropOldest(dataDir: string, latest: string, logger: Logger): void {
-  const earlier = readdirSync(dataDir).filter((name) => damagedName.test(name) && name !== latest);
+function dropOldest(files: Files, dataDir: string, latest: string, logger: Logger): void {
+  const earlier = files.list(dataDir).filter((name) => damagedName.test(name) && name !== latest);
   const reason = { type: 'retention', setting: `the latest ${keptMax} damaged-… directories` } as const;
-  for (const name of earlier.sort().slice(0, 1 - keptMax)) removeDataSync(join(dataDir, name), { reason, logger });
+  for (const name of earlier.sort().slice(0, 1 - keptMax)) files.removeData(join(dataDir, name), { reason, logger });
 }

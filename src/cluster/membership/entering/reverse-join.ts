@@ -2,17 +2,16 @@
  * The join of a node that cannot dial any member, such as a rented server whose cluster is behind NAT. A member dials the new node and proves that
  * it knows the token. The new node then joins as usual (join.ts), over that connection.
  */
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import type { HostNetwork } from '../../../host/host.ts';
 import { canonical, peerAddress } from '../../../lib/addresses.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { Slots } from '../../../lib/slots.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import { memberKey, type TokenRecord, tokenKey } from '../../../records/cluster-records.ts';
+import { memberKey, tokenRecords } from '../../../records/cluster-records.ts';
 import { hashOf, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { type AskPeer, readQuestion } from '../questions.ts';
@@ -61,6 +60,7 @@ export interface InviterOptions {
   /** Shows tokens decrypted. */
   store: Promise<StoreReader>;
   ask: AskPeer;
+  network: Pick<HostNetwork, 'resolve'>;
   clock: Clock;
   logger: Logger;
   /** Aborts when the daemon stops. */
@@ -91,16 +91,15 @@ export class Inviter {
   }
 
   async #dialUntilJoined({ host, port }: DialTarget, tokenId: string): Promise<void> {
-    const { ownId, ask, clock, logger, signal } = this.#options;
+    const { ownId, ask, network, clock, logger, signal } = this.#options;
     const store = await this.#options.store;
     for (let round = 0; ; round++) {
-      const found = store.get(tokenKey(tokenId));
-      const token = found && decodeJson<TokenRecord>(found.value);
+      const token = tokenRecords.at(tokenId).get(store);
       if (!token || token.machinesLeft === 0 || isExpired(token, clock.wallMs())) return;
       try {
         const { from } = await this.#slots.run(signal, async () => {
-          const ips = await lookup(host, { all: true });
-          const address = peerAddress(ips[round % ips.length]!.address, port);
+          const ips = await network.resolve(host);
+          const address = peerAddress(ips[round % ips.length]!, port);
           const invitation: Invitation = { type: 'invite', address, proof: proofOf(token.secretHash, ownId, address) };
           return await ask(address, Buffer.from(JSON.stringify(invitation)));
         });

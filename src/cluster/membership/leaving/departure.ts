@@ -1,33 +1,30 @@
-/** Ends a removed machine's membership: marks the identity as used up, stops everything, and ends the cluster's containers. */
-import { rmSync } from 'node:fs';
-import type { NodeConfig, NodePaths } from '../../../config/config.ts';
-import { type Identity, removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
-import type { Clock } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
-import { endContainers } from './machine-reset.ts';
+/** Ends a removed node's membership: retires its identity, stops the daemon, and kills the cluster's containers. */
+import { removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
+import type { DaemonContext } from '../../context.ts';
 
-export interface DepartureOptions {
-  config: NodeConfig;
-  paths: NodePaths;
-  identity: Identity;
-  /** Closes all running parts. */
+export interface DepartureOptions extends DaemonContext {
+  /** Stops all running parts. */
   stop: () => Promise<void>;
-  clock: Clock;
-  logger: Logger;
+  endContainers: (config: DaemonContext['config']) => Promise<void>;
 }
 
 /** Returns the message for the user. */
-export async function depart({ config, paths, identity, stop, clock, logger }: DepartureOptions): Promise<string> {
+export async function depart({ config, paths, identity, stop, endContainers, host, logger }: DepartureOptions): Promise<string> {
   // This comes first: whatever happens next, this identity must not start again.
   identity.removed = true;
-  saveIdentity(paths, identity);
+  try {
+    saveIdentity(host.files, paths, identity);
+  } catch (error) {
+    // The containers must end even on a full disk. The members report the removal again after the next start.
+    logger.warn({ code: 'FileWriteFailed', file: paths.identity, error }, 'failed to record that this node was removed');
+  }
   const message = removedMessage(config.nodeName);
   logger.error({}, message);
   await stop().catch((error: unknown) => {
     logger.warn({ error }, 'a component did not stop cleanly while this node was leaving the cluster');
   });
   // It may have credentials of the cluster.
-  rmSync(config.placeFile, { force: true });
-  await endContainers(config, clock);
+  host.files.remove(config.placeFile);
+  await endContainers(config);
   return message;
 }

@@ -5,11 +5,11 @@
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
+import { Reconciler } from '../../part.ts';
 import type { ClusterRelay } from '../workers/cluster-relay.ts';
 import { MemberFeed } from '../workers/feed.ts';
 
-const lookIntervalMs = 1_000;
+const pollIntervalMs = 1_000;
 
 export interface DismissalWatchOptions {
   id: string;
@@ -23,7 +23,7 @@ export interface DismissalWatchOptions {
 }
 
 export class DismissalWatch {
-  readonly #task: RepeatingTask;
+  readonly #task: Reconciler;
   readonly #feed: MemberFeed;
 
   constructor({ id, status, relay, onDismissed, clock, logger }: DismissalWatchOptions) {
@@ -40,15 +40,16 @@ export class DismissalWatch {
       clock,
       logger,
     });
-    this.#task = new RepeatingTask({
+    this.#task = new Reconciler({
+      logger,
       clock,
-      intervalMs: lookIntervalMs,
-      run: async () => {
+      intervalMs: pollIntervalMs,
+      reconcile: async () => {
         const { role, leader } = status() ?? {};
         if (role === 'leader' || (role === 'follower' && leader !== undefined)) await this.#feed.stop();
         else if (role !== undefined) this.#feed.start();
       },
-      onError: (error) => logger.warn({ error }, "failed to check this node's role; retrying"),
+      failure: "failed to check this node's role; retrying",
     });
   }
 

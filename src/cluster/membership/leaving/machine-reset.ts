@@ -15,6 +15,7 @@ import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { foreignAgentNames } from '../../../data-dir/agent-entries.ts';
 import { demandUnlocked } from '../../../data-dir/lock.ts';
 import { foreignNames } from '../../../data-dir/private-folder.ts';
+import { linuxFiles } from '../../../host/linux/index.ts';
 import { realFolder } from '../../../host/linux/real-folder.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
@@ -41,7 +42,7 @@ export async function resetMachine(
   logger: Removal['logger'] = createLogger('node', 'info'),
 ): Promise<void> {
   await clearMachine(config);
-  noteReset(config);
+  noteReset(linuxFiles, config);
   const { agent } = pathsOf(config.dataDir);
   if (volumes === 'delete') rmSync(config.placeFile, { force: true });
   const command = volumes === 'delete' ? 'kontiki reset --delete-volumes' : 'kontiki reset';
@@ -118,17 +119,12 @@ export async function clearMachine(config: NodeConfig, clock: Clock = systemCloc
       return [];
     });
   const stuck = await leave();
-  await killAll(config, clock);
+  await endContainers(config, clock);
   // A runtime that could not end a pod may remove it now.
   const left = stuck.length > 0 ? await leave() : [];
   for (const directory of directoriesOf(config)) unmountBelow(directory);
   for (const root of roots) await removeCgroup(root, clock);
   return left;
-}
-
-/** Kills everything that this machine's agent runs. The agent must have ended. */
-export async function endContainers(config: NodeConfig, clock: Clock): Promise<void> {
-  await killAll(config, clock);
 }
 
 /** The cgroup's folder in each controller's hierarchy (v1), or its only folder (v2). */
@@ -139,7 +135,8 @@ function cgroupRoots(name: string): string[] {
   return hierarchies.map((hierarchy) => `${hierarchy}/${name}`).filter((folder) => existsSync(folder));
 }
 
-async function killAll(config: NodeConfig, clock: Clock): Promise<void> {
+/** Kills everything that this node's agent runs. The agent must have exited. */
+export async function endContainers(config: NodeConfig, clock: Clock): Promise<void> {
   const roots = cgroupRoots(config.agent.cgroupRoot);
   for (let round = 0; round < roundsMax; round++) {
     const pids = new Set((await Promise.all(roots.map(processesBelow))).flat());

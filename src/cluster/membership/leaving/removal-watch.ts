@@ -6,9 +6,9 @@
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../../peer/peer-thread-handle.ts';
+import { Reconciler } from '../../part.ts';
 import type { AskPeer } from '../questions.ts';
 import { decodeAnswer, encodeQuestion, type MembershipAnswer } from '../questions.ts';
 
@@ -28,15 +28,15 @@ export interface RemovalWatchOptions {
 
 export class RemovalWatch {
   readonly #options: RemovalWatchOptions;
-  readonly #task: RepeatingTask;
+  readonly #task: Reconciler;
   #misses = 0;
   #removed = false;
 
   constructor(options: RemovalWatchOptions) {
     const { clock, logger } = options;
     this.#options = options;
-    const onError = (error: unknown) => logger.warn({ error }, "failed to check this node's membership; retrying");
-    this.#task = new RepeatingTask({ clock, intervalMs, run: () => this.round(), onError });
+    const failure = "failed to check this node's membership; retrying";
+    this.#task = new Reconciler({ clock, logger, intervalMs, reconcile: () => this.round(), failure });
   }
 
   start(): void {

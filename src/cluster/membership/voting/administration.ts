@@ -4,7 +4,6 @@
  */
 
 import type { ConsensusStatus } from '../../../consensus/types.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -13,7 +12,7 @@ import type { Client } from '../../../machinery/client/client.ts';
 import type { NodeHealth } from '../../../machinery/node-health.ts';
 import { nodes } from '../../../machinery/resources.ts';
 import { StatusError } from '../../../machinery/status.ts';
-import { encodeRecord, isWitness, type MemberRecord, memberKey, type Wanted } from '../../../records/cluster-records.ts';
+import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../../records/cluster-records.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
 import type { MemberView } from '../../../rpc/messages/membership.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
@@ -29,7 +28,7 @@ import type { MembershipView } from './membership-view.ts';
  * How long a command waits for the leader. A machine restarts its daemon when it starts or stops holding the log. Afterwards the leader
  * goes on with what was recorded.
  */
-const patienceMs = 80_000;
+const timeoutMs = 80_000;
 const pollMs = 100;
 
 export interface MemberAdministrationOptions {
@@ -201,25 +200,23 @@ export class MemberAdministration {
 
   async #want(id: string, wanted: Wanted, signal: AbortSignal, also: readonly Operation[] = []): Promise<void> {
     const { store } = this.#options;
-    const key = memberKey(id);
+    const member = memberRecords.at(id);
     for (;;) {
-      const found = store.get(key);
-      if (!found) return;
-      const record = decodeJson<MemberRecord>(found.value);
+      const { value: record, unchanged } = member.read(store);
+      if (!record) return;
       if (record.wanted === 'gone') throw new NodeError('MemberRefused', `${record.nodeName} is being removed`);
       if ((record.wanted ?? 'auto') === wanted) return;
-      const value = encodeRecord({ ...record, wanted });
-      const conditions = [{ key, modRevision: found.modRevision }];
-      if ((await store.write({ conditions, operations: [{ type: 'put', key, value }, ...also] }, signal)).ok) return;
+      const operations = [member.put({ ...record, wanted }), ...also];
+      if ((await store.write({ conditions: [unchanged], operations }, signal)).ok) return;
     }
   }
 
   async #until(what: string, signal: AbortSignal, done: () => Promise<boolean>): Promise<void> {
     const { clock } = this.#options;
-    const patience = AbortSignal.timeout(patienceMs);
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
     while (!(await done())) {
-      if (patience.aborted) {
-        const message = `${what} was accepted, but did not complete within ${patienceMs / 1000} s; the leader keeps retrying`;
+      if (clock.monotonicMs() >= deadlineMs) {
+        const message = `${what} was accepted, but did not complete within ${timeoutMs / 1000} s; the leader keeps retrying`;
         throw new NodeError('MemberRefused', `${message}; see: kontiki member list`);
       }
       await delay(clock, pollMs, signal);

@@ -4,18 +4,16 @@
  */
 
 import type { ConsensusStatus } from '../../../consensus/types.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { NodeHealth } from '../../../machinery/node-health.ts';
 import type { PeerThread } from '../../../peer/peer-thread-handle.ts';
-import { memberIn, memberPrefix, nodeNameKey } from '../../../records/cluster-records.ts';
-import { followRecords } from '../../../records/followed-records.ts';
+import { memberIn, memberPrefix, nodeNameRecords } from '../../../records/cluster-records.ts';
 import { setLogPlace } from '../../../records/member-record.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
-import { awayKey } from '../away.ts';
+import { Reconciler, records } from '../../part.ts';
+import { awayRecords } from '../away.ts';
 import { deleteExpiredTokens } from '../tokens.ts';
 import { changeOf, nextMembershipStep } from './membership-keeper.ts';
 import type { MembershipView, RecordedMember } from './membership-view.ts';
@@ -40,8 +38,7 @@ export interface MembershipTaskOptions {
 
 export class MembershipTask {
   readonly #options: MembershipTaskOptions;
-  readonly #tasks: [rounds: RepeatingTask, cleanUp: RepeatingTask];
-  #unfollow: (() => void) | undefined;
+  readonly #tasks: Reconciler[];
   /** When this leader first saw each machine called dead, on the monotonic clock. */
   readonly #deadSince = new Map<string, number>();
   /** What was known when there was nothing to do, and until when that counts. */
@@ -51,31 +48,32 @@ export class MembershipTask {
     const { clock, logger, store } = options;
     this.#options = options;
     this.#tasks = [
-      new RepeatingTask({
+      new Reconciler({
+        logger,
         clock,
         intervalMs: () => (clock.monotonicMs() < this.#calm.untilMs ? calmRoundMs : roundMs),
-        run: (signal) => this.#round(signal),
-        onError: (error) => logger.warn({ error }, 'membership change failed; retrying'),
+        watch: [records(store.local, memberPrefix)],
+        reconcile: (signal) => this.#round(signal),
+        failure: 'membership change failed; retrying',
       }),
-      new RepeatingTask({
+      new Reconciler({
+        logger,
         clock,
         intervalMs: cleanUpMs,
-        run: async (signal) => {
+        reconcile: async (signal) => {
           const deleted = await deleteExpiredTokens(store, clock.wallMs(), signal);
           if (deleted > 0) logger.info({ deleted }, 'deleted expired join tokens');
         },
-        onError: (error) => logger.warn({ error }, 'failed to delete expired join tokens; retrying'),
+        failure: 'failed to delete expired join tokens; retrying',
       }),
     ];
   }
 
   start(): void {
     for (const task of this.#tasks) task.start();
-    this.#unfollow = followRecords(this.#options.store.local, [memberPrefix], () => this.#tasks[0].now());
   }
 
   async stop(): Promise<void> {
-    this.#unfollow?.();
     await Promise.all(this.#tasks.map((task) => task.stop()));
   }
 
@@ -91,7 +89,7 @@ export class MembershipTask {
     const step = nextMembershipStep(view);
     // Created only when there is a step to take: most rounds have none, and each timeout would end in an error that nobody
     // handles.
-    const bounded = () => AbortSignal.any([signal, AbortSignal.timeout(stepTimeoutMs)]);
+    const bounded = () => timeoutSignal(clock, stepTimeoutMs, signal);
     if (step?.type === 'transfer') {
       logger.info({ to: step.peer }, 'transferring leadership before this node stops being a voter');
       return await peer.call('transferLeadership', step.peer, bounded());
@@ -117,13 +115,13 @@ export class MembershipTask {
     for (const record of store.list(memberPrefix).records) {
       const { id, nodeName } = memberIn(record);
       if (recorded.get(id)?.wanted !== 'gone' || [...voters, ...votersOutgoing, ...learners].includes(id)) continue;
-      const name = store.get(nodeNameKey(nodeName));
-      const ownsName = name !== undefined && decodeJson<string>(name.value) === id;
+      const name = nodeNameRecords.at(nodeName);
+      const owner = name.read(store);
       const conditions = [{ key: record.key, modRevision: record.modRevision }];
       const operations: Operation[] = [{ type: 'delete', key: record.key }];
-      if (ownsName) {
-        conditions.push({ key: name.key, modRevision: name.modRevision });
-        operations.push({ type: 'delete', key: name.key }, { type: 'delete', key: awayKey(nodeName) });
+      if (owner.value === id) {
+        conditions.push(owner.unchanged);
+        operations.push(name.delete(), awayRecords.at(nodeName).delete());
       }
       await store.write({ conditions, operations }, bounded());
       logger.info({ peer: id, nodeName }, 'removed a node from the cluster');

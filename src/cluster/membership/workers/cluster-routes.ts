@@ -15,6 +15,7 @@ import { followRecords } from '../../../records/followed-records.ts';
 import { knownAmong, servingApi } from '../../../records/links.ts';
 import { signMachineCertificate } from '../../../records/machine-certificate.ts';
 import { putOwnFacts, setLogPlace, setProgram } from '../../../records/member-record.ts';
+import type { PkiHost } from '../../../records/pki.ts';
 import { acceptedAuthorities, authorityMark } from '../../../records/pki.ts';
 import { memberNamed, membersIn } from '../../../records/recorded-members.ts';
 import { settingsObjectKey } from '../../../records/settings-object.ts';
@@ -40,10 +41,11 @@ export interface ClusterRoutesOptions {
   authority: AuthorityRecord;
   settings: () => SettingsNews;
   client: () => Client;
+  host: PkiHost;
   clock: Clock;
 }
 
-export function clusterRoutes({ store, applied, asks, authority, settings, client, clock }: ClusterRoutesOptions) {
+export function clusterRoutes({ store, applied, asks, authority, settings, client, host, clock }: ClusterRoutesOptions) {
   const members = latestMembers(store);
   const common = latestNews(store);
   const read = <T>(key: string): T => {
@@ -56,7 +58,7 @@ export function clusterRoutes({ store, applied, asks, authority, settings, clien
     'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedAuthorities(authority) }),
     'POST /cluster/certificate': async (request, _signal, caller) => {
       if (!caller) throw new NodeError('MemberRefused', 'only a node may request a node certificate');
-      const cert = await signMachineCertificate(authority, request, caller, membersIn(store), clock);
+      const cert = await signMachineCertificate(authority, request, caller, membersIn(store), host);
       return { cert, ca: acceptedAuthorities(authority) };
     },
     'GET /cluster/members': async ({ worker }, signal) => {

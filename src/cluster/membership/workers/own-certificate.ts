@@ -1,4 +1,6 @@
 /** Keeps the certificate of a worker's kubelet port: signed by a machine that has the authority, renewed in time and when the authority changes. */
+
+import type { Keys } from '../../../host/host.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
@@ -14,11 +16,20 @@ export interface OwnCertificateOptions {
   nodeName: string;
   addresses: string[];
   onTls: (tls: TlsFiles) => void;
+  keys: Keys;
   clock: Clock;
   logger: Logger;
 }
 
-export function keepOwnCertificate({ relay, nodeName, addresses, onTls, clock, logger }: OwnCertificateOptions): RepeatingTask {
+export function keepOwnCertificate({
+  relay,
+  nodeName,
+  addresses,
+  onTls,
+  keys,
+  clock,
+  logger,
+}: OwnCertificateOptions): RepeatingTask {
   let held: { ca: string; sinceMs: number } | undefined;
   return new RepeatingTask({
     clock,
@@ -28,7 +39,7 @@ export function keepOwnCertificate({ relay, nodeName, addresses, onTls, clock, l
       const ageMs = clock.wallMs() - (held?.sinceMs ?? 0);
       // With a clock that was set back, it may not be good yet.
       if (held?.ca === ca && ageMs >= 0 && ageMs < renewalAgeMs) return;
-      const { key, question } = await askedCertificate(nodeName, addresses);
+      const { key, question } = await askedCertificate(nodeName, addresses, { keys });
       const signed = await relay.call('POST /cluster/certificate', question, signal);
       onTls({ ...signed, key });
       held = { ca: signed.ca, sinceMs: clock.wallMs() };

@@ -7,19 +7,17 @@ import type { ClusterKeyFile } from '../../../data-dir/cluster-key-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
-import { followRecords } from '../../../records/followed-records.ts';
 import { decodeKeys, encryptionKeysKey } from '../../../store/index.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { askForClusterKey } from '../../membership/entering/cluster-key.ts';
 import type { AskPeer } from '../../membership/questions.ts';
-import { rotationIn, rotationKey, storedKeyPrefix, storedKeysIn } from './record.ts';
+import { Reconciler, records } from '../../part.ts';
+import { rotationRecord, storedKeyRecords } from './record.ts';
 
-/** Changes of the records start a look at once. */
-const lookMs = 60_000;
+const resyncMs = 60_000;
 const retryMs = 500;
 
-export interface ClusterKeyKeeperOptions {
+export interface ClusterKeySyncOptions {
   keys: ClusterKeyFile;
   /** The store, without encryption. */
   store: ClusterStore;
@@ -29,59 +27,40 @@ export interface ClusterKeyKeeperOptions {
   logger: Logger;
 }
 
-export class ClusterKeyKeeper {
-  readonly #options: ClusterKeyKeeperOptions;
-  readonly #task: RepeatingTask;
-  #stopFollowing = () => {};
-  #isBehind = false;
+export function clusterKeySync(options: ClusterKeySyncOptions): Reconciler {
+  const { keys, store, ownId, clock, logger } = options;
+  let isBehind = false;
 
-  constructor(options: ClusterKeyKeeperOptions) {
-    const { clock, logger } = options;
-    this.#options = options;
-    this.#task = new RepeatingTask({
-      clock,
-      intervalMs: () => (this.#isBehind ? retryMs : lookMs),
-      run: (signal) => this.#look(signal),
-      onError: (error) => logger.warn({ error }, 'this node does not have the cluster key yet; retrying'),
-    });
+  /** Resolves once the key is on this node's disk. */
+  async function fetchKey(name: string): Promise<void> {
+    if (keys.find(name)) return;
+    keys.add(await askForClusterKey({ ...options, file: keys.path }, name));
+    if (!keys.find(name)) throw new NodeError('ClusterKeyMissing', `no other node has provided cluster key ${name} yet`);
   }
 
-  start(): void {
-    const onChange = () => this.#task.now();
-    this.#stopFollowing = followRecords(this.#options.store.local, [encryptionKeysKey, rotationKey], onChange);
-    this.#task.start();
-  }
-
-  async stop(): Promise<void> {
-    this.#stopFollowing();
-    await this.#task.stop();
-  }
-
-  async #look(signal: AbortSignal): Promise<void> {
-    const { keys, store, ownId } = this.#options;
-    this.#isBehind = true;
+  async function reconcile(signal: AbortSignal): Promise<void> {
+    isBehind = true;
     const record = store.local.get(encryptionKeysKey);
     if (record) {
       const { clusterKey } = decodeKeys(record.value);
-      await this.#get(clusterKey);
+      await fetchKey(clusterKey);
       keys.use(clusterKey);
     }
-    const next = rotationIn(store.local)?.record.clusterKey;
+    const next = rotationRecord.get(store.local)?.clusterKey;
     if (next !== undefined) {
-      await this.#get(next);
-      if (storedKeysIn(store.local).get(ownId) !== next) {
-        const operations = [{ type: 'put' as const, key: `${storedKeyPrefix}${ownId}`, value: Buffer.from(next) }];
-        await store.write({ conditions: [], operations }, signal);
-      }
+      await fetchKey(next);
+      const stored = storedKeyRecords.at(ownId);
+      if (stored.get(store.local) !== next) await store.write({ conditions: [], operations: [stored.put(next)] }, signal);
     }
-    this.#isBehind = false;
+    isBehind = false;
   }
 
-  /** When it resolves, the key is on this machine's disk. */
-  async #get(name: string): Promise<void> {
-    const { keys } = this.#options;
-    if (keys.find(name)) return;
-    keys.add(await askForClusterKey({ ...this.#options, file: keys.path }, name));
-    if (!keys.find(name)) throw new NodeError('ClusterKeyMissing', `no other node has provided cluster key ${name} yet`);
-  }
+  return new Reconciler({
+    clock,
+    logger,
+    intervalMs: () => (isBehind ? retryMs : resyncMs),
+    watch: [records(store.local, encryptionKeysKey, rotationRecord.key)],
+    reconcile,
+    failure: 'this node does not have the cluster key yet; retrying',
+  });
 }

@@ -14,10 +14,10 @@ import type { TakenBack } from '../../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { authorityOf } from '../../membership/authority.ts';
 import type { MemberAdministration } from '../../membership/voting/administration.ts';
-import { type LostMachine, putRotation, rotationIn, rotationKey } from './record.ts';
+import { type LostMachine, rotationRecord } from './record.ts';
 
 /** How long an order waits for the new keys. The leader goes on in any case. */
-const patienceMs = 25_000;
+const timeoutMs = 25_000;
 const pollMs = 200;
 /** Made anew by the cluster itself. */
 const ownSecretTypes = ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token'];
@@ -43,12 +43,11 @@ export class KeyOrders {
     const { store, clock } = this.#options;
     await store.barrier(signal);
     this.#demandFollowers();
-    const under = rotationIn(store);
+    const { value: current, unchanged } = rotationRecord.read(store);
     // Otherwise the leader would begin again, with nothing gained.
-    if (!under || under.record.step === 'tokens') {
-      const conditions = [{ key: rotationKey, modRevision: under?.modRevision ?? 0 }];
-      const operations = [putRotation({ begunMs: clock.wallMs(), step: 'cluster-key' })];
-      await store.write({ conditions, operations }, signal);
+    if (!current || current.step === 'tokens') {
+      const operations = [rotationRecord.put({ begunMs: clock.wallMs(), step: 'cluster-key' })];
+      await store.write({ conditions: [unchanged], operations }, signal);
     }
     return this.#replaced(signal);
   }
@@ -73,7 +72,7 @@ export class KeyOrders {
       sinceMs: Math.min(sinceMs ?? (await this.#lastHeardMs(name)), this.#lostBeforeMs()),
     };
     const known = await this.#knownTo(lost, member);
-    const operations = [putRotation({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
+    const operations = [rotationRecord.put({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
     let message = `${name} was already removed`;
     if (member) message = await administration.remove(name, true, signal, { also: operations, abandonReplicas: true });
     else await store.write({ conditions: [], operations }, signal);
@@ -95,15 +94,15 @@ export class KeyOrders {
   /** Whether the leader has replaced the keys within the patience of an order. */
   async #replaced(signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.#options;
-    const untilMs = clock.monotonicMs() + patienceMs;
-    const isUnderWay = () => ['cluster-key', 'authority'].includes(rotationIn(store)?.record.step ?? '');
+    const untilMs = clock.monotonicMs() + timeoutMs;
+    const isUnderWay = () => ['cluster-key', 'authority'].includes(rotationRecord.get(store)?.step ?? '');
     while (isUnderWay() && clock.monotonicMs() < untilMs) await delay(clock, pollMs, signal);
     return !isUnderWay();
   }
 
   /** The time since which the present keys may be known because of another machine. */
   #lostBeforeMs(): number {
-    const { step, lost } = rotationIn(this.#options.store)?.record ?? {};
+    const { step, lost } = rotationRecord.get(this.#options.store) ?? {};
     return step === 'tokens' ? Number.POSITIVE_INFINITY : (lost?.sinceMs ?? Number.POSITIVE_INFINITY);
   }
 

@@ -5,16 +5,14 @@
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Credentials } from '../../../machinery/access/credentials.ts';
 import { type AuthorityRecord, authorityKey } from '../../../records/cluster-records.ts';
-import { followRecords } from '../../../records/followed-records.ts';
 import { shownAuthorities } from '../../../records/pki.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { adoptAuthority, authorityOf } from '../../membership/authority.ts';
+import { Reconciler, records } from '../../part.ts';
 
-/** Changes start a look at once. */
-const lookMs = 60_000;
+const resyncMs = 60_000;
 /** The values may need a cluster key that this machine is just getting. */
 const retryMs = 200;
 
@@ -28,21 +26,22 @@ export interface PresentKeysOptions {
 
 export class PresentKeys {
   readonly #options: PresentKeysOptions;
-  readonly #task: RepeatingTask;
+  readonly #task: Reconciler;
   readonly #listeners = new Set<() => void>();
   #credentials: Credentials;
-  #stopFollowing = () => {};
   #isBehind = false;
 
   constructor(options: PresentKeysOptions) {
     const { authority, clock, logger } = options;
     this.#options = options;
     this.#credentials = { rootCertificate: shownAuthorities(authority) };
-    this.#task = new RepeatingTask({
+    this.#task = new Reconciler({
+      logger,
       clock,
-      intervalMs: () => (this.#isBehind ? retryMs : lookMs),
-      run: () => this.#look(),
-      onError: (error) => logger.warn({ error }, "failed to read the cluster's current keys; retrying"),
+      intervalMs: () => (this.#isBehind ? retryMs : resyncMs),
+      watch: [records(options.store.local, authorityKey, signingKeysKey)],
+      reconcile: () => this.#reconcile(),
+      failure: "failed to read the cluster's current keys; retrying",
     });
   }
 
@@ -57,17 +56,14 @@ export class PresentKeys {
   }
 
   start(): void {
-    const { local } = this.#options.store;
-    this.#stopFollowing = followRecords(local, [authorityKey, signingKeysKey], () => this.#task.now());
     this.#task.start();
   }
 
   async stop(): Promise<void> {
-    this.#stopFollowing();
     await this.#task.stop();
   }
 
-  #look(): void {
+  #reconcile(): void {
     const { store, authority } = this.#options;
     this.#isBehind = true;
     const present = authorityOf(store.local);

@@ -8,7 +8,7 @@ import type { RotationProgress } from '../../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { authorityOf } from '../../membership/authority.ts';
 import { type Users, usersOf } from './former-authorities.ts';
-import { rotationIn } from './record.ts';
+import { rotationRecord } from './record.ts';
 
 /** Names that are told. */
 const namedMax = 10;
@@ -19,7 +19,7 @@ export async function rotationProgress(
   api: Pick<Api, 'client' | 'certificates'>,
   nowMs: number,
 ): Promise<RotationProgress | undefined> {
-  const rotation = rotationIn(store);
+  const rotation = rotationRecord.get(store);
   const { former = [] } = authorityOf(store);
   if (!rotation && former.length === 0) return undefined;
   const users = await formerUsers(former, api, nowMs);
@@ -27,7 +27,7 @@ export async function rotationProgress(
     const names = [...new Set(users.flatMap((each) => each[kind]))].sort();
     return { count: names.length, names: names.slice(0, namedMax) };
   };
-  return { ...(rotation ? { step: rotation.record.step } : {}), certificates: told('certificates'), pods: told('pods') };
+  return { ...(rotation ? { step: rotation.step } : {}), certificates: told('certificates'), pods: told('pods') };
 }
 
 export async function formerUsers(

@@ -2,8 +2,7 @@
  * A replacement of all keys of the cluster, as the leader works on it: see docs/adr/0031-replacing-all-keys.md. The record names keys and
  * holds none.
  */
-import { decodeJson } from '../../../lib/bytes.ts';
-import type { Operation, StoreReader } from '../../../store/types.ts';
+import { RecordSet, TypedRecord, text } from '../../../records/record.ts';
 
 export interface LostMachine {
   nodeName: string;
@@ -24,22 +23,7 @@ export interface RotationRecord {
   step: 'cluster-key' | 'authority' | 'tokens';
 }
 
-export const rotationKey = '/kontiki/rotation';
-/** Each machine names the next cluster key below this prefix, once that is on its disk. */
-export const storedKeyPrefix = '/kontiki/stored-cluster-keys/';
-
-export function putRotation(record: RotationRecord): Operation {
-  return { type: 'put', key: rotationKey, value: Buffer.from(JSON.stringify(record)) };
-}
-
-/** Undefined when no replacement is under way. */
-export function rotationIn(store: StoreReader): { record: RotationRecord; modRevision: number } | undefined {
-  const found = store.get(rotationKey);
-  return found && { record: decodeJson<RotationRecord>(found.value), modRevision: found.modRevision };
-}
-
-/** The next cluster key that each machine has on its disk, by the machine's peer. */
-export function storedKeysIn(store: StoreReader): Map<string, string> {
-  const { records } = store.list(storedKeyPrefix);
-  return new Map(records.map(({ key, value }) => [key.slice(storedKeyPrefix.length), Buffer.from(value).toString()]));
-}
+/** Exists only while a rotation is in progress. */
+export const rotationRecord = new TypedRecord<RotationRecord>('/kontiki/rotation');
+/** By peer ID: the name of the next cluster key, once that node has it on disk. */
+export const storedKeyRecords = new RecordSet('/kontiki/stored-cluster-keys/', text);

@@ -7,31 +7,22 @@ import { isTrusted } from '../../../api/access/certificates/records.ts';
 import { pagePrefix } from '../../../api/access/tokens/page-sessions.ts';
 import { signingKeyIds, signingKeysKey, withNewestOnly, withNewSigningKey } from '../../../api/access/tokens/signing-keys.ts';
 import type { Api } from '../../../api/types.ts';
-import type { ClusterKeyFile } from '../../../data-dir/cluster-key-file.ts';
-import { decodeJson } from '../../../lib/bytes.ts';
+import { type ClusterKeyFile, newClusterKey } from '../../../data-dir/cluster-key-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import { authorityId } from '../../../machinery/access/credentials.ts';
 import type { NodeHealth } from '../../../machinery/node-health.ts';
-import {
-  type AuthorityRecord,
-  authorityKey,
-  encodeRecord,
-  type MemberRecord,
-  memberKey,
-  tokenPrefix,
-} from '../../../records/cluster-records.ts';
-import { replaceAuthority } from '../../../records/pki.ts';
+import { authorityRecord, type MemberRecord, memberKey, tokenPrefix } from '../../../records/cluster-records.ts';
+import { type PkiHost, replaceAuthority } from '../../../records/pki.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, namedBySecret, rewrapped, unwrapKeys } from '../../../store/index.ts';
 import type { ClusterStore, Condition, Operation } from '../../../store/types.ts';
 import { authorityOf } from '../../membership/authority.ts';
-import { newClusterKey } from '../../membership/entering/cluster-key.ts';
+import { Reconciler } from '../../part.ts';
 import type { Encryption } from '../../state/encryption.ts';
 import { nextKeyStep } from './next-cluster-key.ts';
 import { formerUsers, tokensBehind } from './progress.ts';
-import { putRotation, type RotationRecord, rotationIn, rotationKey, storedKeyPrefix, storedKeysIn } from './record.ts';
+import { type RotationRecord, rotationRecord, storedKeyRecords } from './record.ts';
 
 const roundMs = 500;
 /** While nobody has ordered a replacement. */
@@ -56,13 +47,15 @@ export interface RotationTaskOptions {
   api: Pick<Api, 'client' | 'certificates'>;
   nodeHealth: NodeHealth;
   ownId: string;
+  /** For keys and certificates. */
+  host: PkiHost;
   clock: Clock;
   logger: Logger;
 }
 
 export class RotationTask {
   readonly #options: RotationTaskOptions;
-  readonly #task: RepeatingTask;
+  readonly #task: Reconciler;
   /** The time since which this leader has seen what it waits for, on the monotonic clock. */
   #seen = { what: '', sinceMs: 0 };
   #formerAtMs = 0;
@@ -70,11 +63,12 @@ export class RotationTask {
   constructor(options: RotationTaskOptions) {
     const { clock, logger } = options;
     this.#options = options;
-    this.#task = new RepeatingTask({
+    this.#task = new Reconciler({
+      logger,
       clock,
-      intervalMs: () => (rotationIn(options.store) ? roundMs : calmRoundMs),
-      run: (signal) => this.round(signal),
-      onError: (error) => logger.warn({ error }, 'key rotation step failed; retrying'),
+      intervalMs: () => (rotationRecord.get(options.store) ? roundMs : calmRoundMs),
+      reconcile: (signal) => this.round(signal),
+      failure: 'key rotation step failed; retrying',
     });
   }
 
@@ -89,15 +83,14 @@ export class RotationTask {
   /** Takes at most one step. */
   async round(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#options;
-    const found = rotationIn(store);
-    if (!found) {
+    const { value: record, unchanged } = rotationRecord.read(store);
+    if (!record) {
       if (clock.monotonicMs() < this.#formerAtMs) return;
       await this.#forgetFormer(signal);
       this.#formerAtMs = clock.monotonicMs() + formerLookMs;
       return;
     }
-    const { record, modRevision } = found;
-    const conditions = [{ key: rotationKey, modRevision }];
+    const conditions = [unchanged];
     if (record.lost?.peer !== undefined && store.get(memberKey(record.lost.peer))) return;
     if (record.step === 'cluster-key') await this.#replaceClusterKey(record, conditions, signal);
     else if (record.step === 'authority') await this.#replaceAuthority(record, conditions, signal);
@@ -105,8 +98,8 @@ export class RotationTask {
   }
 
   async #replaceClusterKey(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
-    const { store, keys, nodeHealth, ownId, encryption, logger } = this.#options;
-    const stored = storedKeysIn(store);
+    const { store, keys, nodeHealth, ownId, encryption, host, logger } = this.#options;
+    const stored = storedKeyRecords.byId(store);
     const holders = this.#members()
       .filter(({ log = 'held' }) => log === 'held')
       .map(({ id, nodeName }) => ({
@@ -117,9 +110,9 @@ export class RotationTask {
     const key = name === undefined ? undefined : keys.find(name);
     const step = nextKeyStep(name, holders, { waitedMs: this.#waitedMs(`key ${name}`), isHere: key !== undefined });
     if (step === 'make') {
-      const next = newClusterKey();
+      const next = newClusterKey(host.random);
       keys.add([next]);
-      const operations = [putRotation({ ...record, clusterKey: namedBySecret(next).id })];
+      const operations = [rotationRecord.put({ ...record, clusterKey: namedBySecret(next).id })];
       await store.write({ conditions, operations }, signal);
     } else if (step === 'use' && key) {
       const present = store.get(encryptionKeysKey);
@@ -131,8 +124,8 @@ export class RotationTask {
           conditions: [...conditions, { key: encryptionKeysKey, modRevision: present.modRevision }],
           operations: [
             { type: 'put', key: encryptionKeysKey, value },
-            putRotation({ ...rest, step: 'authority' }),
-            ...[...stored.keys()].map((id): Operation => ({ type: 'delete', key: `${storedKeyPrefix}${id}` })),
+            rotationRecord.put({ ...rest, step: 'authority' }),
+            ...[...stored.keys()].map((id) => storedKeyRecords.at(id).delete()),
           ],
         },
         signal,
@@ -142,12 +135,12 @@ export class RotationTask {
   }
 
   async #replaceAuthority(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
-    const { encryption, api, clock, logger } = this.#options;
+    const { encryption, api, host, logger } = this.#options;
     const { store } = encryption;
     const { lost } = record;
-    const [present, signing] = [store.get(authorityKey), store.get(signingKeysKey)];
-    if (!present) return;
-    const authority = decodeJson<AuthorityRecord>(present.value);
+    const { value: authority, unchanged } = authorityRecord.read(store);
+    const signing = store.get(signingKeysKey);
+    if (!authority) return;
     if (lost) {
       await api.certificates.revokeIssuedOn(lost.nodeName, signal);
       const doubtful = api.certificates.live(authorityId(authority.cert)).filter((one) => !isTrusted(one, lost.sinceMs));
@@ -157,20 +150,16 @@ export class RotationTask {
           signal,
         );
     }
-    const next = await replaceAuthority(authority, clock, lost?.sinceMs);
+    const next = await replaceAuthority(authority, host, lost?.sinceMs);
     const former = next.former?.slice(0, formerMax) ?? [];
     const entries = await this.#lastEntries(signal);
     const { ok } = await store.write(
       {
-        conditions: [
-          ...conditions,
-          { key: authorityKey, modRevision: present.modRevision },
-          { key: signingKeysKey, modRevision: signing?.modRevision ?? 0 },
-        ],
+        conditions: [...conditions, unchanged, { key: signingKeysKey, modRevision: signing?.modRevision ?? 0 }],
         operations: [
-          { type: 'put', key: authorityKey, value: encodeRecord({ ...next, former }) },
+          authorityRecord.put({ ...next, former }),
           { type: 'put', key: signingKeysKey, value: withNewSigningKey(signing?.value) },
-          putRotation({ ...record, step: 'tokens' }),
+          rotationRecord.put({ ...record, step: 'tokens' }),
           ...entries,
         ],
       },
@@ -193,26 +182,22 @@ export class RotationTask {
   async #endOldTokens(conditions: Condition[], signal: AbortSignal): Promise<void> {
     const { encryption, api, logger } = this.#options;
     const { store } = encryption;
-    const [signing, authority] = [store.get(signingKeysKey), store.get(authorityKey)];
-    if (!signing || !authority) return;
+    const signing = store.get(signingKeysKey);
+    const { value: present, unchanged } = authorityRecord.read(store);
+    if (!signing || !present) return;
     const [key = ''] = signingKeyIds(signing.value);
     const names = this.#members().map(({ nodeName }) => nodeName);
     const behind = await tokensBehind(api.client(), names, key);
     const waitedMs = this.#waitedMs(`tokens of ${key}, ${behind.length > 0 ? 'which some lack' : 'which all have'}`);
     if (waitedMs < (behind.length > 0 ? tokensMsMax : rereadMs)) return;
-    const present = decodeJson<AuthorityRecord>(authority.value);
     const former = present.former?.map((each) => ({ ...each, retired: true as const })) ?? [];
     const { ok } = await store.write(
       {
-        conditions: [
-          ...conditions,
-          { key: signingKeysKey, modRevision: signing.modRevision },
-          { key: authorityKey, modRevision: authority.modRevision },
-        ],
+        conditions: [...conditions, { key: signingKeysKey, modRevision: signing.modRevision }, unchanged],
         operations: [
           { type: 'put', key: signingKeysKey, value: withNewestOnly(signing.value) },
-          { type: 'put', key: authorityKey, value: encodeRecord({ ...present, former }) },
-          { type: 'delete', key: rotationKey },
+          authorityRecord.put({ ...present, former }),
+          rotationRecord.delete(),
         ],
       },
       signal,
@@ -227,16 +212,15 @@ export class RotationTask {
   async #forgetFormer(signal: AbortSignal): Promise<void> {
     const { encryption, api, clock, logger } = this.#options;
     const { store } = encryption;
-    const found = store.get(authorityKey);
+    const { unchanged } = authorityRecord.read(store);
     const { former = [], ...authority } = authorityOf(store);
-    if (!found || former.length === 0) return;
+    if (former.length === 0) return;
     const users = await formerUsers(former, api, clock.wallMs());
     const isUsed = users.map(({ certificates, pods }) => certificates.length + pods.length > 0);
     const kept = former.slice(0, isUsed.lastIndexOf(true) + 1);
     if (kept.length === former.length) return;
-    const value = encodeRecord({ ...authority, ...(kept.length > 0 ? { former: kept } : {}) });
-    const conditions = [{ key: authorityKey, modRevision: found.modRevision }];
-    const { ok } = await store.write({ conditions, operations: [{ type: 'put', key: authorityKey, value }] }, signal);
+    const operations = [authorityRecord.put({ ...authority, ...(kept.length > 0 ? { former: kept } : {}) })];
+    const { ok } = await store.write({ conditions: [unchanged], operations }, signal);
     if (ok) logger.info({ forgotten: former.length - kept.length }, 'removed the previous CA, which is no longer in use');
   }
 

@@ -1,28 +1,27 @@
 /** Issues kubeconfigs on a machine that holds the state: each certificate is in the registry before anybody gets it. */
 import { X509Certificate } from 'node:crypto';
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import type { Purpose } from '../../../machinery/access/people.ts';
 import type { AuthorityRecord } from '../../../records/cluster-records.ts';
-import { administrator, type KubeconfigRequest, newKubeconfig } from '../../../records/pki.ts';
+import { administrator, type KubeconfigRequest, newKubeconfig, type PkiHost } from '../../../records/pki.ts';
 
 export class KubeconfigIssuer {
   /** It may be renewed or replaced meanwhile. */
   readonly authority: AuthorityRecord;
   readonly #registry: CertificateRegistry;
   readonly #machine: string;
-  readonly #clock: Clock;
+  readonly #host: PkiHost;
 
-  constructor(options: { authority: AuthorityRecord; registry: CertificateRegistry; machine: string; clock: Clock }) {
+  constructor(options: { authority: AuthorityRecord; registry: CertificateRegistry; machine: string; host: PkiHost }) {
     this.authority = options.authority;
     this.#registry = options.registry;
     this.#machine = options.machine;
-    this.#clock = options.clock;
+    this.#host = options.host;
   }
 
   async issue(request: KubeconfigRequest, purpose: Purpose, signal?: AbortSignal): Promise<string> {
     const authority = { ...this.authority };
-    const { cert, kubeconfig } = await newKubeconfig(authority, request, this.#clock);
+    const { cert, kubeconfig } = await newKubeconfig(authority, request, this.#host);
     const issue = { purpose, machine: this.#machine, authority: authority.cert, namespace: request.namespace };
     await this.#registry.add(cert, issue, signal);
     return kubeconfig;

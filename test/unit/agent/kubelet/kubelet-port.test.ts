@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import { KubeletPort, type KubeletPortOptions } from '../../../../src/agent/kubelet/kubelet-port.ts';
 import type { NodeConfig } from '../../../../src/config/config.ts';
 import { examineKubeletPort } from '../../../../src/doctor/kubelet-port.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { SubjectAccessReview, TokenReview } from '../../../../src/machinery/types.ts';
@@ -14,12 +15,12 @@ import { createAuthority, type IssuedCertificate, issueCertificate } from '../..
 import { freePort } from '../../../support/free-port.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-const authority = await createAuthority(systemClock, 'ca');
+const authority = await createAuthority(linuxHost(), 'ca');
 const issue = (commonName: string, organizations: string[], usage: 'server' | 'client', by = authority) =>
   issueCertificate(
     by,
     { commonName, organizations, usage, names: usage === 'server' ? ['127.0.0.1'] : [], days: 1 },
-    systemClock,
+    linuxHost(),
   );
 const tls = { ca: authority.cert, ...(await issue('one', [], 'server')) };
 
@@ -78,7 +79,7 @@ test('only who may use the fitting subresource of the node gets an answer', asyn
     const admin = { certificate: await issue('admin', [], 'client') };
     for (const path of ['/metrics', '/healthz', '/pods', '/']) assert.is((await ask(port, path))[0], 401, path);
     assert.is((await ask(port, '/metrics', { token: 'guessed' }))[0], 401);
-    const foreign = await issue('admin', [], 'client', await createAuthority(systemClock, 'ca'));
+    const foreign = await issue('admin', [], 'client', await createAuthority(linuxHost(), 'ca'));
     assert.is((await ask(port, '/pods', { certificate: foreign }))[0], 401, 'of another authority');
     assert.equal(await ask(port, '/metrics/cadvisor?a=1', prometheus), [200, 'GET /metrics/cadvisor?a=1']);
     const refusal = 'Forbidden (user=prometheus, verb=get, resource=nodes, subresource(s)=[pods proxy])\n';

@@ -8,9 +8,11 @@ import * as assert from 'uvu/assert';
 import { announceDemotion, clientsLeft, leaveService, returnToService } from '../../../../src/cluster/membership/api-service.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import type { NodePaths } from '../../../../src/config/paths.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { endpointSlices } from '../../../../src/machinery/resources.ts';
 import { conflict } from '../../../../src/machinery/status.ts';
+import { hostWith } from '../../../support/host.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
@@ -94,15 +96,15 @@ async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<v
 
 test('clients have left when this machine and all others lead them elsewhere', () =>
   withSockets(async (paths, asked) => {
-    await clientsLeft(paths, 17);
+    await clientsLeft(paths, linuxHost(), 17);
     assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
-    await clientsLeft({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, 18);
+    await clientsLeft({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, linuxHost(), 18);
     assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
   }));
 
 test('a demoted node waits for the other nodes, but not for its own agent, which gets no more updates', () =>
   withSockets(async (paths, asked) => {
-    await announceDemotion(paths, new ManualClock(), async () => 17);
+    await announceDemotion(paths, hostWith(new ManualClock()), async () => 17);
     assert.equal(asked, ['lease /led/17']);
   }));
 

@@ -6,8 +6,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { resetMachine } from '../../../../src/cluster/membership/leaving/machine-reset.ts';
 import { backupMark } from '../../../../src/cluster/settings/in-force.ts';
-import { knownBackup, notePlace } from '../../../../src/cluster/settings/place-note.ts';
+import { knownBackup, placeWriter } from '../../../../src/cluster/settings/place-note.ts';
 import { parseConfig } from '../../../../src/config/config.ts';
+import { linuxFiles, linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 
 test("the cluster's place is known without it, also after a reset, unless the file has been changed since", async () => {
@@ -16,16 +17,17 @@ test("the cluster's place is known without it, also after a reset, unless the fi
     const configOf = (backup: string) =>
       parseConfig(`{nodeName: a, dataDir: ${join(folder, 'data')}, agent: {cgroupRoot: ktk-none}, backup: ${backup}}`, 'x');
     const [taken, none, changed] = ['{to: /mnt/old}', '{}', '{to: /mnt/mine}'].map(configOf);
-    const places = () => [taken, none, changed].map((config) => knownBackup(config!).to);
+    const places = () => [taken, none, changed].map((config) => knownBackup(linuxFiles, config!).to);
     assert.equal(places(), ['/mnt/old', undefined, '/mnt/mine']);
     const { backup } = configOf('{to: "s3://new", s3: {accessKeyId: id, secretAccessKey: secret}}');
-    notePlace(none!, { backup, backupOfFiles: backupMark(taken!) }, silentLogger);
+    const writePlace = placeWriter({ host: linuxHost(), clock: linuxHost().clock, config: none!, logger: silentLogger });
+    writePlace({ backup, backupOfFiles: backupMark(taken!) });
     assert.equal(places(), ['s3://new', 's3://new', '/mnt/mine']);
-    assert.is(knownBackup(none!).s3.secretAccessKey, 'secret');
+    assert.is(knownBackup(linuxFiles, none!).s3.secretAccessKey, 'secret');
     assert.is(statSync(none!.placeFile).mode & 0o777, 0o600);
     await resetMachine(none!);
     assert.is(places()[1], 's3://new');
-    notePlace(none!, { backup: undefined, backupOfFiles: backupMark(taken!) }, silentLogger);
+    writePlace({ backup: undefined, backupOfFiles: backupMark(taken!) });
     assert.equal(places(), [undefined, undefined, '/mnt/mine'], 'a worker does not go by an old file');
     await resetMachine(none!, 'delete');
     assert.is(places()[0], '/mnt/old');

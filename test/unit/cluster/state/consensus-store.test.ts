@@ -41,6 +41,7 @@ async function replicated(
     requestPrefix: 'peer-1',
     clock: systemClock,
     random: systemRandom,
+    immediate: setImmediate,
   });
   return { clusterStore, store, consensus, attempts: () => attempts, reads: () => reads };
 }
@@ -181,6 +182,7 @@ async function behind(requestIdsMax: number) {
     requestPrefix: 'peer-1',
     clock: systemClock,
     random: systemRandom,
+    immediate: setImmediate,
   });
   const others = (count: number) => {
     for (let n = 0; n < count; n++) {
@@ -240,6 +242,7 @@ test('a write of unknown fate is sent again only when this peer has applied what
     requestPrefix: 'peer-1',
     clock: systemClock,
     random: systemRandom,
+    immediate: setImmediate,
   });
   const value = Buffer.from('mine');
   const result = await clusterStore.write({ conditions: [], operations: [{ type: 'put', key: '/a', value }] });
@@ -269,6 +272,7 @@ test('a write or read that no quorum confirms is answered with 503 after fifteen
     store: await Store.open(),
     consensus: { propose: () => silence, readIndex: (signal) => abortable(silence, signal) },
     ...{ requestPrefix: 'peer-1', clock, random: systemRandom },
+    immediate: setImmediate,
   });
   const outcomes: number[] = [];
   const note = (error: StatusError) => void outcomes.push(error.status.code ?? 0);
@@ -292,6 +296,7 @@ test('reads that come while another one waits for a quorum wait no longer than t
     store: await Store.open(),
     consensus: { propose: () => silence, readIndex: (signal) => abortable(silence, signal) },
     ...{ requestPrefix: 'peer-1', clock, random: systemRandom },
+    immediate: setImmediate,
   });
   const waitedMs: number[] = [];
   for (const pauseMs of [0, 500, 500, 5_000, 100]) {

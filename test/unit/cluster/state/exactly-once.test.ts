@@ -7,6 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ConsensusStore } from '../../../../src/cluster/state/consensus-store.ts';
 import { ConsensusNode } from '../../../../src/consensus/index.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -52,6 +53,7 @@ class Peer {
       requestPrefix: `${id}-${++this.#starts}`,
       clock: systemClock,
       random: seededRandom(id.charCodeAt(0)),
+      immediate: linuxHost().immediate,
     });
     const node = new ConsensusNode({
       id,

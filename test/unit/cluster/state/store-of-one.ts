@@ -21,6 +21,7 @@ export async function storeOfOne() {
     requestPrefix: 'test',
     clock: systemClock,
     random: systemRandom,
+    immediate: setImmediate,
   });
   const put = (key: string, value: Uint8Array) => store.write({ conditions: [], operations: [{ type: 'put', key, value }] });
   return { store, local, put };

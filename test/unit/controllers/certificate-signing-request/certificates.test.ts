@@ -17,6 +17,7 @@ import {
   restMs,
 } from '../../../../src/controllers/certificate-signing-request/plan.ts';
 import { startControllers } from '../../../../src/controllers/index.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
@@ -103,9 +104,9 @@ async function requestPem(subject: string, keys: webcrypto.CryptoKeyPair): Promi
 
 test('what a person approves is signed, and the API knows its bearer; what breaks the rules fails', async () => {
   const it = await listeningApi();
-  const authority = await createAuthority(systemClock, 'test');
+  const authority = await createAuthority(linuxHost(), 'test');
   const server = { commonName: 'server', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
-  const tls = { ca: authority.cert, ...(await issueCertificate(authority, server, systemClock)) };
+  const tls = { ca: authority.cert, ...(await issueCertificate(authority, server, linuxHost())) };
   const port = await it.api.listen({ host: '127.0.0.1', port: 0, tls });
   const client = it.api.client();
   const abort = new AbortController();
@@ -116,7 +117,7 @@ test('what a person approves is signed, and the API knows its bearer; what break
       clusterCidr: '10.42.0.0/16',
       options: {
         ...{ namespacedResources: [], ownableResources: resources, apiAddresses: () => [] },
-        certificates: certificateSigner(authority, systemClock, async () => undefined),
+        certificates: certificateSigner(authority, linuxHost(), async () => undefined),
       },
     },
     abort.signal,

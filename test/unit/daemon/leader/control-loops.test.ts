@@ -8,6 +8,7 @@ import type { HealthTable } from '../../../../src/cluster/membership/health-tabl
 import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
 import { type RunControlLoopsOptions, runControlLoops } from '../../../../src/daemon/leader/control-loops-handle.ts';
 import { LoopStalls, setAsideKeys } from '../../../../src/daemon/watchdog/loop-stalls.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { deferred } from '../../../../src/lib/deferred.ts';
 import type { KontikiError } from '../../../../src/lib/errors.ts';
@@ -56,7 +57,7 @@ async function started(given: Partial<RunControlLoopsOptions> = {}) {
     ...{ api, health, podCidr: '10.42.0.0/16', nodeName: 'a', logLevel: 'error' as const },
     ...{
       keys: { credentials: { rootCertificate: authority.cert }, onChange: () => () => undefined },
-      certificates: certificateSigner(authority, systemClock, async () => undefined),
+      certificates: certificateSigner(authority, linuxHost(), async () => undefined),
     },
     apiAddresses: () => [{ ip: '10.0.0.1', port: 6443 }],
     keepTag: async () => false,

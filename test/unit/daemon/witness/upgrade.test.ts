@@ -12,6 +12,7 @@ import { upgradeRoutes } from '../../../../src/cluster/upgrade/orders.ts';
 import { callOver, jsonOf } from '../../../../src/daemon/witness/calls.ts';
 import { WitnessUpgrade } from '../../../../src/daemon/witness/upgrade.ts';
 import { OwnProgram } from '../../../../src/data-dir/own-program.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { decodeJson } from '../../../../src/lib/bytes.ts';
 import { delay, systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
@@ -57,6 +58,7 @@ async function other() {
   };
   const asks = { answerFor: unused };
   const cluster = clusterRoutes({
+    host: linuxHost(),
     store,
     applied: () => 1,
     asks,

@@ -10,6 +10,7 @@ import { pathsOf } from '../../../../src/config/config.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../src/data-dir/cluster-key-file.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../../../src/data-dir/identity.ts';
 import { writeDurably } from '../../../../src/host/linux/durable-file.ts';
+import { linuxFiles } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { killedAnywhere, notDurable } from '../../../support/disk.ts';
 import { withFolder } from '../../cluster/backup/recovery/cluster-files.ts';
@@ -30,7 +31,7 @@ function ownersIn(folder: string): string[] {
   const found = ['raft/owner', 'store/owner', 'members.json']
     .map((name) => join(folder, name))
     .filter((file) => existsSync(file));
-  return [...found.map((file) => readFileSync(file, 'utf8')), readIdentity(pathsOf(folder))?.id ?? 'nobody'];
+  return [...found.map((file) => readFileSync(file, 'utf8')), readIdentity(linuxFiles, pathsOf(folder))?.id ?? 'nobody'];
 }
 
 test('identity, members and key are the old or the new ones after a kill at any step', async () => {
@@ -50,16 +51,16 @@ test('what was written stays written without power', async () => {
   await withFolder(async (folder) => {
     const paths = pathsOf(folder);
     assert.equal(
-      notDurable(() => saveIdentity(paths, identity)),
+      notDurable(() => saveIdentity(linuxFiles, paths, identity)),
       [],
     );
-    assert.equal(readIdentity(paths), identity);
+    assert.equal(readIdentity(linuxFiles, paths), identity);
     const keys = [Buffer.alloc(32, 7), Buffer.alloc(32, 8)];
     assert.equal(
-      notDurable(() => writeClusterKeys(paths.clusterKey, keys)),
+      notDurable(() => writeClusterKeys(linuxFiles, paths.clusterKey, keys)),
       [],
     );
-    assert.equal(readClusterKeys(paths.clusterKey), keys);
+    assert.equal(readClusterKeys(linuxFiles, paths.clusterKey), keys);
   });
 });
 
@@ -97,16 +98,16 @@ test('a damaged machine never speaks for its old identity with an empty log, kil
       () => {
         rmSync(folder, { recursive: true });
         fill(folder, 'old');
-        saveIdentity(paths, spent);
+        saveIdentity(linuxFiles, paths, spent);
       },
-      () => finishReplacement(folder, paths, spent, silentLogger),
+      () => finishReplacement(linuxFiles, folder, paths, spent, silentLogger),
       () => {
-        const found = readIdentity(paths)!;
+        const found = readIdentity(linuxFiles, paths)!;
         if (found.id === 'old') {
           assert.equal(found.replacement, next);
-          finishReplacement(folder, paths, found, silentLogger);
+          finishReplacement(linuxFiles, folder, paths, found, silentLogger);
         }
-        assert.is(readIdentity(paths)?.id, 'next');
+        assert.is(readIdentity(linuxFiles, paths)?.id, 'next');
         assert.not.ok(existsSync(paths.raft) || existsSync(paths.store));
         assert.is(readFileSync(join(folder, 'damaged-1/raft/owner'), 'utf8'), 'old');
       },
@@ -114,7 +115,7 @@ test('a damaged machine never speaks for its old identity with an empty log, kil
     fill(folder, 'old');
     rmSync(join(folder, 'damaged-1'), { recursive: true });
     assert.equal(
-      notDurable(() => finishReplacement(folder, paths, spent, silentLogger)),
+      notDurable(() => finishReplacement(linuxFiles, folder, paths, spent, silentLogger)),
       [],
     );
   });

@@ -3,6 +3,7 @@ import { setImmediate as round } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BorrowedLog, ConsensusNode, type Entry, FileLogStorage } from '../../../../src/consensus/index.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
 import { LogBorrower, LogLender } from '../../../../src/peer/log/log-loan.ts';
@@ -52,7 +53,7 @@ async function loneMachine(random: Random, folder = newFolder(), applied: Entry[
   });
   await node.start();
   await clock.until(() => node.status().role === 'leader', 'it leads');
-  const lender = new LogLender({ node, storage, isFast: () => world.isFast, immediate: setImmediate });
+  const lender = new LogLender({ node, storage, isFast: () => world.isFast, immediate: linuxHost().immediate });
   const call = async <T>(work: () => Promise<T>) => {
     const result = await toPeer(work);
     return toMain(() => result);

@@ -5,6 +5,7 @@ import { CertificateRegistry } from '../../../../../src/api/access/certificates/
 import { authenticated } from '../../../../../src/api/requests/user.ts';
 import { authorityId, fingerprintOf, userIn } from '../../../../../src/machinery/access/credentials.ts';
 import { createAuthority, issueCertificate, renewAuthority } from '../../../../../src/records/pki.ts';
+import { hostWith } from '../../../../support/host.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../memory-cluster.ts';
 
@@ -16,11 +17,15 @@ async function setUp() {
   const clock = new ManualClock();
   const store = await MemoryCluster.open();
   const registry = new CertificateRegistry({ store, clock });
-  const authority = await createAuthority(clock, 'ca');
+  const authority = await createAuthority(hostWith(clock), 'ca');
   const from = { purpose: 'access' as const, machine: 'one', authority: authority.cert };
   /** A certificate that no record knows, and its user as the API sees them. */
   const made = async (commonName: string, organizations: string[] = []) => {
-    const { cert } = await issueCertificate(authority, { commonName, organizations, usage: 'client', days: 365 }, clock);
+    const { cert } = await issueCertificate(
+      authority,
+      { commonName, organizations, usage: 'client', days: 365 },
+      hostWith(clock),
+    );
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     assert.ok(user);
     return { cert, id: fingerprintOf(user) ?? '', user: authenticated(user) };
@@ -135,7 +140,11 @@ test('after a theft it tells what a machine has issued, and what an authority ha
     registry.live(id).map(({ name }) => name),
     ['ann', 'bob'],
   );
-  assert.is(authorityId((await renewAuthority(authority, clock)).cert), id, 'a renewed certificate is of the same authority');
+  assert.is(
+    authorityId((await renewAuthority(authority, hostWith(clock))).cert),
+    id,
+    'a renewed certificate is of the same authority',
+  );
   assert.is(await registry.revokeIssuedOn('two'), 1);
   assert.equal(
     [here, there].map(({ user }) => registry.refuses(user)),
@@ -147,7 +156,7 @@ test('records of certificates that ended long ago are deleted, and machines have
   const { registry, clock, authority, from, issued } = await setUp();
   const { id } = await issued('ann');
   const node = { commonName: 'system:node:one', organizations: ['system:nodes'], usage: 'client' as const, days: 365 };
-  await registry.add((await issueCertificate(authority, node, clock)).cert, from);
+  await registry.add((await issueCertificate(authority, node, hostWith(clock))).cert, from);
   assert.equal(
     registry.list().map(({ name }) => name),
     ['ann'],

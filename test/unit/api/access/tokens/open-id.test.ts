@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import type { OpenIdSettings } from '../../../../../src/api/access/tokens/open-id.ts';
 import type { NodeConfig } from '../../../../../src/config/config.ts';
 import { openIdSettings } from '../../../../../src/config/open-id.ts';
+import { linuxFiles } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { rsaKeys as rsa, startProvider } from '../../../../support/open-id-provider.ts';
@@ -96,7 +97,7 @@ test('a renewed file with the certificates that sign the provider’s is followe
   const caFile = `${folder}/ca.pem`;
   const openId = { issuerUrl: 'https://localhost', clientId: 'kubernetes', caFile };
   writeFileSync(caFile, 'text');
-  const settings = () => openIdSettings({ openId } as NodeConfig)!;
+  const settings = () => openIdSettings(linuxFiles, { openId } as NodeConfig)!;
   assert.throws(settings, /cannot read openId\.caFile .*: no PEM certificate found/);
   writeFileSync(caFile, `\ufeff${(await testAuthority()).ca}`);
   const { ca } = settings();

@@ -12,6 +12,7 @@ import { restoreSnapshot } from '../../../../../src/cluster/backup/recovery/rest
 import { FileLogStorage } from '../../../../../src/consensus/index.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../../src/data-dir/cluster-key-file.ts';
 import type { Identity } from '../../../../../src/data-dir/identity.ts';
+import { linuxFiles } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { decrypt, encrypt, newEncryptionKey } from '../../../../../src/store/encryption/envelope.ts';
 import { encodeKeys, encryptionKeysKey, firstKeys, Store } from '../../../../../src/store/index.ts';
@@ -316,15 +317,15 @@ test("restore: encrypted secrets need the cluster key, which is then the new mac
       string,
       string,
     ];
-    writeClusterKeys(kept, [randomBytes(32), clusterKey]);
-    writeClusterKeys(wrong, [randomBytes(32)]);
+    writeClusterKeys(linuxFiles, kept, [randomBytes(32), clusterKey]);
+    writeClusterKeys(linuxFiles, wrong, [randomBytes(32)]);
     for (const keyFiles of [[], [wrong], [join(dir, 'absent')]]) {
       const restoring = restoreSnapshot(configOf(own, 'fresh'), file, { keyFiles, discard: false });
       assert.is(await codeOf(restoring), 'ClusterKeyMissing');
       assert.equal(readdirSync(own), ['run']);
     }
     await restoreSnapshot(configOf(own, 'fresh'), file, { keyFiles: [kept], discard: false });
-    assert.equal(readClusterKeys(join(own, 'cluster.key'))[0], clusterKey);
+    assert.equal(readClusterKeys(linuxFiles, join(own, 'cluster.key'))[0], clusterKey);
     await readStore(own, (store) => {
       assert.ok(store.get('/registry/core/secrets/default/s'));
       const { value } = store.get('/kontiki/authority') as StoreRecord;

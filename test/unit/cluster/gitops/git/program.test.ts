@@ -9,7 +9,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { fetchCommit, latestHead } from '../../../../../src/cluster/gitops/git/commit.ts';
 import { type Access, Git } from '../../../../../src/cluster/gitops/git/program.ts';
-import { systemClock } from '../../../../../src/lib/clock.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { checkSettings } from '../../../../../src/machinery/settings/cluster-settings.ts';
 import { repositoryName } from '../../../../../src/machinery/settings/repositories.ts';
@@ -21,9 +21,9 @@ const soon = () => AbortSignal.timeout(240_000);
 
 /** Serves repositories below `root` to whoever knows the password. */
 async function gitServer(root: string): Promise<{ server: Server; port: number; caFile: string }> {
-  const authority = await createAuthority(systemClock, 'ca');
+  const authority = await createAuthority(linuxHost(), 'ca');
   const request = { commonName: 'localhost', organizations: [], usage: 'server' as const, days: 1, names: ['localhost'] };
-  const server = createServer(await issueCertificate(authority, request, systemClock), (asked, answer) => {
+  const server = createServer(await issueCertificate(authority, request, linuxHost()), (asked, answer) => {
     const expected = `Basic ${Buffer.from(`ann:${password}`).toString('base64')}`;
     if (asked.headers.authorization !== expected) {
       answer.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();

@@ -16,6 +16,7 @@ import {
   readClusterKeys,
   writeClusterKeys,
 } from '../../../../../src/data-dir/cluster-key-file.ts';
+import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
@@ -44,14 +45,15 @@ async function cluster() {
   const asks = new MemberQuestions({
     id: 'one',
     store,
-    joinService: new JoinService(store, systemClock),
+    clock: systemClock,
+    joinService: new JoinService(store, linuxHost()),
     status: async () => Promise.reject(new Error('not asked here')),
     loggedBy: async () => undefined,
-    clusterKeys: () => readClusterKeys(files.one),
+    clusterKeys: () => readClusterKeys(linuxFiles, files.one),
   });
   const open = (ownId: 'one' | 'two', claims: string = ownId) =>
     openClusterKey({
-      ...{ file: files[ownId], store, ownId, clock: systemClock, logger: silentLogger, signal },
+      ...{ file: files[ownId], store, ownId, host: linuxHost(), logger: silentLogger, signal },
       ask: async (address, request) => {
         asked.push(address);
         return { from: address.slice('/at/'.length), answer: await asks.answer(claims, request) };
@@ -64,7 +66,7 @@ test('the first machine makes it, in a file of its own; the next is told it, onc
   const { asked, files, open } = await cluster();
   const key = (await open('one')).inUse!;
   assert.is(statSync(files.one).mode & 0o777, 0o600);
-  assert.ok(readClusterKeys(files.one)[0]?.equals(key));
+  assert.ok(readClusterKeys(linuxFiles, files.one)[0]?.equals(key));
   assert.equal(asked, []);
   assert.ok((await open('two')).inUse!.equals(key));
   assert.equal(asked, ['/at/one']);
@@ -75,9 +77,9 @@ test('the first machine makes it, in a file of its own; the next is told it, onc
 test('a key of another cluster in the file gives way to the right one', async () => {
   const { files, open } = await cluster();
   const key = (await open('one')).inUse!;
-  writeClusterKeys(files.two, [randomBytes(32)]);
+  writeClusterKeys(linuxFiles, files.two, [randomBytes(32)]);
   assert.ok((await open('two')).inUse!.equals(key));
-  assert.ok(readClusterKeys(files.two)[0]?.equals(key));
+  assert.ok(readClusterKeys(linuxFiles, files.two)[0]?.equals(key));
 });
 
 test('the file keeps former keys behind the one in use, and an earlier release reads that one', async () => {
@@ -92,7 +94,7 @@ test('the file keeps former keys behind the one in use, and an earlier release r
   const next = later.at(-1)!;
   assert.not.ok(file.use('0123456789abcdef'));
   assert.ok(file.use(namedBySecret(next).id));
-  const read = new ClusterKeyFile(files.one);
+  const read = new ClusterKeyFile(linuxFiles, files.one);
   assert.equal(read.all.slice(0, 2), [next, former]);
   assert.is(read.all.length, clusterKeysMax);
   assert.ok(Buffer.from(readFileSync(files.one, 'utf8').trim(), 'base64').equals(next), 'as earlier releases read it');
@@ -123,7 +125,7 @@ test('a founder that reads the log from its beginning again, when it was alone, 
     },
   });
   const opened = await openClusterKey({
-    ...{ file: files.two, store: behind, ownId: 'two', clock: systemClock, logger: silentLogger, signal },
+    ...{ file: files.two, store: behind, ownId: 'two', host: linuxHost(), logger: silentLogger, signal },
     ask: async (address, request) => ({ from: address.slice('/at/'.length), answer: await asks.answer('two', request) }),
   });
   assert.ok(opened.inUse!.equals(key));

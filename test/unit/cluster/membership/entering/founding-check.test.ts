@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { demandDisk, foundOrReturn } from '../../../../../src/cluster/membership/entering/founding-check.ts';
-import { diskOf, noteMembership, noteReset, readNote, returnBy } from '../../../../../src/cluster/membership/membership-note.ts';
+import { diskOf, noteReset, noteWriter, readNote, returnBy } from '../../../../../src/cluster/membership/membership-note.ts';
 import { parseConfig, pathsOf } from '../../../../../src/config/config.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../../../../src/data-dir/identity.ts';
+import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 const test = suite('founding check');
@@ -31,9 +32,9 @@ const living = () => memberAt('two', (server.address() as AddressInfo).port);
 function machineWith(...others: ReturnType<typeof memberAt>[]) {
   const config = parseConfig(JSON.stringify({ nodeName: 'one', dataDir: join(root, 'data') }), 'test');
   mkdirSync(config.dataDir);
-  saveIdentity(pathsOf(config.dataDir), identity);
+  saveIdentity(linuxFiles, pathsOf(config.dataDir), identity);
   writeFileSync(pathsOf(config.dataDir).members, JSON.stringify([self, ...others]));
-  noteMembership(config, identity, [self, ...others], silentLogger);
+  noteWriter({ host: linuxHost(), clock: linuxHost().clock, config, identity, logger: silentLogger })([self, ...others]);
   return config;
 }
 const refusal = (work: Promise<unknown>) =>
@@ -44,9 +45,9 @@ const refusal = (work: Promise<unknown>) =>
 
 test('a first machine founds its cluster; one that was alone when its data were lost says so and asks', async () => {
   const config = machineWith();
-  assert.is(await foundOrReturn(config, undefined), 'found');
+  assert.is(await foundOrReturn(linuxHost(), config, undefined), 'found');
   assert.match(
-    await refusal(foundOrReturn(config, readNote(config))),
+    await refusal(foundOrReturn(linuxHost(), config, readNote(linuxFiles, config))),
     /was one, the only node of its cluster.*restore FILE; .*--new-cluster/,
   );
 });
@@ -54,48 +55,48 @@ test('a first machine founds its cluster; one that was alone when its data were 
 test('a member whose data folder was wiped returns as who it was, with a log that counts as lost', async () => {
   const config = machineWith(memberAt('two', 1));
   rmSync(config.dataDir, { recursive: true });
-  const note = readNote(config);
-  assert.is(await foundOrReturn(config, note), 'return');
+  const note = readNote(linuxFiles, config);
+  assert.is(await foundOrReturn(linuxHost(), config, note), 'return');
   mkdirSync(config.dataDir);
-  returnBy(note, config.dataDir);
-  assert.equal(readIdentity(pathsOf(config.dataDir)), { ...identity, founder: false, logged: true });
-  const renamed = await refusal(foundOrReturn({ ...config, nodeName: 'copy' }, note));
+  returnBy(linuxFiles, note, config.dataDir);
+  assert.equal(readIdentity(linuxFiles, pathsOf(config.dataDir)), { ...identity, founder: false, logged: true });
+  const renamed = await refusal(foundOrReturn(linuxHost(), { ...config, nodeName: 'copy' }, note));
   assert.match(renamed, /is node one, not copy, in a cluster with two; to rejoin, set nodeName: one; .*--new-cluster/);
 });
 
 test('after a reset a machine founds no cluster while a member of the former one answers, and has no key any more', async () => {
   const config = machineWith(living(), memberAt('three', 1));
-  noteReset(config);
+  noteReset(linuxFiles, config);
   rmSync(config.dataDir, { recursive: true });
-  noteReset(config);
-  const note = readNote(config);
+  noteReset(linuxFiles, config);
+  const note = readNote(linuxFiles, config);
   assert.is(note?.identity, undefined);
   assert.match(
-    await refusal(foundOrReturn(config, note)),
+    await refusal(foundOrReturn(linuxHost(), config, note)),
     /two is still reachable; to rejoin: kontiki up --join 127\.0\.0\.1:\d+ --token-file/,
   );
 });
 
 test('after a reset of all machines, of one that was alone, and of one that was removed, the next start founds a cluster', async () => {
   const last = machineWith(memberAt('two', 1));
-  noteReset(last);
-  assert.is(await foundOrReturn(last, readNote(last)), 'found');
-  saveIdentity(pathsOf(last.dataDir), { ...identity, removed: true });
-  noteReset(last);
+  noteReset(linuxFiles, last);
+  assert.is(await foundOrReturn(linuxHost(), last, readNote(linuxFiles, last)), 'found');
+  saveIdentity(linuxFiles, pathsOf(last.dataDir), { ...identity, removed: true });
+  noteReset(linuxFiles, last);
   assert.not.ok(existsSync(last.noteFile));
   rmSync(last.dataDir, { recursive: true });
   const lone = machineWith();
-  noteReset(lone);
+  noteReset(linuxFiles, lone);
   assert.not.ok(existsSync(lone.noteFile));
 });
 
 test('a service that is to join a cluster keeps a daemon that is started by hand from founding one', async () => {
   const config = machineWith();
   assert.match(
-    await refusal(foundOrReturn(config, undefined, 'KONTIKI_OPTIONS="--join 10.0.0.1:7420 --token kontiki.x"')),
+    await refusal(foundOrReturn(linuxHost(), config, undefined, 'KONTIKI_OPTIONS="--join 10.0.0.1:7420 --token kontiki.x"')),
     /systemctl start kontiki/,
   );
-  assert.is(await foundOrReturn(config, undefined, '# KONTIKI_OPTIONS="--join 10.0.0.1:7420"'), 'found');
+  assert.is(await foundOrReturn(linuxHost(), config, undefined, '# KONTIKI_OPTIONS="--join 10.0.0.1:7420"'), 'found');
 });
 
 test('a machine does not start without the disk that its data folder was on, unless its own data are there', () => {
@@ -104,28 +105,28 @@ test('a machine does not start without the disk that its data folder was on, unl
   assert.is(diskOf('/mnt/big disk/kontiki', mounted), '/mnt/big disk');
   assert.is(diskOf('/mnt/big', mounted), '/mnt');
   const config = machineWith(memberAt('two', 1));
-  const note = { ...readNote(config)!, disk: '/mnt/big disk' };
-  demandDisk(config, note, undefined, mounted);
-  demandDisk(config, note, identity, table('/'));
-  assert.throws(() => demandDisk(config, note, undefined, table('/')), /nothing is mounted at \/mnt\/big disk/);
-  assert.throws(() => demandDisk(config, note, { ...identity, id: 'other' }, table('/')), /nothing is mounted/);
+  const note = { ...readNote(linuxFiles, config)!, disk: '/mnt/big disk' };
+  demandDisk(linuxFiles, config, note, undefined, mounted);
+  demandDisk(linuxFiles, config, note, identity, table('/'));
+  assert.throws(() => demandDisk(linuxFiles, config, note, undefined, table('/')), /nothing is mounted at \/mnt\/big disk/);
+  assert.throws(() => demandDisk(linuxFiles, config, note, { ...identity, id: 'other' }, table('/')), /nothing is mounted/);
 });
 
 test('a machine does not start without the disk of its agent, until that is moved or given up', () => {
   const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
   const config = machineWith();
   const disk = join(root, 'disk');
-  const note = { ...readNote(config)!, agentDisk: disk };
+  const note = { ...readNote(linuxFiles, config)!, agentDisk: disk };
   const { agent } = pathsOf(config.dataDir);
   symlinkSync(join(disk, 'agent'), agent);
-  demandDisk(config, note, identity, table('/', disk));
+  demandDisk(linuxFiles, config, note, identity, table('/', disk));
   assert.throws(
-    () => demandDisk(config, note, identity, table('/')),
+    () => demandDisk(linuxFiles, config, note, identity, table('/')),
     /images and volumes of one .* nothing is mounted at .*disk, /,
   );
-  demandDisk(config, undefined, identity, table('/'));
+  demandDisk(linuxFiles, config, undefined, identity, table('/'));
   rmSync(agent);
-  demandDisk(config, note, identity, table('/'));
+  demandDisk(linuxFiles, config, note, identity, table('/'));
 });
 
 test.run();

@@ -9,6 +9,7 @@ import { listTokens, revokeToken } from '../../../../../src/cluster/membership/t
 import { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
 import type { Network } from '../../../../../src/host/interfaces.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { deferred } from '../../../../../src/lib/deferred.ts';
@@ -50,15 +51,17 @@ async function cluster() {
     requestPrefix: 'test',
     clock: systemClock,
     random: systemRandom,
+    immediate: linuxHost().immediate,
   });
   const put = (key: string, value: Uint8Array) => replicated.write({ conditions: [], operations: [{ type: 'put', key, value }] });
   await put(authorityKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
   await put(memberKey('founder'), encodeRecord(member('founder', 'machine-1')));
-  return { store: replicated, service: new JoinService(replicated, systemClock) };
+  return { store: replicated, service: new JoinService(replicated, linuxHost()) };
 }
 
 const join = (service: JoinService, token: string, newcomer: MemberRecord, answeredBy = 'founder', networks: Network[] = []) =>
   joinCluster({
+    random: systemRandom,
     networks,
     address: '10.0.0.1:7420',
     token,
@@ -90,7 +93,7 @@ test('what lets a machine in, and the key of the authority, are encrypted, also 
   await store.write({ conditions: [], operations: [{ type: 'put', key: encryptionKeysKey, value: keys }] });
   const encryption = new Encryption({ store, clusterKeys: () => clusterKey, resources: [], logger: silentLogger });
   const opening = deferred<ClusterStore>();
-  const encrypted = new JoinService(opening.promise, systemClock);
+  const encrypted = new JoinService(opening.promise, linuxHost());
   const waiting = join(encrypted, before, member('newcomer', 'machine-2'));
   opening.resolve(encryption.store);
   assert.is((await waiting).length, 2, 'a newcomer that asks early is answered when the store is open');
@@ -136,7 +139,13 @@ test('a witness asks a member of an earlier release for nothing', async () => {
   };
   const self: MemberRecord = { ...member('w', 'w'), log: 'witness' };
   const { service } = await cluster();
-  const joining = joinCluster({ address: '10.0.0.1:7420', token: await service.issueToken(60_000), self, ask });
+  const joining = joinCluster({
+    random: systemRandom,
+    address: '10.0.0.1:7420',
+    token: await service.issueToken(60_000),
+    self,
+    ask,
+  });
   assert.match(await refusal(joining), /upgrade them first/);
   assert.equal(asked, ['hello']);
 });
@@ -243,10 +252,13 @@ test('whoever asks the port of the API is told where peers listen', async () => 
   const ask = () => Promise.reject(new Error('read ECONNRESET'));
   const asked = { token: await service.issueToken(60_000), self: member('newcomer', 'machine-2'), ask };
   assert.match(
-    await refusal(joinCluster({ ...asked, address: '10.0.0.1:6443' })),
+    await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:6443' })),
     /6443 is the API server port; use the peer port: 7420/,
   );
-  assert.match(await refusal(joinCluster({ ...asked, address: '10.0.0.1:7420' })), /10\.0\.0\.1:7420: read ECONNRESET/);
+  assert.match(
+    await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:7420' })),
+    /10\.0\.0\.1:7420: read ECONNRESET/,
+  );
 });
 
 test('an address may come from a file with line ends of Windows, as the token may', () => {

@@ -11,6 +11,7 @@ import { askForReplacement, finishReplacement, openState } from '../../../../../
 import type { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
 import { pathsOf } from '../../../../../src/config/config.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../../../../src/data-dir/identity.ts';
+import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey, nodeNameKey } from '../../../../../src/records/cluster-records.ts';
@@ -41,7 +42,7 @@ async function machine(more: Partial<Identity> = {}) {
     founder: true,
     ...more,
   };
-  saveIdentity(paths, identity);
+  saveIdentity(linuxFiles, paths, identity);
   for (const folder of [paths.raft, paths.store]) {
     mkdirSync(folder);
     writeFileSync(join(folder, 'content'), folder);
@@ -54,6 +55,7 @@ async function machine(more: Partial<Identity> = {}) {
     id: 'other',
     clusterKeys: () => [],
     store,
+    clock: systemClock,
     joinService: undefined as unknown as JoinService,
     status: () => undefined as never,
     loggedBy: async () => undefined,
@@ -66,7 +68,7 @@ async function machine(more: Partial<Identity> = {}) {
       members: [record('old', 'one'), record('other', 'two')],
       reason: 'rot',
       ask: async (_address, request) => ({ from: 'other', answer: await answered(request) }),
-      clock: systemClock,
+      host: linuxHost(),
       logger,
       ...(patienceMs !== undefined && { patienceMs }),
     });
@@ -98,31 +100,31 @@ test('the new identity gets the name and the place, the old one is to leave, and
     addresses: record('old', 'one').addresses,
   });
   assert.is(Buffer.from(store.get(nodeNameKey('one'))!.value).toString(), JSON.stringify(id));
-  finishReplacement(dataDir, paths, identity, logger);
+  finishReplacement(linuxFiles, dataDir, paths, identity, logger);
   assert.equal([existsSync(paths.raft), existsSync(paths.store)], [false, false]);
   assert.equal(readdirSync(join(dataDir, folder)).sort(), ['damage.json', 'raft', 'store']);
-  const next = readIdentity(paths)!;
+  const next = readIdentity(linuxFiles, paths)!;
   assert.equal([next.id, next.member, next.founder, next.logged, next.replacement], [id, true, false, undefined, undefined]);
 });
 
 test('a crash at any point leaves the old identity spent, and the rest is done at the next start', async () => {
   const { dataDir, paths, identity, store, replace } = await machine();
   await refusal(replace(0, async () => Buffer.from('{"type":"replace","outcome":"not now"}')));
-  const again = await openIdentity(dataDir, paths, 'one');
+  const again = await openIdentity(linuxHost(), dataDir, paths, 'one');
   assert.is(again.replacement?.id, identity.replacement?.id, 'decided before anybody was asked');
   await replace();
   // Asked again after the old record is gone for good.
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('old') }] });
   await replace();
   assert.is(recordIn(store, again.replacement!.id)?.nodeName, 'one');
-  finishReplacement(dataDir, paths, again, logger);
+  finishReplacement(linuxFiles, dataDir, paths, again, logger);
   // The crash came before the new identity was on disk, and the next start has opened an empty state meanwhile.
-  saveIdentity(paths, again);
+  saveIdentity(linuxFiles, paths, again);
   mkdirSync(paths.store);
-  finishReplacement(dataDir, paths, again, logger);
+  finishReplacement(linuxFiles, dataDir, paths, again, logger);
   assert.is(readFileSync(join(dataDir, again.replacement!.folder, 'store', 'content'), 'utf8'), paths.store);
   assert.is(existsSync(paths.store), false);
-  assert.is(readIdentity(paths)?.id, again.replacement!.id);
+  assert.is(readIdentity(linuxFiles, paths)?.id, again.replacement!.id);
 });
 
 test('without a quorum it gives up, keeps everything where it is, and says what to do', async () => {
@@ -137,17 +139,17 @@ test('a machine alone says that only a snapshot helps', async () => {
   const { paths, identity } = await machine();
   const alone = { paths, identity, self: record('old', 'one'), members: [record('old', 'one')], reason: 'rot' };
   const ask = async () => assert.unreachable() as never;
-  const { code, message } = await refusal(askForReplacement({ ...alone, ask, clock: systemClock, logger }));
+  const { code, message } = await refusal(askForReplacement({ ...alone, ask, host: linuxHost(), logger }));
   assert.is(code, 'LogDamaged');
   assert.match(message, 'kontiki backup restore');
-  assert.is(readIdentity(paths)?.replacement, undefined);
+  assert.is(readIdentity(linuxFiles, paths)?.replacement, undefined);
 });
 
 test('an identity that was removed is not replaced', async () => {
   const { paths, store, replace } = await machine();
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('old') }] });
   assert.is((await refusal(replace())).code, 'Removed');
-  assert.is(readIdentity(paths)?.removed, true);
+  assert.is(readIdentity(linuxFiles, paths)?.removed, true);
 });
 
 test('nobody can give away the place of another, nor with a record that is none', async () => {
@@ -156,6 +158,7 @@ test('nobody can give away the place of another, nor with a record that is none'
     id: 'other',
     clusterKeys: () => [],
     store,
+    clock: systemClock,
     joinService: undefined as unknown as JoinService,
     status: () => undefined as never,
     loggedBy: async () => undefined,
@@ -183,11 +186,11 @@ test('only damage counts as damage', () => {
 
 test('damage that shows only while the peer runs is known to its next start', async () => {
   const { paths, identity, replace } = await machine();
-  await noteDamage(paths, identity, 'the log ends early', systemClock);
-  const next = readIdentity(paths)!.replacement;
+  await noteDamage(linuxHost(), paths, identity, 'the log ends early');
+  const next = readIdentity(linuxFiles, paths)!.replacement;
   assert.is(next?.reason, 'the log ends early');
   await replace();
-  assert.equal(readIdentity(paths)!.replacement, next);
+  assert.equal(readIdentity(linuxFiles, paths)!.replacement, next);
 });
 
 test('a state that cannot be read is set aside; at most three such folders are kept', async () => {
@@ -199,7 +202,7 @@ test('a state that cannot be read is set aside; at most three such folders are k
   ]);
   await store.close();
   for (const name of readdirSync(paths.store).filter((file) => file.startsWith('MANIFEST'))) rmSync(join(paths.store, name));
-  const opened = await openState(paths, dataDir, {}, systemClock, logger);
+  const opened = await openState(linuxHost(), paths, dataDir, {}, logger);
   assert.is(opened.applied.index, 0);
   await opened.close();
   const aside = () => readdirSync(dataDir).filter((name) => name.startsWith('damaged-'));
@@ -207,10 +210,10 @@ test('a state that cannot be read is set aside; at most three such folders are k
   const named = (year: number) => `damaged-${year}0101T000000000Z`;
   const [first = ''] = aside();
   for (const name of [named(1999), named(2000), named(2001), 'damaged-0-photos']) mkdirSync(join(dataDir, name));
-  const identity = readIdentity(paths)!;
+  const identity = readIdentity(linuxFiles, paths)!;
   // The clock is behind.
   identity.replacement = { id: 'new', privateKey: 'k', folder: named(1970), reason: 'rot' };
-  finishReplacement(dataDir, paths, identity, logger);
+  finishReplacement(linuxFiles, dataDir, paths, identity, logger);
   assert.equal(aside().sort(), ['damaged-0-photos', named(1970), named(2001), first]);
 });
 

@@ -9,12 +9,14 @@ import {
 } from '../../../../../src/cluster/membership/entering/reverse-join.ts';
 import { revokeToken } from '../../../../../src/cluster/membership/tokens.ts';
 import { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../../src/lib/random.ts';
 import { authorityKey, encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
 import { parseToken } from '../../../../../src/records/join-token.ts';
 import { Store } from '../../../../../src/store/index.ts';
+import { hostWith } from '../../../../support/host.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
 const server = '192.0.2.2';
@@ -37,16 +39,18 @@ async function world() {
     store: await Store.open(),
     consensus: { propose, readIndex: async () => index },
     ...{ requestPrefix: 'test', clock: systemClock, random: systemRandom },
+    immediate: setImmediate,
   });
   const put = (key: string, value: Uint8Array) => store.write({ conditions: [], operations: [{ type: 'put', key, value }] });
   await put(authorityKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
   await put(memberKey('home'), encodeRecord(recordOf('home', '10.0.0.1')));
   const clock = new ManualClock();
-  const service = new JoinService(store, clock);
+  const service = new JoinService(store, hostWith(clock));
   const joiner = new Joiner(clock);
   const dialed: string[] = [];
   let onDial = () => {};
   const inviter = new Inviter({
+    network: linuxHost().network,
     ...{ ownId: 'home', store: Promise.resolve(store), clock, logger: silentLogger, signal: new AbortController().signal },
     async ask(address, request) {
       dialed.push(address);
@@ -60,7 +64,7 @@ async function world() {
   const join = (token: string, ip = server) =>
     joiner
       .join({
-        ...{ address: '10.0.0.1:7420', token, self: recordOf('server', ip) },
+        ...{ address: '10.0.0.1:7420', token, self: recordOf('server', ip), random: linuxHost().random },
         async ask(_address, request, peer) {
           if (peer !== 'home') throw new Error('timed out');
           return { from: 'home', answer: await service.answer('home', 'server', request) };

@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { savesVolumes } from '../../../../../src/cluster/backup/settings.ts';
 import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
-import { systemClock } from '../../../../../src/lib/clock.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../../src/machinery/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../../../src/machinery/resources.ts';
@@ -29,7 +29,7 @@ const record = (id: string, apiAddress: string): MemberRecord => ({
 async function calls() {
   const { store, put } = await storeOfOne();
   for (const member of [record('w', '10.0.0.9'), record('v', '10.0.0.1')]) await put(memberKey(member.id), encodeRecord(member));
-  const authority = await createAuthority(systemClock, 'ca');
+  const authority = await createAuthority(linuxHost(), 'ca');
   const made: string[] = [];
   const routes = Object.fromEntries(
     [
@@ -44,7 +44,7 @@ async function calls() {
   );
   const asked: unknown[] = [];
   routes['POST /cluster/backup-settings'] = async (body?: unknown) => asked.push(body);
-  const signing = clusterRoutes({ store, authority, clock: systemClock } as never)['POST /cluster/certificate'];
+  const signing = clusterRoutes({ store, authority, host: linuxHost() } as never)['POST /cluster/certificate'];
   const worker = { ...record('w', '10.0.0.9'), log: 'none', ownKeysOnly: true } as const;
   const call = (name: string, body?: unknown) => {
     const route = authorize({ ...routes, 'POST /cluster/certificate': signing }, name, worker);
@@ -100,7 +100,7 @@ test('it gets the keys for backups only for claims on its own disk that want the
 
 test('its certificate is for its own name and addresses, whatever it asks for', async () => {
   const { call, authority } = await calls();
-  const { question } = await askedCertificate('kubernetes', ['10.0.0.9']);
+  const { question } = await askedCertificate('kubernetes', ['10.0.0.9'], linuxHost());
   const { cert, ca } = (await call('POST /cluster/certificate', question)) as SignedCertificate;
   assert.is(ca, authority.cert);
   const made = new X509Certificate(cert);
@@ -111,7 +111,7 @@ test('its certificate is for its own name and addresses, whatever it asks for', 
   );
   for (const address of ['10.0.0.1', 'kubernetes.default']) {
     await fails(
-      call('POST /cluster/certificate', (await askedCertificate('w-name', [address])).question),
+      call('POST /cluster/certificate', (await askedCertificate('w-name', [address], linuxHost())).question),
       /the address does not belong to that node/,
     );
   }

@@ -18,6 +18,7 @@ import { machineRoutes } from '../../../../../src/daemon/control/machine-routes.
 import { memberRoutes } from '../../../../../src/daemon/control/member-routes.ts';
 import { workerRoutes } from '../../../../../src/daemon/control/worker-routes.ts';
 import type { HeardVoter } from '../../../../../src/gossip/types.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
@@ -237,6 +238,7 @@ test('members are followed line by line, from a read that is up to date, and aga
   const settings = () => ({ held: [], loadBalancer: { addresses: [] } });
   const client = () => new MemoryClient({ clock: systemClock, random });
   const given = {
+    host: linuxHost(),
     store,
     applied: () => index,
     asks: {} as MemberQuestions,
@@ -283,6 +285,7 @@ test('members can be followed while a wrong state is replaced, and again afterwa
   const { store, local, put } = await storeOfOne();
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   const routes = clusterRoutes({
+    host: linuxHost(),
     ...{ store, applied: () => 1, asks: {} as MemberQuestions, authority: {} as never, clock: systemClock },
     settings: () => ({ held: [], loadBalancer: { addresses: [] } }),
     client: () => new MemoryClient({ clock: systemClock, random: seededRandom(1) }),

@@ -3,7 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MemberAdministration } from '../../../../../src/cluster/membership/voting/administration.ts';
 import { KeyOrders, type KeyOrdersOptions } from '../../../../../src/cluster/pki/rotation/orders.ts';
-import { rotationIn, rotationKey } from '../../../../../src/cluster/pki/rotation/record.ts';
+import { rotationRecord } from '../../../../../src/cluster/pki/rotation/record.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { authorityId } from '../../../../../src/machinery/access/credentials.ts';
 import type { Resource } from '../../../../../src/machinery/resources.ts';
@@ -30,7 +31,7 @@ const objects: Record<string, object[]> = {
 async function cluster(...members: Partial<MemberRecord>[]) {
   const store = await MemoryCluster.open();
   const put = (key: string, value: Uint8Array): Operation => ({ type: 'put', key, value });
-  const authority = await createAuthority(systemClock, 'ca');
+  const authority = await createAuthority(linuxHost(), 'ca');
   const records = members.map((member, at) => {
     const id = `m${at}`;
     return put(memberKey(id), encodeRecord({ id, nodeName: id, addresses: [], apiAddress: '', apiPort: 0, ...member }));
@@ -59,7 +60,7 @@ async function cluster(...members: Partial<MemberRecord>[]) {
       certificates: { live: () => live },
     } as unknown as KeyOrdersOptions['api'],
     nodeHealth: { get: () => ({ verdict: 'dead', lastHeartbeatMs: 1_000 }) } as never,
-    clock: { ...systemClock, monotonicMs: () => (rotationIn(store) ? Number.POSITIVE_INFINITY : 0) },
+    clock: { ...systemClock, monotonicMs: () => (rotationRecord.get(store) ? Number.POSITIVE_INFINITY : 0) },
   });
   return { store, orders, removed };
 }
@@ -74,7 +75,7 @@ test('while a machine cannot follow, nothing is replaced nor removed; the stolen
   const { store, orders, removed } = await cluster({ followsKeys: true }, {}, {});
   assert.match(await refusal(orders.replaceAll(signal)), /while m1, m2 run an older release/);
   assert.match(await refusal(orders.removeStolen('m1', undefined, signal)), /while m2 runs an older .*kontiki member remove m1;/);
-  assert.equal([removed, store.get(rotationKey)], [[], undefined]);
+  assert.equal([removed, store.get(rotationRecord.key)], [[], undefined]);
   const { orders: others } = await cluster({ followsKeys: true }, {});
   assert.match((await others.removeStolen('m1', undefined, signal)).message, 'm1 is gone');
 });
@@ -84,10 +85,10 @@ test('a worker knew the Secrets of its pods and of Ingresses, a machine that hel
   const worker = await orders.removeStolen('m1', undefined, signal);
   assert.equal([worker.heldState, worker.secrets], [false, ['shop/db', 'shop/site']]);
   assert.equal(worker.ended, ['bob', 'thief'], 'issued there, or first seen since the machine was last heard');
-  assert.equal(rotationIn(store)?.record.lost, { nodeName: 'm1', peer: 'm1', sinceMs: 1_000 });
+  assert.equal(rotationRecord.get(store)?.lost, { nodeName: 'm1', peer: 'm1', sinceMs: 1_000 });
   const voter = await orders.removeStolen('m0', 2_000, signal);
   assert.equal([voter.heldState, voter.secrets], [true, ['shop/db', 'shop/mail', 'shop/site']]);
-  assert.is(rotationIn(store)?.record.lost?.sinceMs, 1_000, 'the same keys were lost before');
+  assert.is(rotationRecord.get(store)?.lost?.sinceMs, 1_000, 'the same keys were lost before');
 });
 
 test('a machine that was already removed needs the time at which it was lost', async () => {
@@ -96,9 +97,9 @@ test('a machine that was already removed needs the time at which it was lost', a
     await refusal(orders.removeStolen('old', undefined, signal)),
     /member old not found; members: m0\. .*--since TIME/,
   );
-  assert.is(rotationIn(store), undefined);
+  assert.is(rotationRecord.get(store), undefined);
   assert.match((await orders.removeStolen('old', 7, signal)).message, 'was already removed');
-  assert.equal(rotationIn(store)?.record.lost, { nodeName: 'old', sinceMs: 7 });
+  assert.equal(rotationRecord.get(store)?.lost, { nodeName: 'old', sinceMs: 7 });
 });
 
 test.run();

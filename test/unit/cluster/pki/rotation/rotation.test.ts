@@ -6,17 +6,19 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { signingKeyIds, signingKeysKey, withNewSigningKey } from '../../../../../src/api/access/tokens/signing-keys.ts';
 import { authorityOf } from '../../../../../src/cluster/membership/authority.ts';
-import { newClusterKey, openClusterKey } from '../../../../../src/cluster/membership/entering/cluster-key.ts';
+import { openClusterKey } from '../../../../../src/cluster/membership/entering/cluster-key.ts';
 import type { JoinService } from '../../../../../src/cluster/membership/entering/join.ts';
 import { MemberQuestions } from '../../../../../src/cluster/membership/entering/member-questions.ts';
-import { ClusterKeyKeeper } from '../../../../../src/cluster/pki/rotation/cluster-key-keeper.ts';
-import { putRotation, rotationIn } from '../../../../../src/cluster/pki/rotation/record.ts';
+import type { Reconciler } from '../../../../../src/cluster/part.ts';
+import { clusterKeySync } from '../../../../../src/cluster/pki/rotation/cluster-key-keeper.ts';
+import { rotationRecord } from '../../../../../src/cluster/pki/rotation/record.ts';
 import { RotationTask, type RotationTaskOptions } from '../../../../../src/cluster/pki/rotation/rotation-task.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
-import { ClusterKeyFile, readClusterKeys } from '../../../../../src/data-dir/cluster-key-file.ts';
+import { ClusterKeyFile, newClusterKey, readClusterKeys } from '../../../../../src/data-dir/cluster-key-file.ts';
 import { HistoricalState } from '../../../../../src/history/historical-state.ts';
 import type { HistoryReader } from '../../../../../src/history/reader.ts';
 import { historySource } from '../../../../../src/history/source.ts';
+import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
 import { delay } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
@@ -26,6 +28,7 @@ import { authorityKey, encodeRecord, memberKey, tokenKey } from '../../../../../
 import { createAuthority } from '../../../../../src/records/pki.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../../../src/store/index.ts';
 import type { ClusterStore } from '../../../../../src/store/types.ts';
+import { hostWith } from '../../../../support/host.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../../api/memory-cluster.ts';
 
@@ -38,7 +41,7 @@ const put = (store: ClusterStore, key: string, value: Uint8Array) =>
 interface Process {
   keys: ClusterKeyFile;
   encryption: Encryption;
-  keeper: ClusterKeyKeeper;
+  keeper: Reconciler;
   task: RotationTask;
 }
 
@@ -75,25 +78,34 @@ async function cluster(folder: string, count: number, slowMs = () => 0) {
     new MemberQuestions({
       id,
       store,
+      clock,
       joinService: {} as JoinService,
       status: () => Promise.reject(new Error('not asked here')),
       loggedBy: async () => undefined,
-      clusterKeys: () => readClusterKeys(files(id)),
+      clusterKeys: () => readClusterKeys(linuxFiles, files(id)),
     });
   const start = async (id: string) => {
     const ask = async (address: string, request: Uint8Array) => {
       if (!running.has(address)) throw new Error('it is dead');
       return { from: address, answer: await questions(address).answer(id, request) };
     };
-    const keys = await openClusterKey({ file: files(id), store, ownId: id, ask, clock, logger: silentLogger, signal });
+    const keys = await openClusterKey({
+      file: files(id),
+      store,
+      ownId: id,
+      ask,
+      host: hostWith(clock),
+      logger: silentLogger,
+      signal,
+    });
     const encryption = new Encryption({ store, clusterKeys: keys.find, resources: ['secrets'], logger: silentLogger });
     const common = { keys, store, ownId: id, clock, logger: silentLogger };
     const askSlowly: typeof ask = async (address, request) => {
       await delay(clock, slowMs(), signal);
       return ask(address, request);
     };
-    const keeper = new ClusterKeyKeeper({ ...common, ask: askSlowly });
-    const task = new RotationTask({ ...common, encryption, api, nodeHealth });
+    const keeper = clusterKeySync({ ...common, ask: askSlowly });
+    const task = new RotationTask({ ...common, encryption, api, nodeHealth, host: hostWith(clock) });
     running.set(id, { keys, encryption, keeper, task });
     keeper.start();
   };
@@ -107,25 +119,25 @@ async function cluster(folder: string, count: number, slowMs = () => 0) {
     });
     await clock.until(() => isOver, 'it stops');
   };
-  const first = newClusterKey();
+  const first = newClusterKey(linuxHost().random);
   await put(store, encryptionKeysKey, encodeKeys(firstKeys(first)));
   for (const id of ids) {
     await put(store, memberKey(id), encodeRecord({ id, nodeName: id, addresses: [id], apiAddress: '', apiPort: 0, log: 'held' }));
-    new ClusterKeyFile(files(id)).add([first]);
+    new ClusterKeyFile(linuxFiles, files(id)).add([first]);
     await start(id);
   }
   const { encryption } = running.get('m0')!;
-  await put(encryption.store, authorityKey, encodeRecord(await createAuthority(clock, 'ca')));
+  await put(encryption.store, authorityKey, encodeRecord(await createAuthority(hostWith(clock), 'ca')));
   await put(encryption.store, signingKeysKey, withNewSigningKey());
   await put(encryption.store, secretKey, Buffer.from('password'));
   await put(encryption.store, tokenKey('t'), encodeRecord({ id: 't', secretHash: '', expiresMs: 0 }));
   /** How many disks have the key without which the state is lost. */
   const disksWithKey = () => {
     const { clusterKey } = decodeKeys(store.get(encryptionKeysKey)!.value);
-    return ids.filter((id) => readClusterKeys(files(id)).some((key) => namedBySecret(key).id === clusterKey)).length;
+    return ids.filter((id) => readClusterKeys(linuxFiles, files(id)).some((key) => namedBySecret(key).id === clusterKey)).length;
   };
   const begin = () =>
-    store.write({ conditions: [], operations: [putRotation({ begunMs: clock.wallMs(), step: 'cluster-key' })] });
+    store.write({ conditions: [], operations: [rotationRecord.put({ begunMs: clock.wallMs(), step: 'cluster-key' })] });
   return { clock, store, ids, running, start, stop, told, disksWithKey, begin, first, revoked };
 }
 
@@ -161,14 +173,14 @@ test('whenever leaders and machines die, the state never needs a key that a majo
         assert.ok(disksWithKey() >= majority, `seed ${seed}, step ${step}: only ${disksWithKey()} disks have the key`);
       }
       for (const id of ids) if (!running.has(id)) await start(id);
-      for (let round = 0; rotationIn(store) && round < 100; round++) {
+      for (let round = 0; rotationRecord.get(store) && round < 100; round++) {
         const { encryption } = running.get('m0')!;
         const [key = ''] = signingKeyIds(encryption.store.get(signingKeysKey)!.value);
         for (const id of ids) told.set(id, key);
         await running.get('m0')!.task.round(signal);
         await clock.advance(5_000);
       }
-      assert.is(rotationIn(store), undefined, `seed ${seed}: it ends`);
+      assert.is(rotationRecord.get(store), undefined, `seed ${seed}: it ends`);
       assert.is(disksWithKey(), count);
       for (const { keys, encryption } of running.values()) {
         assert.not.equal(keys.inUse, world.first);
@@ -187,7 +199,7 @@ test('nothing new is made while the machine that was lost is still a member, and
     const { task, encryption } = running.get('m0')!;
     const then = new HistoricalState(store.revision, new Map(store.list('/').records.map((record) => [record.key, record])));
     const lost = { nodeName: 'm2', peer: 'm2', sinceMs: clock.wallMs() };
-    const operations = [putRotation({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
+    const operations = [rotationRecord.put({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
     await store.write({ conditions: [], operations });
     const rounds = async (count: number) => {
       for (let round = 0; round < count; round++) {
@@ -202,7 +214,7 @@ test('nothing new is made while the machine that was lost is still a member, and
     ids.pop();
     await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('m2') }] });
     await rounds(5);
-    assert.is(rotationIn(store)?.record.step, 'tokens');
+    assert.is(rotationRecord.get(store)?.step, 'tokens');
     assert.equal(revoked, ['m2', 'thief']);
     const { former = [] } = authorityOf(encryption.store);
     assert.equal([former.length, former[0]?.lostMs, former[0]?.retired], [1, lost.sinceMs, undefined]);
@@ -216,7 +228,7 @@ test('nothing new is made while the machine that was lost is still a member, and
     assert.is(signers().length, 2, 'clients may still use what they have read');
     await rounds(10);
     assert.is(signers().length, 1);
-    assert.is(rotationIn(store), undefined);
+    assert.is(rotationRecord.get(store), undefined);
     await clock.advance(60_000);
     await task.round(signal);
     assert.is(authorityOf(encryption.store).former, undefined, 'nobody uses it any more');

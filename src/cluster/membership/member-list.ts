@@ -1,0 +1,24 @@
+/** Publishes a control-plane node's view of the members: to `members.json`, the membership file and the transport. */
+import { retriedWriter } from '../../data-dir/retried-write.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import type { DaemonContext } from '../context.ts';
+import { noteWriter } from './membership-note.ts';
+
+/** The result is called from a store listener, so it must not throw. The transport gets the members even if the disk is full. */
+export function memberListPublisher(
+  context: DaemonContext & { signal: AbortSignal },
+  connect: (members: Member[]) => void,
+): (members: Member[]) => void {
+  const { host, paths } = context;
+  const write = retriedWriter(context, paths.members, 'failed to save the member list; retrying');
+  const writeNote = noteWriter(context);
+  let last = '';
+  return (members) => {
+    const text = JSON.stringify(members);
+    if (text === last) return;
+    last = text;
+    write(() => host.files.write(paths.members, text));
+    writeNote(members);
+    connect(members);
+  };
+}
