@@ -14,7 +14,7 @@ import { runInNewContext } from 'node:vm';
 import { kinds } from '../src/api/kinds/index.ts';
 import { HistoryReconciler } from '../src/cluster/history/keeper.ts';
 import type { ConsensusStatus } from '../src/consensus/types.ts';
-import { oldEvents } from '../src/daemon/leader/old-events.ts';
+import { eventExpiry } from '../src/daemon/leader/event-expiry.ts';
 import { Archive } from '../src/history/archive.ts';
 import { DiskDirectory } from '../src/history/linux/directory.ts';
 import { historySource } from '../src/history/source.ts';
@@ -96,7 +96,7 @@ async function live(templates: { rollout: Template; run: Template }, folder: str
   for (let index = 0; index < cronJobs; index++) jobs.push(await begin(templates.run, index));
   // More of the same, of which nothing changes.
   for (let index = deployments; store.list('').records.length < objects; index++) await begin(templates.rollout, index);
-  const expiry = oldEvents({ store, clock, logger: silentLogger });
+  const expiry = eventExpiry({ store, clock, logger: silentLogger });
   keeper.start();
   expiry.start();
   const needed: number[] = [];

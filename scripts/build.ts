@@ -18,7 +18,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     {
       machine: 'src/daemon/daemon.ts',
       'peer-thread': 'src/peer/linux/peer-thread.ts',
-      'control-loops': 'src/daemon/leader/control-loops.ts',
+      'control-loops': 'src/daemon/linux/controller-thread.ts',
       agent: 'src/agent/main.ts',
       dns: 'src/agent/dns/main.ts',
       mirror: 'src/agent/mirror/linux/main.ts',

@@ -24,9 +24,6 @@ import { acceptedAuthorities, authorityMark } from '../records/pki.ts';
 import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { StreamConnector } from './agent/agent-connector.ts';
 import { openIdOf } from './apply-settings.ts';
-import { serverUrl } from './control/access-routes.ts';
-import { ownPathsOf } from './control/orders.ts';
-import type { AgentHandle, Platform } from './platform.ts';
 import {
   agentUser,
   certificateRenewal,
@@ -34,7 +31,10 @@ import {
   issueServerCertificate,
   keepKubeconfig,
   servingCertificate,
-} from './serving.ts';
+} from './certificates.ts';
+import { serverUrl } from './control/access-routes.ts';
+import { ownPathsOf } from './control/orders.ts';
+import type { AgentHandle, Platform } from './platform.ts';
 import type { whyPart } from './why-part.ts';
 
 /** How long a start waits for the record of a new kubeconfig, which needs a quorum. */

@@ -16,7 +16,7 @@ import { explainer } from '../why/index.ts';
 import { MachineFailures } from '../why/what-if/failures.ts';
 import { whatIf } from '../why/what-if/what-if.ts';
 import { whatIfApplied } from '../why/what-if/what-if-applied.ts';
-import { listed } from './leader/control-loops-handle.ts';
+import { listed } from './leader/run-controllers.ts';
 import type { Platform } from './platform.ts';
 
 interface Needs extends Pick<Platform, 'probePort'> {

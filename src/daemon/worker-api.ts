@@ -6,8 +6,8 @@ import { delay } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { MemberRecord, SettingsRecord } from '../records/cluster-records.ts';
 import { ClientPassage } from './api-proxy.ts';
+import { agentUser, servedNames } from './certificates.ts';
 import type { Platform } from './platform.ts';
-import { agentUser, servedNames } from './serving.ts';
 
 const retryMs = 500;
 

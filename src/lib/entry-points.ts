@@ -13,7 +13,7 @@ const fromSource = import.meta.url.endsWith('.ts');
 
 const sources = {
   'peer-thread': '../peer/linux/peer-thread.ts',
-  'control-loops': '../daemon/leader/control-loops.ts',
+  'control-loops': '../daemon/linux/controller-thread.ts',
   agent: '../agent/main.ts',
   witness: '../daemon/witness/start.ts',
   backup: '../cluster/backup/backup-process.ts',

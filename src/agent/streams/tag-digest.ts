@@ -1,4 +1,4 @@
-/** Asks a registry what an image's tag means, for the leader (src/daemon/leader/tag-keeper.ts). */
+/** Asks a registry what an image's tag means, for the leader (src/daemon/leader/tag-resolver.ts). */
 import type { IncomingMessage } from 'node:http';
 import type { KeptTag, TaggedImage } from '../../machinery/pods/tag-digests.ts';
 import { failure } from '../../machinery/status.ts';

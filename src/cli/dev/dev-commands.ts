@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
 import { configVariable, pathsOf } from '../../config/config.ts';
-import { daemonTree } from '../../daemon/agent/process-tree.ts';
+import { daemonTree } from '../../daemon/linux/process-tree.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';
 import { fillDisk, freeDisk } from '../lab/disk.ts';

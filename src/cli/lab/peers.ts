@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { stringify } from 'yaml';
 import { tokenVariable } from '../../cluster/membership/entering/given-token.ts';
 import { pathsOf } from '../../config/config.ts';
-import { daemonTree } from '../../daemon/agent/process-tree.ts';
+import { daemonTree } from '../../daemon/linux/process-tree.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';

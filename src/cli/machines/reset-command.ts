@@ -4,7 +4,7 @@ import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
 import { clearMachine, replicasOf, resetMachine, volumesOf } from '../../cluster/membership/leaving/machine-reset.ts';
 import { loadConfig, pathsOf } from '../../config/config.ts';
-import { removeTraces } from '../../daemon/machine-traces.ts';
+import { cleanUpHost } from '../../daemon/linux/host-cleanup.ts';
 import { demandUnlocked } from '../../data-dir/lock.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -72,7 +72,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
   }
   // The network of a local cluster's peer is not this one.
   if (!peerWith(file)) {
-    for (const error of await removeTraces(config, createLogger('node', 'error'))) {
+    for (const error of await cleanUpHost(config, createLogger('node', 'error'))) {
       process.stderr.write(
         `kontiki: failed to remove part of the pod network; it remains until the next boot: ${errorMessage(error)}\n`,
       );

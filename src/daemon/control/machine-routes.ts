@@ -25,8 +25,8 @@ import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts
 import { type AuthorityRecord, memberPrefix, type SettingsRecord } from '../../records/cluster-records.ts';
 import { shownAuthorities } from '../../records/pki.ts';
 import type { Handlers, ResponseOf } from '../../rpc/table.ts';
+import { setAsideKeys } from '../leader/controller-stalls.ts';
 import type { AgentHandle } from '../platform.ts';
-import { setAsideKeys } from '../watchdog/loop-stalls.ts';
 import { serverUrl, usableVip } from './access-routes.ts';
 
 const tokenTtlMs = 3_600_000;

@@ -14,7 +14,7 @@ import { type MemberRecord, memberKey } from '../../records/cluster-records.ts';
 import { roleOf } from '../../rpc/authorize.ts';
 import type { ControlServer } from '../../rpc/control-server.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { agentUser } from '../serving.ts';
+import { agentUser } from '../certificates.ts';
 
 const lineBytesMax = 8_192;
 const lineMs = 5_000;

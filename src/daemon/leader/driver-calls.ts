@@ -1,26 +1,30 @@
 /** Passes the control loops' calls to storage drivers and registries on to agents. */
 import type { Api } from '../../api/types.ts';
 import type { RelayedAnswer } from '../../protocols/csi/relayed-calls.ts';
-import type { LeaderCalls } from './control-loops-protocol.ts';
+import type { LeaderCalls } from './controller-protocol.ts';
 
 /** An agent that answers at all ends a call itself when its time is over. */
-const moreMs = 5_000;
-const lookMs = 10_000;
+const marginMs = 5_000;
+const listTimeoutMs = 10_000;
 /** A registry may be slow, or asked several times. */
-const registryMs = 60_000;
+const registryTimeoutMs = 60_000;
 
 export function driverCalls(api: Pick<Api, 'askAgent'>): Pick<LeaderCalls, 'callDriver' | 'driverVolumesOn' | 'movedTags'> {
   return {
     async callDriver({ node, driver, name, request, timeoutMs }) {
       const path = `/csi/${encodeURIComponent(driver)}/${name}?timeoutMs=${timeoutMs}`;
-      return (await api.askAgent({ nodeName: node, path, body: request, timeoutMs: timeoutMs + moreMs })) as RelayedAnswer;
+      return (await api.askAgent({ nodeName: node, path, body: request, timeoutMs: timeoutMs + marginMs })) as RelayedAnswer;
     },
     async driverVolumesOn(nodeName) {
-      const answer = await api.askAgent({ nodeName, path: '/csi', timeoutMs: lookMs });
+      const answer = await api.askAgent({ nodeName, path: '/csi', timeoutMs: listTimeoutMs });
       return (answer as { volumes: Awaited<ReturnType<LeaderCalls['driverVolumesOn']>> }).volumes;
     },
     async movedTags({ node, namespace, name }) {
-      const answer = await api.askAgent({ nodeName: node, path: `/moved-tags/${namespace}/${name}`, timeoutMs: registryMs });
+      const answer = await api.askAgent({
+        nodeName: node,
+        path: `/moved-tags/${namespace}/${name}`,
+        timeoutMs: registryTimeoutMs,
+      });
       return answer as Awaited<ReturnType<LeaderCalls['movedTags']>>;
     },
   };

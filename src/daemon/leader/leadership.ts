@@ -10,13 +10,13 @@ import { nodeNameKey, type SettingsRecord } from '../../records/cluster-records.
 import { servingApi } from '../../records/links.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { RoleContext } from '../role.ts';
-import { LoopStalls, setAsideKeys } from '../watchdog/loop-stalls.ts';
-import { type RunControlLoopsOptions, runControlLoops } from './control-loops-handle.ts';
-import { oldEvents } from './old-events.ts';
+import { ControllerStalls, setAsideKeys } from './controller-stalls.ts';
+import { eventExpiry } from './event-expiry.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
-import { tagKeeper } from './tag-keeper.ts';
+import { type RunControllersOptions, runControllers } from './run-controllers.ts';
+import { tagResolver } from './tag-resolver.ts';
 
-interface Needs extends RoleContext, Pick<RunControlLoopsOptions, 'api' | 'health' | 'keys' | 'certificates' | 'journal'> {
+interface Needs extends RoleContext, Pick<RunControllersOptions, 'api' | 'health' | 'keys' | 'certificates' | 'journal'> {
   state: StateReplica;
   encryption: Encryption;
   settings: SettingsRecord;
@@ -35,7 +35,7 @@ export function leadershipPart(node: Needs) {
 class Leadership {
   readonly #node: Needs;
   /** Kept across terms, because this node may lead again soon. */
-  readonly #stalls: LoopStalls;
+  readonly #stalls: ControllerStalls;
   #term: { number: number; abort: AbortController; ended: Promise<void> } | undefined;
   /** Of the controllers, while they run here. */
   progress: () => WatchedPart[] = () => [];
@@ -43,7 +43,7 @@ class Leadership {
   constructor(node: Needs) {
     this.#node = node;
     const { state, api, clock, logger } = node;
-    this.#stalls = new LoopStalls({
+    this.#stalls = new ControllerStalls({
       store: state.cluster,
       client: api.client(),
       handOver: () => state.handOver(),
@@ -75,7 +75,7 @@ class Leadership {
   async #lead(term: number, signal: AbortSignal): Promise<void> {
     const { config, api, state, encryption, shared, leaderTasks, host, clock, logger } = this.#node;
     const store = state.cluster;
-    const tasks = [...leaderTasks.flatMap((create) => create()), oldEvents({ store, clock: host.alignedClock, logger })];
+    const tasks = [...leaderTasks.flatMap((create) => create()), eventExpiry({ store, clock: host.alignedClock, logger })];
     const repeat = (what: string, run: () => Promise<void>) => repeatUntilDone(what, { run, signal, clock, logger });
     logger.info({ code: 'LeaderElected', term }, 'became the leader');
     for (const task of tasks) task.start();
@@ -117,7 +117,7 @@ class Leadership {
         if (!isDeepStrictEqual(settings, current())) change.abort(new Error('the settings changed'));
       });
       try {
-        await runControlLoops({ ...this.#controllerOptions(), ...settings, prepared }, AbortSignal.any([signal, change.signal]));
+        await runControllers({ ...this.#controllerOptions(), ...settings, prepared }, AbortSignal.any([signal, change.signal]));
       } catch (error) {
         await this.#stalls.take(error);
         throw error;
@@ -129,7 +129,7 @@ class Leadership {
     }
   }
 
-  #controllerOptions(): Omit<RunControlLoopsOptions, 'scheduler' | 'prepared'> {
+  #controllerOptions(): Omit<RunControllersOptions, 'scheduler' | 'prepared'> {
     const { config, api, health, state, settings, host, clock, logger } = this.#node;
     const { nodeName } = config;
     const store = state.cluster;
@@ -145,7 +145,7 @@ class Leadership {
           return { ip: apiAddress, port: apiPort, ...(state ? { state } : {}) };
         }),
       isMachine: (name) => store.get(nodeNameKey(name)) !== undefined,
-      keepTag: tagKeeper({ store, api, nodeName, logger }),
+      keepTag: tagResolver({ store, api, nodeName, logger }),
       setAside: () => setAsideKeys(store, clock),
       onStarted: (progress) => {
         this.progress = progress;

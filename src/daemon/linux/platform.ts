@@ -10,8 +10,8 @@ import { knock } from '../../lib/knock.ts';
 import { heapGrowthKeeper } from '../../lib/v8-options.ts';
 import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
 import { threadRunner } from '../../peer/linux/thread-runner.ts';
-import { AgentProcess } from '../agent/agent-process.ts';
 import type { Platform } from '../platform.ts';
+import { AgentProcess } from './agent-process.ts';
 
 export function linuxPlatform(loadPeer = loadPeerThread): Platform {
   const host = linuxHost();

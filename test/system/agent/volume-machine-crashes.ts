@@ -10,7 +10,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { type LabPeer, pidOf } from '../../../src/cli/lab-state/state.ts';
-import { daemonTree } from '../../../src/daemon/agent/process-tree.ts';
+import { daemonTree } from '../../../src/daemon/linux/process-tree.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { execute, Lab } from '../../support/lab.ts';

@@ -7,7 +7,7 @@ import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { peerOf, pidOf } from '../../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../../src/config/config.ts';
-import { daemonTree } from '../../../src/daemon/agent/process-tree.ts';
+import { daemonTree } from '../../../src/daemon/linux/process-tree.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { configMaps, nodes } from '../../../src/machinery/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';

@@ -2,7 +2,7 @@
 
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { type ControllerOptions, startControllers } from '../../../src/controllers/index.ts';
-import { listed } from '../../../src/daemon/leader/control-loops-handle.ts';
+import { listed } from '../../../src/daemon/leader/run-controllers.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';

@@ -6,7 +6,7 @@ import { createApi } from '../../../src/api/index.ts';
 import { kinds } from '../../../src/api/kinds/index.ts';
 import type { Api } from '../../../src/api/types.ts';
 import { startControllers } from '../../../src/controllers/index.ts';
-import { listed } from '../../../src/daemon/leader/control-loops-handle.ts';
+import { listed } from '../../../src/daemon/leader/run-controllers.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';

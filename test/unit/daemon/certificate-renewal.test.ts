@@ -15,7 +15,7 @@ import { isAuthorityOld, youngAuthority } from '../../../src/cluster/membership/
 import { JoinService, joinCluster } from '../../../src/cluster/membership/entering/join.ts';
 import { KubeconfigIssuer } from '../../../src/cluster/pki/users/issuer.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
-import { certificateRenewal, frontProxyOf, keepKubeconfig, servingCertificate } from '../../../src/daemon/serving.ts';
+import { certificateRenewal, frontProxyOf, keepKubeconfig, servingCertificate } from '../../../src/daemon/certificates.ts';
 import { readIfExists } from '../../../src/host/linux/durable-file.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/clock.ts';

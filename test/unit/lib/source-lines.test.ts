@@ -33,7 +33,7 @@ test('so does an uncaught error of the agent', () => {
 
 test('so does an error of a thread', async () => {
   const [error] = (await once(new Worker(resolve('dist/control-loops.js'), { execArgv: [] }), 'error')) as [Error];
-  assertThrownAt(error.stack ?? '', 'src/daemon/leader/control-loops.ts', '.logLevel');
+  assertThrownAt(error.stack ?? '', 'src/daemon/linux/controller-thread.ts', '.logLevel');
 });
 
 test('the table works in another directory, and a damaged or missing one leaves the positions in the bundles', () => {

@@ -1,7 +1,7 @@
 /** What keeps namespaces and definitions after their deletion, and that the named commands end it. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { listed } from '../../../src/daemon/leader/control-loops-handle.ts';
+import { listed } from '../../../src/daemon/leader/run-controllers.ts';
 import { systemClock as clock, delay } from '../../../src/lib/clock.ts';
 import { type CustomResourceDefinition, isEstablished } from '../../../src/machinery/custom/definition.ts';
 import * as r from '../../../src/machinery/resources.ts';

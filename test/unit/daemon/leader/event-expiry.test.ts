@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { eventsMax, oldEvents } from '../../../../src/daemon/leader/old-events.ts';
+import { eventExpiry, eventsMax } from '../../../../src/daemon/leader/event-expiry.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
@@ -22,7 +22,7 @@ async function cluster() {
 test('events go an hour after they have happened last, and nothing else goes', async () => {
   const { store, clock, put, left } = await cluster();
   await put('pods/shop/a', ...Array.from({ length: 200 }, (_, index) => `events/shop/a.${index}`));
-  const task = oldEvents({ store, clock, logger: silentLogger });
+  const task = eventExpiry({ store, clock, logger: silentLogger });
   task.start();
   await clock.advance(30 * minuteMs);
   await put('events/shop/a.7', 'events/shop/b.1');
@@ -40,7 +40,7 @@ test('events go an hour after they have happened last, and nothing else goes', a
 
 test('of too many events the oldest go within a minute, whatever their names', async () => {
   const { store, clock, put, left } = await cluster();
-  const task = oldEvents({ store, clock, logger: silentLogger });
+  const task = eventExpiry({ store, clock, logger: silentLogger });
   task.start();
   for (const name of ['z', 'again', 'a', 'stays']) await put(`events/first/${name}`);
   for (let count = 2; count < eventsMax; count += 100) {

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AgentOptions } from '../../../../src/agent/agent-options.ts';
-import { AgentProcess } from '../../../../src/daemon/agent/agent-process.ts';
+import { AgentProcess } from '../../../../src/daemon/linux/agent-process.ts';
 import { delay, systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 

@@ -16,10 +16,10 @@ import type { LoopReport, Work } from '../../machinery/client/loop-progress.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
-import type { ControlLoopsOptions, LeaderCalls } from './control-loops-protocol.ts';
+import type { ControllerManagerOptions, LeaderCalls } from './controller-protocol.ts';
 import { driverCalls } from './driver-calls.ts';
 
-export interface RunControlLoopsOptions {
+export interface RunControllersOptions {
   api: Api;
   health: HealthTable;
   podCidr: string;
@@ -49,7 +49,7 @@ export interface RunControlLoopsOptions {
 }
 
 /** Loops wait for answers of the API, each of which comes or fails within a minute. */
-const stuckMsMax = 5 * 60_000;
+const reconcileTimeoutMs = 5 * 60_000;
 
 /** The storage version of a kind. */
 function resourceOf({ group, kind, plural, namespaced, versions }: KindDefinition): Resource {
@@ -68,11 +68,11 @@ export function listed(all: readonly KindDefinition[]): Resource[] {
  * Resolves when the signal was aborted and the thread has ended. Rejects when the thread ends by itself, and with NodeError
  * 'LoopsStandStill' when it or one of its loops hangs and it had to be ended.
  */
-export async function runControlLoops(options: RunControlLoopsOptions, signal: AbortSignal): Promise<void> {
+export async function runControllers(options: RunControllersOptions, signal: AbortSignal): Promise<void> {
   const { api, health, podCidr, keys, certificates, apiAddresses, keepTag, prepared, setAside, clock } = options;
   const { isMachine = () => true, balancerAddresses = [], scheduler, nodeName, logLevel, start = startThread } = options;
   const namespacedResources = () => listed(api.kinds()).filter(({ namespaced }) => namespaced);
-  const workerData: ControlLoopsOptions = {
+  const workerData: ControllerManagerOptions = {
     podCidr,
     credentials: keys.credentials,
     scheduler,
@@ -98,7 +98,7 @@ export async function runControlLoops(options: RunControlLoopsOptions, signal: A
     signRequest: ({ pem, wanted }) => certificates.sign(pem, wanted),
   };
   const rpc = api.serveThread(worker, { ...calls }, signal);
-  const unfollow = [
+  const unwatch = [
     health.onUpdate((views) => rpc.notify('health', views)),
     keys.onChange(() => rpc.notify('credentials', keys.credentials)),
     api.onKinds(() => rpc.notify('namespacedResources', namespacedResources())),
@@ -113,22 +113,22 @@ export async function runControlLoops(options: RunControlLoopsOptions, signal: A
     clock,
     ask: async () => {
       reports = await rpc.call<LoopReport[]>('progress', null);
-      const stuck = reports.find(({ ageMs }) => ageMs > stuckMsMax);
-      if (stuck) ended.reject(standStill(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
+      const stuck = reports.find(({ ageMs }) => ageMs > reconcileTimeoutMs);
+      if (stuck) ended.reject(stallError(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
     },
     onSilent: async () => {
       const seen = await workerStack(worker.threadId, clock);
       // The thread may have answered meanwhile.
       if (seen?.debugged || watch.silentMs < silenceMsMax) return;
       const why = `the controller thread has been unresponsive for ${watch.silentMs / 1000} s`;
-      ended.reject(standStill(why, seen?.note as Work | undefined, seen?.stack ?? []));
+      ended.reject(stallError(why, seen?.note as Work | undefined, seen?.stack ?? []));
     },
   });
   watch.start();
   options.onStarted?.(() => [
     { name: 'control-loops', ageMs: watch.silentMs, ageMsMax: silenceMsMax },
     ...reports.map(({ loop, ageMs, work }) => {
-      const part = { name: `control-loops/${loop}`, ageMs: ageMs + watch.silentMs, ageMsMax: stuckMsMax };
+      const part = { name: `control-loops/${loop}`, ageMs: ageMs + watch.silentMs, ageMsMax: reconcileTimeoutMs };
       return work ? { ...part, at: work.key } : part;
     }),
   ]);
@@ -139,13 +139,13 @@ export async function runControlLoops(options: RunControlLoopsOptions, signal: A
   } finally {
     signal.removeEventListener('abort', onAbort);
     watch.stop();
-    for (const stop of unfollow) stop();
+    for (const stop of unwatch) stop();
     rpc.close(new Error('the controllers have stopped'));
     await endThread(worker, clock);
   }
 }
 
-function standStill(why: string, work: Work | undefined, stack: readonly string[]): NodeError {
+function stallError(why: string, work: Work | undefined, stack: readonly string[]): NodeError {
   const where = work ? `${work.loop}, working on ${work.key}` : 'object unknown';
   return new NodeError('LoopsStandStill', `the controllers are stuck: ${why} (${where})`, { work, stack });
 }

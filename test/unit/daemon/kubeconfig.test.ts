@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
-import { keepKubeconfig } from '../../../src/daemon/serving.ts';
+import { keepKubeconfig } from '../../../src/daemon/certificates.ts';
 import { createAuthority } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

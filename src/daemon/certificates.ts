@@ -25,13 +25,13 @@ import {
 const serverCertificateDays = 365;
 const frontProxyDays = 365;
 /** An administrator's certificate on this machine is replaced at the first start or renewal at which it is good for less. */
-const adminRestMs = 180 * 86_400_000;
+const adminValidityMs = 180 * 86_400_000;
 /** One that is good for longer was made when the clock was ahead, and is not good yet. */
-const adminRestMsMax = adminDays * 86_400_000;
+const adminValidityMsMax = adminDays * 86_400_000;
 /** The certificates of a daemon that runs on are renewed at this age. All of them are good for longer after a start. */
 const renewalAgeMs = 90 * 86_400_000;
 /** The age is measured in wall time, since timers stand still while a machine sleeps, and clocks are often set right after a start. */
-const renewalLookMs = 60_000;
+const renewalIntervalMs = 60_000;
 
 type TlsServer = Pick<Api, 'renewTls'>;
 
@@ -73,7 +73,7 @@ export function certificateRenewal(context: {
   return new Reconciler({
     clock,
     logger,
-    intervalMs: renewalLookMs,
+    intervalMs: renewalIntervalMs,
     async reconcile(signal) {
       const address = sharedAddress();
       const ageMs = clock.wallMs() - issuedMs;
@@ -150,8 +150,8 @@ export async function keepKubeconfig(
 ): Promise<void> {
   const ownUrl = `https://${hostPort(config.nodeIp, config.api.port)}`;
   const present = host.files.read(paths.kubeconfig);
-  const restMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - host.clock.wallMs() : 0;
-  const isGood = restMs > adminRestMs && restMs <= adminRestMsMax && !issuer?.isRevoked(present ?? '');
+  const validityMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - host.clock.wallMs() : 0;
+  const isGood = validityMs > adminValidityMs && validityMs <= adminValidityMsMax && !issuer?.isRevoked(present ?? '');
   if (isGood) return;
   const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(authority, ownUrl, host);
   host.files.write(paths.kubeconfig, made);

@@ -9,24 +9,24 @@ import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { ClusterStore, StoreRecord } from '../../store/types.ts';
 
 const prefix = '/registry/core/events/';
-const keptMs = 3_600_000;
+const ttlMs = 3_600_000;
 /** Each pod that starts makes five, of 1 KB each, and every machine that holds the state has them in its memory. */
 export const eventsMax = 50_000;
-const lookMs = 60_000;
+const intervalMs = 60_000;
 const deletedAtOnceMax = 128;
 
-export function oldEvents({ store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger }): RepeatingTask {
-  let noted: { atMs: number; revision: number }[] = [];
+export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger }): RepeatingTask {
+  let samples: { atMs: number; revision: number }[] = [];
   return new RepeatingTask({
     clock,
-    intervalMs: lookMs,
+    intervalMs,
     async run(signal) {
       const nowMs = clock.monotonicMs();
-      noted.push({ atMs: nowMs, revision: store.revision });
-      const last = noted.findLastIndex(({ atMs }) => atMs <= nowMs - keptMs);
-      noted = noted.slice(Math.max(0, last));
+      samples.push({ atMs: nowMs, revision: store.revision });
+      const last = samples.findLastIndex(({ atMs }) => atMs <= nowMs - ttlMs);
+      samples = samples.slice(Math.max(0, last));
       const { records } = store.list(prefix);
-      const revision = Math.max(last < 0 ? 0 : noted[0]!.revision, lastOfSurplus(records));
+      const revision = Math.max(last < 0 ? 0 : samples[0]!.revision, lastOfSurplus(records));
       const old = records.filter(({ modRevision }) => modRevision <= revision);
       for (let from = 0; from < old.length; from += deletedAtOnceMax) {
         const some = old.slice(from, from + deletedAtOnceMax);

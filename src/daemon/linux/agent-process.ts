@@ -14,13 +14,13 @@ import { Watchdog } from '../../lib/watchdog.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
 
 const pauseMs = { first: 200, most: 10_000, resetAfter: 60_000 };
-const stopPatienceMs = 10_000;
+const stopTimeoutMs = 10_000;
 /** An agent that no longer answers has this long to write down its stack. */
-const lastWordsMs = 2_000;
+const stackDumpTimeoutMs = 2_000;
 /** Beyond the pods' grace: an agent that dies meanwhile is started again and goes on. */
 const podsEndedMs = 15_000;
 
-const nothingYet: AgentAnswer = { executorSilentMs: 0, debugged: false };
+const noAnswer: AgentAnswer = { executorSilentMs: 0, debugged: false };
 
 export interface AgentProcessOptions {
   agent: AgentOptions;
@@ -37,7 +37,7 @@ export class AgentProcess {
   #loop: Promise<void> | undefined;
   #begun = false;
   #watch: Watchdog | undefined;
-  #lastAnswer: AgentAnswer = nothingYet;
+  #lastAnswer: AgentAnswer = noAnswer;
   #tls: TlsFiles | undefined;
   #tokenKey: string | undefined;
   #balancerAddresses: readonly string[] | undefined;
@@ -70,28 +70,28 @@ export class AgentProcess {
   /** Has the agent do its work. */
   start(): void {
     this.#begun = true;
-    if (this.#child) tell(this.#child, 'begin');
+    if (this.#child) send(this.#child, 'begin');
     this.prepare();
   }
 
   /** The certificate for the kubelet port. Each further agent gets it too. */
   renewTls(tls: TlsFiles): void {
     this.#tls = tls;
-    if (this.#child) tell(this.#child, { tls });
+    if (this.#child) send(this.#child, { tls });
   }
 
   /** The id of the key that signs service account tokens now: see Agent. Each further agent gets it too. */
   signTokensWith(tokenKey: string): void {
     if (tokenKey === this.#tokenKey) return;
     this.#tokenKey = tokenKey;
-    if (this.#child) tell(this.#child, { tokenKey });
+    if (this.#child) send(this.#child, { tokenKey });
   }
 
   /** See AgentOptions.balancerAddresses. Each further agent gets them too. */
   balanceAt(balancerAddresses: readonly string[]): void {
     if (isDeepStrictEqual(balancerAddresses, this.#balancerAddresses ?? this.#options.agent.balancerAddresses ?? [])) return;
     this.#balancerAddresses = balancerAddresses;
-    if (this.#child) tell(this.#child, { balancerAddresses });
+    if (this.#child) send(this.#child, { balancerAddresses });
   }
 
   /** Ends the pods before the machine is switched off. Resolves when no pod runs any more, or when their time is over. */
@@ -100,7 +100,7 @@ export class AgentProcess {
     const graceMs = agent.switchOffGrace?.totalMs ?? 0;
     if (graceMs === 0) return;
     this.#podsEnded ??= deferred();
-    if (this.#child) tell(this.#child, 'end your pods');
+    if (this.#child) send(this.#child, 'end your pods');
     const done = new AbortController();
     const over = delay(clock, graceMs + podsEndedMs, done.signal).catch(() => undefined);
     await Promise.race([this.#podsEnded.promise, over]);
@@ -112,7 +112,7 @@ export class AgentProcess {
     this.#abort.abort(new Error('stopped'));
     const child = this.#child;
     child?.kill('SIGTERM');
-    const timer = this.#options.clock.setTimer(stopPatienceMs, () => child?.kill('SIGKILL'));
+    const timer = this.#options.clock.setTimer(stopTimeoutMs, () => child?.kill('SIGKILL'));
     await this.#loop;
     timer.cancel();
   }
@@ -145,11 +145,11 @@ export class AgentProcess {
         detached: true,
       });
       this.#child = child;
-      if (this.#tls) tell(child, { tls: this.#tls });
-      if (this.#tokenKey !== undefined) tell(child, { tokenKey: this.#tokenKey });
-      if (this.#balancerAddresses) tell(child, { balancerAddresses: this.#balancerAddresses });
-      if (this.#podsEnded) tell(child, 'end your pods');
-      const watch = this.#watchOver(child);
+      if (this.#tls) send(child, { tls: this.#tls });
+      if (this.#tokenKey !== undefined) send(child, { tokenKey: this.#tokenKey });
+      if (this.#balancerAddresses) send(child, { balancerAddresses: this.#balancerAddresses });
+      if (this.#podsEnded) send(child, 'end your pods');
+      const watch = this.#startWatchdog(child);
       const end = (outcome: string) => {
         watch.stop();
         resolve(outcome);
@@ -159,10 +159,10 @@ export class AgentProcess {
     });
   }
 
-  #watchOver(child: ChildProcess): Watchdog {
+  #startWatchdog(child: ChildProcess): Watchdog {
     const { clock, logger } = this.#options;
     let answer = deferred<void>();
-    this.#lastAnswer = nothingYet;
+    this.#lastAnswer = noAnswer;
     child.on('message', (message) => {
       if (message === podsEnded) return this.#podsEnded?.resolve();
       this.#lastAnswer = message as AgentAnswer;
@@ -172,7 +172,7 @@ export class AgentProcess {
       clock,
       ask: () => {
         answer = deferred();
-        tell(child, 'how are you');
+        send(child, 'how are you');
         return answer.promise;
       },
       onSilent: () => {
@@ -183,7 +183,7 @@ export class AgentProcess {
           `killing the agent: unresponsive for ${watch.silentMs / 1000} s; the next lines may show where it hung`,
         );
         child.kill('SIGINT');
-        const timer = clock.setTimer(lastWordsMs, () => child.kill('SIGKILL'));
+        const timer = clock.setTimer(stackDumpTimeoutMs, () => child.kill('SIGKILL'));
         child.once('exit', () => timer.cancel());
       },
     });
@@ -194,6 +194,6 @@ export class AgentProcess {
 }
 
 /** When the message cannot be sent, the agent is ending; its exit event follows. */
-function tell(agent: ChildProcess, message: DaemonMessage): void {
+function send(agent: ChildProcess, message: DaemonMessage): void {
   agent.send(message, () => undefined);
 }

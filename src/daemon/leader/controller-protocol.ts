@@ -9,7 +9,7 @@ import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
 
-export interface ControlLoopsOptions {
+export interface ControllerManagerOptions {
   podCidr: string;
   /** Changes follow with the notice `credentials`. */
   credentials: Credentials;

@@ -1,18 +1,18 @@
 /** Removes what the agent has changed in the machine's kernel: the pod network with its settings, its firewall rules, and the AppArmor profile. */
-import { createMachineNetwork } from '../agent/cni/machine-network.ts';
-import { HostFirewall } from '../agent/firewall/host-firewall.ts';
-import { createExecutor } from '../agent/host/executor.ts';
-import { AddressAnnouncer } from '../agent/network/address-announcer.ts';
-import { AppArmor } from '../agent/runtime/apparmor.ts';
-import { type NodeConfig, pathsOf } from '../config/config.ts';
-import { realFolder } from '../host/linux/real-folder.ts';
-import { systemClock } from '../lib/clock.ts';
-import type { Logger } from '../lib/logger.ts';
-import { AddressPool } from '../machinery/network/address-pool.ts';
-import { cniSettings } from './agent/agent-options.ts';
+import { createMachineNetwork } from '../../agent/cni/machine-network.ts';
+import { HostFirewall } from '../../agent/firewall/host-firewall.ts';
+import { createExecutor } from '../../agent/host/executor.ts';
+import { AddressAnnouncer } from '../../agent/network/address-announcer.ts';
+import { AppArmor } from '../../agent/runtime/apparmor.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { realFolder } from '../../host/linux/real-folder.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { AddressPool } from '../../machinery/network/address-pool.ts';
+import { cniSettings } from '../agent/agent-options.ts';
 
 /** No container may run, and the data must still be there. Must run in the network of the daemon. Returns what could not be removed. */
-export async function removeTraces(config: NodeConfig, logger: Logger): Promise<unknown[]> {
+export async function cleanUpHost(config: NodeConfig, logger: Logger): Promise<unknown[]> {
   const executor = await createExecutor({ logger });
   const pool = new AddressPool(config.loadBalancer.addresses);
   const dataDir = realFolder(pathsOf(config.dataDir).agent);

@@ -40,4 +40,4 @@ function spinForEver(): never {
   for (;;) Math.random();
 }
 
-await import('../../../../src/daemon/leader/control-loops.ts');
+await import('../../../../src/daemon/linux/controller-thread.ts');

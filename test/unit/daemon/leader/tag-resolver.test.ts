@@ -1,7 +1,7 @@
 /** The cluster keeps what registries say that tags mean. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { tagKeeper } from '../../../../src/daemon/leader/tag-keeper.ts';
+import { tagResolver } from '../../../../src/daemon/leader/tag-resolver.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import { keptTag } from '../../../../src/records/tag-record.ts';
@@ -18,7 +18,7 @@ test('what a registry has said is kept, and is asked for only when a pod runs an
     if (answer === undefined) throw serviceUnavailable('the registry is away');
     return { digest: answer };
   };
-  const keep = tagKeeper({ store, api: { askAgent }, nodeName: 'leader', logger: silentLogger });
+  const keep = tagResolver({ store, api: { askAgent }, nodeName: 'leader', logger: silentLogger });
   const runs = (running: string) => keep({ image: 'web:1', digest: running, secrets: [] });
   const kept = () => keptTag(store, 'docker.io/library/web:1').digest;
   assert.equal([await runs(digest('1')), kept()], [true, digest('1')]);

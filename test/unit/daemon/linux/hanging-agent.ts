@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { AgentAnswer, AgentOptions } from '../../../../src/agent/agent-options.ts';
-import { AgentProcess } from '../../../../src/daemon/agent/agent-process.ts';
+import { AgentProcess } from '../../../../src/daemon/linux/agent-process.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 import { silenceMsMax } from '../../../../src/lib/watchdog.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';

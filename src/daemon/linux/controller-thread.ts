@@ -20,11 +20,11 @@ import { SharedCopies } from '../../machinery/client/shared-copies.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { loopName as schedulerLoop, startScheduler } from '../../scheduler/index.ts';
-import type { ControlLoopsOptions, LeaderCalls } from './control-loops-protocol.ts';
-import { repeatUntilDone } from './repeat-until-done.ts';
+import type { ControllerManagerOptions, LeaderCalls } from '../leader/controller-protocol.ts';
+import { repeatUntilDone } from '../leader/repeat-until-done.ts';
 
 assert(parentPort, 'controllers must run in a worker thread');
-const given = workerData as ControlLoopsOptions;
+const given = workerData as ControllerManagerOptions;
 const logger = createLogger('node', given.logLevel).child({ node: given.nodeName });
 // The main thread's table already accounts for machines that are away.
 const nodeHealth = new HealthTable(() => undefined);

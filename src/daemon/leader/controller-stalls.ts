@@ -20,9 +20,9 @@ const prefix = '/kontiki/set-aside/';
 const setAsideMs = 3_600_000;
 /** Skipped keys that are remembered. The oldest are tried again. */
 const keysMax = 100;
-const writeMsMax = 20_000;
+const writeTimeoutMs = 20_000;
 
-export interface LoopStallsOptions {
+export interface ControllerStallsOptions {
   store: ClusterStore;
   client: Client;
   /** Hands leadership to another voter, if there is one. */
@@ -37,11 +37,11 @@ export function setAsideKeys(store: StoreReader, clock: Clock): SetAsideKey[] {
   return recordsOf(store).filter(({ untilMs }) => periodLeftMs(untilMs - setAsideMs, setAsideMs, nowMs) > 0);
 }
 
-export class LoopStalls {
-  readonly #options: LoopStallsOptions;
+export class ControllerStalls {
+  readonly #options: ControllerStallsOptions;
   #lastMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: LoopStallsOptions) {
+  constructor(options: ControllerStallsOptions) {
     this.#options = options;
   }
 
@@ -66,7 +66,7 @@ export class LoopStalls {
 
   async #setAside(work: Work): Promise<void> {
     const { store, client, clock, logger } = this.#options;
-    const signal = AbortSignal.timeout(writeMsMax);
+    const signal = AbortSignal.timeout(writeTimeoutMs);
     const { resource, name, namespace } = work.object ?? {};
     let object: KubeObject | undefined;
     if (resource && name) object = await client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });

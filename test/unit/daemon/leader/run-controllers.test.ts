@@ -6,8 +6,8 @@ import { createApi } from '../../../../src/api/index.ts';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import type { HealthTable } from '../../../../src/cluster/membership/health-table.ts';
 import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
-import { type RunControlLoopsOptions, runControlLoops } from '../../../../src/daemon/leader/control-loops-handle.ts';
-import { LoopStalls, setAsideKeys } from '../../../../src/daemon/watchdog/loop-stalls.ts';
+import { ControllerStalls, setAsideKeys } from '../../../../src/daemon/leader/controller-stalls.ts';
+import { type RunControllersOptions, runControllers } from '../../../../src/daemon/leader/run-controllers.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { deferred } from '../../../../src/lib/deferred.ts';
@@ -23,9 +23,9 @@ import { MemoryCluster } from '../../api/memory-cluster.ts';
 import { TestHealth } from '../../api/widgets.ts';
 
 /** The loops' thread reads all of its sources first. */
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 
-async function started(given: Partial<RunControlLoopsOptions> = {}) {
+async function started(given: Partial<RunControllersOptions> = {}) {
   const store = await MemoryCluster.open();
   const api = createApi({
     store,
@@ -36,7 +36,7 @@ async function started(given: Partial<RunControlLoopsOptions> = {}) {
     serviceCidr: '10.43.0.0/16',
     nodePortRange: { from: 30_000, to: 32_767 },
   });
-  await api.bootstrap(AbortSignal.timeout(patienceMs));
+  await api.bootstrap(AbortSignal.timeout(timeoutMs));
   /** What the loops follow, by the keys' prefix. */
   const followed: string[] = [];
   const watch = store.watch.bind(store);
@@ -67,7 +67,7 @@ async function started(given: Partial<RunControlLoopsOptions> = {}) {
     clock: systemClock,
     ...given,
   };
-  const ended = runControlLoops(options, term.signal);
+  const ended = runControllers(options, term.signal);
   return { options, store, api, followed, client: api.client(), tell: (views: NodeHealthView[]) => tell(views), term, ended };
 }
 
@@ -77,7 +77,7 @@ async function seen<T extends r.Resource>(
   resource: T,
   test: (type: string, name: string) => boolean,
 ): Promise<void> {
-  for await (const { type, object } of client.watch(resource, { signal: AbortSignal.timeout(patienceMs) })) {
+  for await (const { type, object } of client.watch(resource, { signal: AbortSignal.timeout(timeoutMs) })) {
     if ('name' in object.metadata && test(type, object.metadata.name)) return;
   }
 }
@@ -142,8 +142,8 @@ const replicaSet = (name: string) => {
 async function withDefects() {
   const clock = new ManualClock(Date.now());
   let stands = deferred<void>();
-  const start: RunControlLoopsOptions['start'] = (_, options) => {
-    const worker = new Worker(new URL('./spinning-loops.ts', import.meta.url), options);
+  const start: RunControllersOptions['start'] = (_, options) => {
+    const worker = new Worker(new URL('./spinning-controllers.ts', import.meta.url), options);
     worker.on('message', (messages: { notice?: string }[]) => {
       if (messages.some(({ notice }) => notice === 'stands')) stands.resolve();
     });
@@ -160,7 +160,7 @@ async function withDefects() {
 function judge({ it: { client, store }, clock, standing }: Awaited<ReturnType<typeof withDefects>>) {
   let handedOver = 0;
   const handOver = async () => void handedOver++;
-  const stalls = new LoopStalls({ store, client, handOver, clock, logger: silentLogger });
+  const stalls = new ControllerStalls({ store, client, handOver, clock, logger: silentLogger });
   const standstill = async (ended: Promise<void>): Promise<KontikiError> => {
     await standing();
     const failed = ended.then(
@@ -217,7 +217,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
     );
 
     // The next thread, here or on the next leader, does the work of others.
-    const again = runControlLoops({ ...options, setAside: () => setAsideKeys(store, clock) }, it.term.signal);
+    const again = runControllers({ ...options, setAside: () => setAsideKeys(store, clock) }, it.term.signal);
     await client.create(r.replicaSets, replicaSet('fine') as never, { namespace: 'default' });
     await seen(it, r.pods, (type, name) => type === 'ADDED' && name.startsWith('fine-'));
     const status = { replicas: 0, observedGeneration: 1 };

@@ -9,9 +9,9 @@ import type { Logger } from '../../lib/logger.ts';
 import type { KeptTag } from '../../machinery/pods/tag-digests.ts';
 import { keptTag, keptTagKey, keptTagPrefix } from '../../records/tag-record.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
-import type { LeaderCalls } from './control-loops-protocol.ts';
+import type { LeaderCalls } from './controller-protocol.ts';
 
-export interface TagKeeperOptions {
+export interface TagResolverOptions {
   store: ClusterStore;
   api: Pick<Api, 'askAgent'>;
   nodeName: string;
@@ -19,32 +19,32 @@ export interface TagKeeperOptions {
 }
 
 /** A registry may be slow. */
-const registryMs = 30_000;
+const registryTimeoutMs = 30_000;
 /** Enough for the images of years. For a further one, the oldest is forgotten. */
-const keptMax = 5_000;
+const cachedMax = 5_000;
 
-export function tagKeeper({ store, api, nodeName, logger }: TagKeeperOptions): LeaderCalls['keepTag'] {
+export function tagResolver({ store, api, nodeName, logger }: TagResolverOptions): LeaderCalls['keepTag'] {
   return async (wanted) => {
     const name = formatReference(parseReference(wanted.image));
     if (keptTag(store, name).digest === wanted.digest) return true;
     const body = Buffer.from(JSON.stringify(wanted));
-    let told: KeptTag;
+    let resolved: KeptTag;
     try {
-      told = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryMs })) as KeptTag;
+      resolved = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryTimeoutMs })) as KeptTag;
     } catch (error) {
       logger.debug({ image: name, error: errorMessage(error) }, 'failed to resolve an image tag to a digest');
       return false;
     }
-    if (keptTag(store, name).digest === told.digest) return true;
-    const put = { type: 'put' as const, key: keptTagKey(name), value: Buffer.from(JSON.stringify(told)) };
-    await store.write({ conditions: [], operations: [put, ...forgotten(store, put.key)] });
+    if (keptTag(store, name).digest === resolved.digest) return true;
+    const put = { type: 'put' as const, key: keptTagKey(name), value: Buffer.from(JSON.stringify(resolved)) };
+    await store.write({ conditions: [], operations: [put, ...evictions(store, put.key)] });
     return true;
   };
 }
 
-function forgotten(store: ClusterStore, added: string): Operation[] {
+function evictions(store: ClusterStore, added: string): Operation[] {
   const { records } = store.list(keptTagPrefix);
-  if (records.length < keptMax || store.get(added)) return [];
+  if (records.length < cachedMax || store.get(added)) return [];
   const { key } = records.reduce((oldest, one) => (one.modRevision < oldest.modRevision ? one : oldest));
   return [{ type: 'delete', key }];
 }
