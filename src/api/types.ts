@@ -1,6 +1,6 @@
 /** The interfaces of the API endpoint: what it needs from the node that runs it, and what it offers. */
 import type { Socket } from 'node:net';
-import type { Worker } from 'node:worker_threads';
+import type { MessagePort, Worker } from 'node:worker_threads';
 import type { HistorySource } from '../history/source.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -94,7 +94,7 @@ export interface Api {
   /** Copies the state as it is now, for `user`; by default for the system itself. */
   suppose(signal: AbortSignal, user?: User): Promise<Supposition>;
   /** Serves our own code on another thread, as the system: see src/api/clients/thread-service.ts. */
-  serveThread(port: Worker, calls: Record<string, (argument: never) => unknown>, signal: AbortSignal): ThreadRpc;
+  serveThread(port: MessagePort | Worker, calls: Record<string, (argument: never) => unknown>, signal: AbortSignal): ThreadRpc;
   /** All kinds served now, including user-defined ones. */
   kinds(): readonly KindDefinition[];
   /** Calls `listener` when the kinds change. Returns the function that stops it. */

@@ -78,6 +78,7 @@ export async function apiPart(node: Node & ApiNeeds) {
       ownNodeName: config.nodeName,
       agentSocket: paths.agentSocket,
       streamsSocket: paths.streamsSocket,
+      sockets: host.sockets,
       store,
     }),
     serviceCidr: settings.serviceCidr,
@@ -121,7 +122,7 @@ export async function servePart(
   const sharedAddress = () => shared.sharedAddress;
   const tls = {
     ca: acceptedAuthorities(authority),
-    ...(await servingCertificate({ config, settings, authority, sharedAddress, host: node.host })),
+    ...(await servingCertificate({ config, settings, authority, sharedAddress, host })),
   };
   // For clients that have connected to a worker. The key stays here.
   const certificateFor = async (names: readonly string[]) => ({
@@ -148,7 +149,7 @@ export async function servePart(
     logger,
     isDue: (last = signer) => isAuthorityOld(authority, clock) || last !== authorityMark(authority),
     async cluster(signal) {
-      adoptAuthority(authority, await youngAuthority({ store: encryption.store, host: node.host, logger }, signal));
+      adoptAuthority(authority, await youngAuthority({ store: encryption.store, host, logger }, signal));
       return opened;
     },
   });

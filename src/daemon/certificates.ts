@@ -7,7 +7,6 @@ import { Reconciler } from '../cluster/part.ts';
 import type { KubeconfigIssuer } from '../cluster/pki/users/issuer.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Host } from '../host/host.ts';
-import { secondNodeIp } from '../host/linux/network.ts';
 import { firstOf, formatAddress, hostPort, parseAddress, plus } from '../lib/addresses.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { AuthorityRecord, SettingsRecord } from '../records/cluster-records.ts';
@@ -60,7 +59,7 @@ export function certificateRenewal(context: {
   sharedAddress?: () => string | undefined;
   issuer?: KubeconfigIssuer;
   paths: NodePaths;
-  host: Pick<Host, 'files'> & PkiHost;
+  host: Host;
   logger: Logger;
 }): Reconciler {
   const { servers, frontProxy, config, cluster, isDue = () => false, issuer, paths, host, logger } = context;
@@ -110,21 +109,21 @@ export function servingCertificate(context: {
   settings: SettingsRecord;
   authority: AuthorityRecord;
   sharedAddress?: () => string | undefined;
-  host: PkiHost;
+  host: Host;
 }) {
   const { config, settings, authority, sharedAddress, host } = context;
   const shared = sharedAddress?.();
-  return issueServerCertificate(authority, [...servedNames(config, settings), ...(shared ? [shared] : [])], host);
+  return issueServerCertificate(authority, [...servedNames(config, settings, host.network), ...(shared ? [shared] : [])], host);
 }
 
 /** All by which clients know this machine's API; its own name comes first. */
-export function servedNames(config: NodeConfig, settings: SettingsRecord): string[] {
+export function servedNames(config: NodeConfig, settings: SettingsRecord, network: Host['network']): string[] {
   // Pods reach the API at the first address of the range.
   const serviceIps = settings.serviceCidr.split(',').map((range) => {
     const [address = '', bits] = range.split('/');
     return formatAddress(plus(firstOf(parseAddress(address) ?? 0, Number(bits)), 1));
   });
-  const second = secondNodeIp(config.nodeIp);
+  const second = network.secondAddress(config.nodeIp);
   return [
     ...[config.nodeName, config.nodeIp, ...(second ? [second] : []), 'localhost', '127.0.0.1', ...serviceIps],
     ...['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', 'kubernetes.default.svc.cluster.local'],
@@ -143,7 +142,7 @@ export async function keepKubeconfig(
   config: NodeConfig,
   authority: AuthorityRecord,
   paths: NodePaths,
-  host: Pick<Host, 'files'> & PkiHost,
+  host: Host,
   /** Left out: this machine has no registry of certificates. */
   issuer?: KubeconfigIssuer,
   signal?: AbortSignal,

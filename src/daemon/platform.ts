@@ -5,11 +5,11 @@ import type { Api } from '../api/types.ts';
 import type { openAudit } from '../config/audit.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { Host } from '../host/host.ts';
-import type { knock } from '../lib/knock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { PeerRunner } from '../peer/peer-protocol.ts';
 import type { ProgramFacts } from '../records/cluster-records.ts';
+import type { ControllerRunner } from './leader/controller-protocol.ts';
 import type { StateNeeds } from './state-parts.ts';
 
 export interface Platform extends Pick<StateNeeds, 'openStore'> {
@@ -17,6 +17,7 @@ export interface Platform extends Pick<StateNeeds, 'openStore'> {
   /** Starts loading a peer, which waits for its options. */
   loadPeer(): PeerRunner;
   createAgent(options: AgentOptions, logger: Logger): AgentHandle;
+  controllerRunner: ControllerRunner;
   openAudit: typeof openAudit;
   listenApi(api: Api, options: Parameters<Api['listen']>[0]): Promise<unknown>;
   listenApiSocket(server: Pick<Api, 'listenSocket'>, path: string, user: User): Promise<void>;
@@ -25,8 +26,6 @@ export interface Platform extends Pick<StateNeeds, 'openStore'> {
   readToken(file: string): Promise<string>;
   /** Kills the containers of a removed node. */
   endContainers(config: NodeConfig): Promise<void>;
-  /** Tests whether a TCP port accepts connections. */
-  probePort: typeof knock;
   /** Adapts the garbage collector to the size of the heap. */
   limitHeapGrowth(): void;
 }

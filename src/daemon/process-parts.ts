@@ -18,8 +18,8 @@ export function loadPeerPart({ loadPeer, defer }: Node) {
 }
 
 /** The agent loads while this thread starts. A node that may yet be refused needs none. */
-export function loadAgentPart({ config, paths, identity, join, createAgent, defer, logger }: Node<{ join?: Joining }>) {
-  const agent = createAgent(agentOptions(config, paths), logger);
+export function loadAgentPart({ config, paths, identity, join, createAgent, defer, host, logger }: Node<{ join?: Joining }>) {
+  const agent = createAgent(agentOptions(config, paths, host), logger);
   defer(() => agent.stop());
   if (!join || identity.member) agent.prepare();
   return { agent };

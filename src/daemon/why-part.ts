@@ -17,9 +17,8 @@ import { MachineFailures } from '../why/what-if/failures.ts';
 import { whatIf } from '../why/what-if/what-if.ts';
 import { whatIfApplied } from '../why/what-if/what-if-applied.ts';
 import { listed } from './leader/run-controllers.ts';
-import type { Platform } from './platform.ts';
 
-interface Needs extends Pick<Platform, 'probePort'> {
+interface Needs {
   local: Store;
   shared: FollowedSettings;
   journal: DecisionJournal;
@@ -28,7 +27,7 @@ interface Needs extends Pick<Platform, 'probePort'> {
 
 const agentTimeoutMs = 5_000;
 
-export function whyPart({ local, shared, journal, probePort, later, host, clock, logger }: PartContext & Needs) {
+export function whyPart({ local, shared, journal, later, host, clock, logger }: PartContext & Needs) {
   const options = {
     client: () => later.api.client(),
     voters: async () =>
@@ -53,7 +52,7 @@ export function whyPart({ local, shared, journal, probePort, later, host, clock,
   return {
     explain: explainer({
       decisions: () => journal.read(),
-      knock: probePort,
+      knock: host.network.probe,
       askAgent: (asked) => later.api.askAgent(asked),
       usage: (query, signal) => later.api.usage(query, signal),
       failures: () => failures.look(),

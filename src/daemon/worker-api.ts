@@ -40,7 +40,11 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
     await retry("updating this node's member record", () => relay.putRecord(self, signal));
     settings = (await retry('reading the cluster settings', () => relay.facts(signal))).settings;
     node.certificate.start();
-    await proxy.listen({ host: config.api.address, port: config.api.port, names: servedNames(config, settings) });
+    await proxy.listen({
+      host: config.api.address,
+      port: config.api.port,
+      names: servedNames(config, settings, node.host.network),
+    });
     // Nodes of earlier releases do not know this call.
     await relay.serves(config.nodeName, signal).catch((error: unknown) => {
       logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');

@@ -1,8 +1,8 @@
-/** Opens byte streams to agents: directly to this machine's agent, and through the peer thread to those of other machines. */
+/** Opens byte streams to agents: directly to this node's agent, and through the peer to those of other nodes. */
 
-import { connect } from 'node:net';
-import type { Duplex } from 'node:stream';
+import { addAbortSignal, type Duplex } from 'node:stream';
 import type { AgentConnector } from '../../api/streams/agent-link.ts';
+import type { Sockets } from '../../host/host.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { serviceUnavailable } from '../../machinery/status.ts';
 import { memberNamed } from '../../records/recorded-members.ts';
@@ -13,6 +13,7 @@ export interface StreamConnectorOptions {
   agentSocket: string;
   streamsSocket: string;
   store: StoreReader;
+  sockets: Sockets;
 }
 
 export class StreamConnector implements AgentConnector {
@@ -24,25 +25,21 @@ export class StreamConnector implements AgentConnector {
 
   async connect(nodeName: string, signal: AbortSignal): Promise<Duplex> {
     const { ownNodeName, agentSocket, streamsSocket, store } = this.#options;
-    if (nodeName === ownNodeName) return open(agentSocket, nodeName, signal);
+    if (nodeName === ownNodeName) return this.#dial(agentSocket, nodeName, signal);
     const member = memberNamed(store, nodeName);
     if (!member) throw serviceUnavailable(`node ${nodeName} is not a member of this cluster`);
-    const stream = await open(streamsSocket, nodeName, signal);
+    const stream = await this.#dial(streamsSocket, nodeName, signal);
     stream.write(`${member.id}\n`);
     return stream;
   }
-}
 
-function open(path: string, nodeName: string, signal: AbortSignal): Promise<Duplex> {
-  return new Promise((resolve, reject) => {
+  /** The signal also ends the connection. */
+  async #dial(path: string, nodeName: string, signal: AbortSignal): Promise<Duplex> {
     signal.throwIfAborted();
-    const socket = connect({ path, allowHalfOpen: true, signal });
-    const onError = (error: unknown) =>
-      reject(serviceUnavailable(`the agent on node ${nodeName} is unreachable: ${errorMessage(error)}`));
-    socket.once('error', onError);
-    socket.once('connect', () => {
-      socket.off('error', onError);
-      resolve(socket);
-    });
-  });
+    try {
+      return addAbortSignal(signal, await this.#options.sockets.dial(path, signal));
+    } catch (error) {
+      throw serviceUnavailable(`the agent on node ${nodeName} is unreachable: ${errorMessage(error)}`);
+    }
+  }
 }

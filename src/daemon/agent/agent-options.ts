@@ -1,34 +1,33 @@
-/** Makes the agent's options from this machine's configuration. */
+/** Makes the agent's options from the node's configuration. */
 
 import type { AgentOptions } from '../../agent/agent-options.ts';
 import type { CniSettings } from '../../agent/cni/machine-network.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { evictionSettings } from '../../config/eviction-settings.ts';
 import { mirrorSettings } from '../../config/mirror-settings.ts';
-import { secondNodeIp } from '../../host/linux/network.ts';
-import { realFolder } from '../../host/linux/real-folder.ts';
+import type { Host } from '../../host/host.ts';
 import { quantityMilli, quantityValue } from '../../machinery/quantity.ts';
 
-/** The machine's own configuration has the range of all pods: whoever uses another network configures all machines equally. */
+/** The pod CIDR comes from the node's own configuration: with a CNI plugin, all nodes are configured alike. */
 export function cniSettings({ agent, cluster }: NodeConfig): CniSettings {
   const { confDir, binDirs, networkPolicies } = agent.cni;
   const podNetwork = { ranges: cluster.podCidr.split(','), enforcesPolicies: networkPolicies };
   return { confDir, binDirs, ...(agent.network === 'cni' && { podNetwork }) };
 }
 
-export function agentOptions(config: NodeConfig, paths: NodePaths): AgentOptions {
+export function agentOptions(config: NodeConfig, paths: NodePaths, { files, network }: Host): AgentOptions {
   const { runtime, cgroupRoot, insecureRegistries, systemReserved, capacity, podsMax, staticPodPath, labels, lxcfs } =
     config.agent;
   const { shutdownGracePeriodSeconds, shutdownGracePeriodCriticalPodsSeconds, sharedImages } = config.agent;
-  const second = secondNodeIp(config.nodeIp);
+  const second = network.secondAddress(config.nodeIp);
   return {
     nodeName: config.nodeName,
     nodeIp: config.nodeIp,
     ...(second && { secondNodeIp: second }),
     ...(config.nodeExternalIp && { nodeExternalIp: config.nodeExternalIp }),
     ...(config.nodeInterface && { nodeInterface: config.nodeInterface }),
-    // It may be a link to a larger disk, and the agent finds its mounts only by their real place.
-    dataDir: realFolder(paths.agent),
+    // It may be a symlink to a larger disk, and the agent finds its mounts only by their real path.
+    dataDir: files.realPath(paths.agent),
     apiSocket: paths.apiSocket,
     streamsSocket: paths.streamsSocket,
     agentSocket: paths.agentSocket,

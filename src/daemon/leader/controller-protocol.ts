@@ -1,13 +1,23 @@
-/**
- * The start options of the control loops' thread, and its calls to the main thread besides those to the registry. The notice
- * `begin` starts the loops and names the keys to skip.
- */
+/** Between the daemon and the controller manager. The notice `begin` starts the controllers and names the keys to skip. */
+import type { MessagePort, Worker } from 'node:worker_threads';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
 import type { LogLevel } from '../../lib/logger.ts';
+import type { ThreadStack } from '../../lib/thread-stack.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
+
+/** Starts a controller manager: in a thread of its own, or in this one for a simulation. */
+export type ControllerRunner = (
+  options: ControllerManagerOptions,
+  onExit: (error: Error) => void,
+) => {
+  port: MessagePort | Worker;
+  /** Where it hangs, if that can be found out. */
+  stack(): Promise<ThreadStack | undefined>;
+  stop(): Promise<unknown>;
+};
 
 export interface ControllerManagerOptions {
   podCidr: string;

@@ -1,11 +1,10 @@
 /**
- * Handles control loops that hang: the key that they hang on is set aside in the replicated state, for this leader and the next,
- * and an event on the object says so. When it happens twice within an hour, this machine may be the cause, and another one takes
- * over leadership.
+ * Handles a controller that hangs. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
+ * object says so. After two stalls within an hour this node may be the cause, so it transfers leadership.
  */
 import { type SetAsideKey, versionOf } from '../../controllers/set-aside.ts';
 import { decodeJson } from '../../lib/bytes.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import { errorCode, KontikiError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { periodLeftMs } from '../../lib/stored-time.ts';
@@ -25,13 +24,13 @@ const writeTimeoutMs = 20_000;
 export interface ControllerStallsOptions {
   store: ClusterStore;
   client: Client;
-  /** Hands leadership to another voter, if there is one. */
+  /** Transfers leadership to another voter, if there is one. */
   handOver: () => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
 
-/** Keys that no loop should work on until their object changes. */
+/** Keys that no controller should work on until their object changes. */
 export function setAsideKeys(store: StoreReader, clock: Clock): SetAsideKey[] {
   const nowMs = clock.wallMs();
   return recordsOf(store).filter(({ untilMs }) => periodLeftMs(untilMs - setAsideMs, setAsideMs, nowMs) > 0);
@@ -66,7 +65,7 @@ export class ControllerStalls {
 
   async #setAside(work: Work): Promise<void> {
     const { store, client, clock, logger } = this.#options;
-    const signal = AbortSignal.timeout(writeTimeoutMs);
+    const signal = timeoutSignal(clock, writeTimeoutMs);
     const { resource, name, namespace } = work.object ?? {};
     let object: KubeObject | undefined;
     if (resource && name) object = await client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });

@@ -1,9 +1,9 @@
-/** Passes the control loops' calls to storage drivers and registries on to agents. */
+/** Forwards the controllers' calls to CSI drivers and registries through agents. */
 import type { Api } from '../../api/types.ts';
 import type { RelayedAnswer } from '../../protocols/csi/relayed-calls.ts';
 import type { LeaderCalls } from './controller-protocol.ts';
 
-/** An agent that answers at all ends a call itself when its time is over. */
+/** The agent enforces the call's own timeout. */
 const marginMs = 5_000;
 const listTimeoutMs = 10_000;
 /** A registry may be slow, or asked several times. */

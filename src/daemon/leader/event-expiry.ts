@@ -1,26 +1,26 @@
 /**
- * Deletes Events an hour after they were last written, as Kubernetes does: a few CronJobs make a hundred thousand in a week. Their age is
- * that of their revision, which the leader notes each minute; so a new leader begins after its first hour. Of very many, the
- * oldest go earlier.
+ * Deletes Events an hour after their last write, as Kubernetes does. The leader samples the store's revision each minute and takes an
+ * Event's age from that, so a new leader begins after its first hour. Above `eventsMax`, the oldest are deleted earlier.
  */
+import { Reconciler } from '../../cluster/part.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { ClusterStore, StoreRecord } from '../../store/types.ts';
 
 const prefix = '/registry/core/events/';
 const ttlMs = 3_600_000;
-/** Each pod that starts makes five, of 1 KB each, and every machine that holds the state has them in its memory. */
+/** Each pod that starts makes five, of 1 KB each, and every control-plane node has them in memory. */
 export const eventsMax = 50_000;
 const intervalMs = 60_000;
 const deletedAtOnceMax = 128;
 
-export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger }): RepeatingTask {
+export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger }): Reconciler {
   let samples: { atMs: number; revision: number }[] = [];
-  return new RepeatingTask({
+  return new Reconciler({
     clock,
+    logger,
     intervalMs,
-    async run(signal) {
+    async reconcile(signal) {
       const nowMs = clock.monotonicMs();
       samples.push({ atMs: nowMs, revision: store.revision });
       const last = samples.findLastIndex(({ atMs }) => atMs <= nowMs - ttlMs);
@@ -35,11 +35,11 @@ export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clo
         await store.write({ conditions, operations: some.map(({ key }) => ({ type: 'delete', key })) }, signal);
       }
     },
-    onError: (error) => logger.warn({ error }, 'failed to delete expired Events; retrying'),
+    failure: 'failed to delete expired Events; retrying',
   });
 }
 
-/** The revision of the latest event for which there is no room; 0 if there is room for all. */
+/** The revision of the newest Event beyond `eventsMax`, or 0. */
 function lastOfSurplus(records: readonly StoreRecord[]): number {
   if (records.length <= eventsMax) return 0;
   const revisions = new Float64Array(records.map(({ modRevision }) => modRevision));

@@ -16,7 +16,9 @@ import { repeatUntilDone } from './repeat-until-done.ts';
 import { type RunControllersOptions, runControllers } from './run-controllers.ts';
 import { tagResolver } from './tag-resolver.ts';
 
-interface Needs extends RoleContext, Pick<RunControllersOptions, 'api' | 'health' | 'keys' | 'certificates' | 'journal'> {
+interface Needs
+  extends RoleContext,
+    Pick<RunControllersOptions, 'api' | 'health' | 'keys' | 'certificates' | 'journal' | 'controllerRunner'> {
   state: StateReplica;
   encryption: Encryption;
   settings: SettingsRecord;
@@ -52,7 +54,7 @@ class Leadership {
     });
   }
 
-  /** Starts everything when this peer becomes the leader, and stops it when it no longer is. */
+  /** Starts everything when this node becomes the leader, and stops it when it no longer is. */
   update(status: ConsensusStatus): void {
     const leads = status.role === 'leader';
     if (this.#term && (!leads || this.#term.number !== status.term)) {
@@ -84,8 +86,8 @@ class Leadership {
       const bootstrap = repeat('bootstrap', async () => {
         // The first decisions must see everything that the former leader acknowledged.
         await store.barrier(signal);
-        // The loops start even when an object is refused, because they may have to run the webhook that is missing. The refused
-        // object is retried.
+        // The controllers start even when an object is refused, because they may have to run a missing webhook.
+        // The object is retried.
         await api.bootstrap(signal).finally(begin);
       }).finally(begin);
       const settingsOptions = { client: api.client(), nodeName: config.nodeName, file: config, clock, logger };

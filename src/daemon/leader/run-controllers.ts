@@ -1,4 +1,4 @@
-/** Runs the thread of the control loops, and answers its calls from the registry. */
+/** Runs the controller manager under a watchdog, and answers its calls. */
 import { kinds } from '../../api/kinds/index.ts';
 import type { Api } from '../../api/types.ts';
 import type { HealthTable } from '../../cluster/membership/health-table.ts';
@@ -6,17 +6,15 @@ import type { DecisionJournal } from '../../cluster/state/decision-journal.ts';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
 import type { SetAsideKey } from '../../controllers/set-aside.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { endThread, startThread } from '../../lib/entry-points.ts';
 import type { LogLevel } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import { workerStack } from '../../lib/thread-stack.ts';
 import { silenceMsMax, Watchdog, type WatchedPart } from '../../lib/watchdog.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
 import type { LoopReport, Work } from '../../machinery/client/loop-progress.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
-import type { ControllerManagerOptions, LeaderCalls } from './controller-protocol.ts';
+import type { ControllerManagerOptions, ControllerRunner, LeaderCalls } from './controller-protocol.ts';
 import { driverCalls } from './driver-calls.ts';
 
 export interface RunControllersOptions {
@@ -24,31 +22,31 @@ export interface RunControllersOptions {
   health: HealthTable;
   podCidr: string;
   scheduler: SchedulerSettings;
-  /** See ControllerOptions. Left out: none. */
+  /** See ControllerOptions. */
   balancerAddresses?: readonly string[];
   /** See ControllerOptions. */
   trashRetention?: string;
   keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
   certificates: CertificateSigner;
-  /** Keeps what the loops have decided. Left out: nobody does. */
+  /** Records the controllers' decisions. */
   journal?: Pick<DecisionJournal, 'add'>;
   apiAddresses: ControllerOptions['apiAddresses'];
   /** See ControllerOptions. */
   isMachine?: LeaderCalls['isMachine'];
   keepTag: LeaderCalls['keepTag'];
-  /** The loops start after this; the thread is started meanwhile. */
+  /** The controllers start after this. Their thread loads meanwhile. */
   prepared: Promise<void>;
-  /** Keys that the loops must skip, read when the loops start. */
+  /** The keys that the controllers must skip. Read when they start. */
   setAside: () => readonly SetAsideKey[];
-  /** Gets a function that reports on the thread and each loop until the thread ends. */
+  /** Gets a function that reports on the thread and each controller until the thread ends. */
   onStarted?: (parts: () => WatchedPart[]) => void;
   nodeName: string;
   logLevel: LogLevel;
   clock: Clock;
-  start?: typeof startThread;
+  controllerRunner: ControllerRunner;
 }
 
-/** Loops wait for answers of the API, each of which comes or fails within a minute. */
+/** Controllers only wait for API requests, each of which ends within a minute. */
 const reconcileTimeoutMs = 5 * 60_000;
 
 /** The storage version of a kind. */
@@ -66,13 +64,13 @@ export function listed(all: readonly KindDefinition[]): Resource[] {
 
 /**
  * Resolves when the signal was aborted and the thread has ended. Rejects when the thread ends by itself, and with NodeError
- * 'LoopsStandStill' when it or one of its loops hangs and it had to be ended.
+ * 'LoopsStandStill' when it or one of its controllers hangs.
  */
 export async function runControllers(options: RunControllersOptions, signal: AbortSignal): Promise<void> {
   const { api, health, podCidr, keys, certificates, apiAddresses, keepTag, prepared, setAside, clock } = options;
-  const { isMachine = () => true, balancerAddresses = [], scheduler, nodeName, logLevel, start = startThread } = options;
+  const { isMachine = () => true, balancerAddresses = [], scheduler, nodeName, logLevel } = options;
   const namespacedResources = () => listed(api.kinds()).filter(({ namespaced }) => namespaced);
-  const workerData: ControllerManagerOptions = {
+  const managerOptions: ControllerManagerOptions = {
     podCidr,
     credentials: keys.credentials,
     scheduler,
@@ -85,7 +83,8 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     namespacedResources: namespacedResources(),
     health: health.list(),
   };
-  const worker = start('control-loops', { youngSpaceMb: 4, workerData });
+  const ended = Promise.withResolvers<void>();
+  const manager = options.controllerRunner(managerOptions, ended.reject);
   const calls: LeaderCalls = {
     apiAddresses,
     isMachine,
@@ -97,17 +96,14 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     readRequest: certificates.read,
     signRequest: ({ pem, wanted }) => certificates.sign(pem, wanted),
   };
-  const rpc = api.serveThread(worker, { ...calls }, signal);
+  const rpc = api.serveThread(manager.port, { ...calls }, signal);
   const unwatch = [
     health.onUpdate((views) => rpc.notify('health', views)),
     keys.onChange(() => rpc.notify('credentials', keys.credentials)),
     api.onKinds(() => rpc.notify('namespacedResources', namespacedResources())),
   ];
-  const ended = Promise.withResolvers<void>();
   const onAbort = () => ended.resolve();
   signal.addEventListener('abort', onAbort, { once: true });
-  worker.once('error', ended.reject);
-  worker.once('exit', (code) => ended.reject(new Error(`the controller thread exited with code ${code}`)));
   let reports: readonly LoopReport[] = [];
   const watch = new Watchdog({
     clock,
@@ -117,7 +113,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
       if (stuck) ended.reject(stallError(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
     },
     onSilent: async () => {
-      const seen = await workerStack(worker.threadId, clock);
+      const seen = await manager.stack();
       // The thread may have answered meanwhile.
       if (seen?.debugged || watch.silentMs < silenceMsMax) return;
       const why = `the controller thread has been unresponsive for ${watch.silentMs / 1000} s`;
@@ -141,7 +137,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     watch.stop();
     for (const stop of unwatch) stop();
     rpc.close(new Error('the controllers have stopped'));
-    await endThread(worker, clock);
+    await manager.stop();
   }
 }
 

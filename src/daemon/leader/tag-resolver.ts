@@ -1,6 +1,6 @@
 /**
- * Keeps in the cluster's state what registries say that tags mean. The leader's own agent asks them: a machine that holds the state can do everything
- * anyway, while a worker that somebody has stolen must not decide what others run.
+ * Caches the digests of image tags in the store. The leader's own agent asks the registry, because a compromised worker must not decide
+ * what other nodes run.
  */
 import { formatReference, parseReference } from '../../agent/images/reference.ts';
 import type { Api } from '../../api/types.ts';
@@ -20,7 +20,7 @@ export interface TagResolverOptions {
 
 /** A registry may be slow. */
 const registryTimeoutMs = 30_000;
-/** Enough for the images of years. For a further one, the oldest is forgotten. */
+/** Enough for the images of years. Beyond it, the oldest is evicted. */
 const cachedMax = 5_000;
 
 export function tagResolver({ store, api, nodeName, logger }: TagResolverOptions): LeaderCalls['keepTag'] {

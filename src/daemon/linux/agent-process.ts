@@ -12,6 +12,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { describeProcess } from '../../lib/process-state.ts';
 import { Watchdog } from '../../lib/watchdog.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
+import type { AgentHandle } from '../platform.ts';
 
 const pauseMs = { first: 200, most: 10_000, resetAfter: 60_000 };
 const stopTimeoutMs = 10_000;
@@ -30,7 +31,7 @@ export interface AgentProcessOptions {
   logger: Logger;
 }
 
-export class AgentProcess {
+export class AgentProcess implements AgentHandle {
   readonly #options: AgentProcessOptions;
   readonly #abort = new AbortController();
   #child: ChildProcess | undefined;
@@ -52,49 +53,41 @@ export class AgentProcess {
     return this.#child?.pid;
   }
 
-  /** How long the agent has not answered. */
   get silentMs(): number {
     return this.#watch?.silentMs ?? 0;
   }
 
-  /** How long the agent's executor had not answered when the agent last reported. */
   get executorSilentMs(): number {
     return this.#lastAnswer.executorSilentMs;
   }
 
-  /** Starts the process, which loads its program meanwhile. It waits for `start`. */
   prepare(): void {
     this.#loop ??= this.#keepRunning();
   }
 
-  /** Has the agent do its work. */
   start(): void {
     this.#begun = true;
     if (this.#child) send(this.#child, 'begin');
     this.prepare();
   }
 
-  /** The certificate for the kubelet port. Each further agent gets it too. */
   renewTls(tls: TlsFiles): void {
     this.#tls = tls;
     if (this.#child) send(this.#child, { tls });
   }
 
-  /** The id of the key that signs service account tokens now: see Agent. Each further agent gets it too. */
   signTokensWith(tokenKey: string): void {
     if (tokenKey === this.#tokenKey) return;
     this.#tokenKey = tokenKey;
     if (this.#child) send(this.#child, { tokenKey });
   }
 
-  /** See AgentOptions.balancerAddresses. Each further agent gets them too. */
   balanceAt(balancerAddresses: readonly string[]): void {
     if (isDeepStrictEqual(balancerAddresses, this.#balancerAddresses ?? this.#options.agent.balancerAddresses ?? [])) return;
     this.#balancerAddresses = balancerAddresses;
     if (this.#child) send(this.#child, { balancerAddresses });
   }
 
-  /** Ends the pods before the machine is switched off. Resolves when no pod runs any more, or when their time is over. */
   async endPods(): Promise<void> {
     const { clock, agent } = this.#options;
     const graceMs = agent.switchOffGrace?.totalMs ?? 0;

@@ -6,12 +6,12 @@ import { endContainers } from '../../cluster/membership/leaving/machine-reset.ts
 import { openAudit } from '../../config/audit.ts';
 import { OwnProgram } from '../../data-dir/own-program.ts';
 import { linuxHost } from '../../host/linux/index.ts';
-import { knock } from '../../lib/knock.ts';
 import { heapGrowthKeeper } from '../../lib/v8-options.ts';
 import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
 import { threadRunner } from '../../peer/linux/thread-runner.ts';
 import type { Platform } from '../platform.ts';
 import { AgentProcess } from './agent-process.ts';
+import { controllerThreadRunner } from './controller-runner.ts';
 
 export function linuxPlatform(loadPeer = loadPeerThread): Platform {
   const host = linuxHost();
@@ -20,13 +20,13 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     loadPeer: () => threadRunner(loadPeer(), host.alignedClock),
     openStore: ({ paths, config, logger }, options) => openState(host, paths, config.dataDir, options, logger),
     createAgent: (agent, logger) => new AgentProcess({ agent, clock: host.alignedClock, logger }),
+    controllerRunner: controllerThreadRunner(host.alignedClock),
     openAudit,
     listenApi: (api, options) => api.listen(options),
     listenApiSocket: (server, path, user) => server.listenSocket(path, user),
     programFacts: () => new OwnProgram().facts,
     readToken: readGivenToken,
     endContainers: (config) => endContainers(config, host.clock),
-    probePort: knock,
     limitHeapGrowth: heapGrowthKeeper(),
   };
 }

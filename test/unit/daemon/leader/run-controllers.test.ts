@@ -8,9 +8,11 @@ import type { HealthTable } from '../../../../src/cluster/membership/health-tabl
 import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
 import { ControllerStalls, setAsideKeys } from '../../../../src/daemon/leader/controller-stalls.ts';
 import { type RunControllersOptions, runControllers } from '../../../../src/daemon/leader/run-controllers.ts';
+import { controllerThreadRunner } from '../../../../src/daemon/linux/controller-runner.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { deferred } from '../../../../src/lib/deferred.ts';
+import type { startThread } from '../../../../src/lib/entry-points.ts';
 import type { KontikiError } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
@@ -64,6 +66,7 @@ async function started(given: Partial<RunControllersOptions> = {}) {
     scheduler: { defaultSpread: [], rebalancing: { enabled: false, pauseSeconds: 1 } },
     prepared: Promise.resolve(),
     setAside: () => [],
+    controllerRunner: controllerThreadRunner(systemClock),
     clock: systemClock,
     ...given,
   };
@@ -142,7 +145,7 @@ const replicaSet = (name: string) => {
 async function withDefects() {
   const clock = new ManualClock(Date.now());
   let stands = deferred<void>();
-  const start: RunControllersOptions['start'] = (_, options) => {
+  const start: typeof startThread = (_, options) => {
     const worker = new Worker(new URL('./spinning-controllers.ts', import.meta.url), options);
     worker.on('message', (messages: { notice?: string }[]) => {
       if (messages.some(({ notice }) => notice === 'stands')) stands.resolve();
@@ -153,7 +156,7 @@ async function withDefects() {
     await stands.promise;
     stands = deferred();
   };
-  return { it: await started({ start, clock }), clock, standing };
+  return { it: await started({ controllerRunner: controllerThreadRunner(clock, start), clock }), clock, standing };
 }
 
 /** `standstill` resolves when the loops have stood still and the leader has done what follows. */

@@ -20,6 +20,7 @@ import { resetText } from '../../../../../src/cli/machines/reset-command.ts';
 import { resetMachine, volumesOf } from '../../../../../src/cluster/membership/leaving/machine-reset.ts';
 import { parseConfig, pathsOf } from '../../../../../src/config/config.ts';
 import { agentOptions } from '../../../../../src/daemon/agent/agent-options.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { asRoot } from '../../../../support/as-root.ts';
 import { parseLog } from '../../../../support/log-lines.ts';
 
@@ -90,7 +91,7 @@ asRoot(test)(
     symlinkSync(agent, join(folder, 'data/agent'));
     writeFileSync(join(theirs, 'file'), '');
     const config = configOf(join(folder, 'data'));
-    assert.is(agentOptions(config, pathsOf(config.dataDir)).dataDir, agent);
+    assert.is(agentOptions(config, pathsOf(config.dataDir), linuxHost()).dataDir, agent);
     execFileSync('mount', ['--bind', theirs, volume]);
     try {
       await resetMachine(config);

@@ -1,0 +1,102 @@
+/** The controllers and the scheduler, for one term. They reach the cluster only through a message port to the API. */
+import type { MessagePort } from 'node:worker_threads';
+import { ThreadClient } from '../../api/clients/thread-client.ts';
+import type { StreamEvents } from '../../api/clients/thread-protocol.ts';
+import { HealthTable } from '../../cluster/membership/health-table.ts';
+import { type ControllerOptions, startControllers } from '../../controllers/index.ts';
+import { SetAside, type SetAsideKey } from '../../controllers/set-aside.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
+import { ThreadRpc } from '../../lib/thread-rpc.ts';
+import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
+import { LoopProgress } from '../../machinery/client/loop-progress.ts';
+import { SharedCopies } from '../../machinery/client/shared-copies.ts';
+import type { NodeHealthView } from '../../machinery/node-health.ts';
+import type { Pod } from '../../machinery/types.ts';
+import { loopName as schedulerLoop, startScheduler } from '../../scheduler/index.ts';
+import type { ControllerManagerOptions, LeaderCalls } from './controller-protocol.ts';
+import { repeatUntilDone } from './repeat-until-done.ts';
+
+/** It loads, and then waits for the notice `begin`. */
+export function startControllerManager(
+  port: MessagePort,
+  given: ControllerManagerOptions,
+  { clock, random, logger, signal }: { clock: Clock; random: Random; logger: Logger; signal: AbortSignal },
+): void {
+  // The main thread's table already accounts for announced restarts.
+  const nodeHealth = new HealthTable(() => undefined);
+  nodeHealth.update(given.health);
+  let { namespacedResources, credentials } = given;
+  const credentialsListeners = new Set<() => void>();
+  const progress = new LoopProgress(clock);
+
+  const handlers = {
+    begin,
+    progress: () => progress.report(),
+    streamEvents: (batch: StreamEvents) => client.streamEvents(batch),
+    health: (views: NodeHealthView[]) => nodeHealth.update(views),
+    namespacedResources: (resources: typeof namespacedResources) => {
+      namespacedResources = resources;
+    },
+    credentials: (next: typeof credentials) => {
+      credentials = next;
+      for (const listener of credentialsListeners) listener();
+    },
+  };
+  const rpc = new ThreadRpc(port, handlers as Record<string, (argument: never) => unknown>, ['streamEvents']);
+  const ask = <Method extends keyof LeaderCalls>(method: Method, argument: Parameters<LeaderCalls[Method]>[0]) =>
+    rpc.call<Awaited<ReturnType<LeaderCalls[Method]>>>(method, argument);
+  const client = new ThreadClient(rpc);
+
+  const options: ControllerOptions = {
+    get namespacedResources() {
+      return namespacedResources;
+    },
+    ownableResources: given.ownableResources,
+    get credentials() {
+      return credentials;
+    },
+    onCredentials: (listener) => {
+      credentialsListeners.add(listener);
+      return () => void credentialsListeners.delete(listener);
+    },
+    balancerAddresses: given.balancerAddresses,
+    trashRetention: given.trashRetention,
+    apiAddresses: () => ask('apiAddresses', null),
+    isMachine: (nodeName) => ask('isMachine', nodeName),
+    policyWarnings: (policy) => ask('policyWarnings', policy),
+    extensionMetrics: (asked) => ask('extensionMetrics', asked),
+    callDriver: (call) => ask('callDriver', call),
+    driverVolumesOn: (nodeName) => ask('driverVolumesOn', nodeName),
+    movedTags: (pod) => ask('movedTags', pod),
+    keepTag: (image) => ask('keepTag', image),
+    certificates: {
+      reservedNames: given.reservedNames,
+      read: (pem) => ask('readRequest', pem),
+      sign: (pem, wanted) => ask('signRequest', { pem, wanted }),
+    },
+  };
+
+  function begin(quarantined: readonly SetAsideKey[]): void {
+    const setAside = new SetAside(quarantined, client, clock);
+    const record = decisionRecorder({ clock, send: (lines) => rpc.notify('decisions', lines) });
+    const common = { client, clock, random, progress, record, copies: new SharedCopies() };
+    const controllers = {
+      ...common,
+      nodeHealth,
+      clusterCidr: given.podCidr,
+      options,
+      setAside,
+      logger: logger.child({ part: 'controllers' }),
+    };
+    const scheduler = {
+      ...common,
+      settings: given.scheduler,
+      isSetAside: (key: string, pod: Pod) => setAside.holds(schedulerLoop, key, pod),
+      logger: logger.child({ part: 'scheduler' }),
+    };
+    void repeatUntilDone('controllers', { run: () => startControllers(controllers, signal), signal, clock, logger });
+    void repeatUntilDone('scheduler', { run: () => startScheduler(scheduler, signal), signal, clock, logger });
+  }
+}
