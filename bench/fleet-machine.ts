@@ -86,7 +86,7 @@ class DirectRelay extends ClusterRelay {
   readonly #open: (service: RelayedService, signal: AbortSignal) => Promise<Duplex>;
 
   constructor(open: (service: RelayedService, signal: AbortSignal) => Promise<Duplex>) {
-    super('');
+    super({ host: linuxHost(), paths: { streamsSocket: '' } });
     this.#open = open;
   }
 

@@ -9,6 +9,7 @@ import type { OpenedCluster } from '../cluster/membership/entering/founding.ts';
 import type { OwnMembership } from '../cluster/membership/entering/own-membership.ts';
 import type { HealthTable } from '../cluster/membership/health-table.ts';
 import type { PartContext } from '../cluster/part.ts';
+import { serverUrl } from '../cluster/pki/calls.ts';
 import { lostSinceMs } from '../cluster/pki/rotation/former-authorities.ts';
 import type { KubeconfigIssuer } from '../cluster/pki/users/issuer.ts';
 import type { People } from '../cluster/pki/users/people.ts';
@@ -32,7 +33,6 @@ import {
   keepKubeconfig,
   servingCertificate,
 } from './certificates.ts';
-import { serverUrl } from './control/access-routes.ts';
 import { ownPathsOf } from './control/orders.ts';
 import type { AgentHandle, Platform } from './platform.ts';
 import type { whyPart } from './why-part.ts';
@@ -96,7 +96,7 @@ export async function apiPart(node: Node & ApiNeeds) {
       store: state.cluster,
       clock,
       people: () => later.people,
-      server: () => serverUrl(config, shared.sharedAddress),
+      server: () => serverUrl(node, shared.sharedAddress),
       whatIf: {
         get: (user, query, signal) => node.whatIf({ query, client: api.client(user), signal }),
         post: (body, signal, { user }) => node.whatIfApplied(body, signal, user),

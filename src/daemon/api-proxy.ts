@@ -1,71 +1,57 @@
 /**
- * The API's port on a worker. It passes each connection on, as it is, to a machine that holds the state, where TLS begins: a worker sees neither
- * requests nor tokens, and cannot say who asks. A connection ends when that machine is lost; clients open another one.
+ * The API port of a worker. It proxies each TCP connection to a control-plane node, where TLS ends, so a worker sees neither requests nor
+ * tokens. A connection ends when that node is lost, and the client reconnects.
  */
-import { createServer, type Server, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
-import { delay, systemClock } from '../lib/clock.ts';
+import { type Clock, delay } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { join } from '../peer/joined.ts';
 
-/** Each needs a stream to the other machine; the agent has the rest of them (relayStreamsMax). Further clients are turned away. */
+/** Each takes one of the relay's streams (relayStreamsMax), and the agent needs the rest. Further clients are rejected. */
 export const clientsMax = 600;
 
-/** An answer that comes in several parts does not pause longer, and neither does a client that is about to ask. */
+/** At shutdown, a connection counts as idle after this silence. */
 const silentMs = 100;
-const lookMs = 10;
+const pollIntervalMs = 10;
 
-export class ClientPassage {
+export class ApiProxy {
   readonly #relay: Pick<ClusterRelay, 'connect'>;
   readonly #logger: Logger;
   readonly #closeMsMax: number;
-  readonly #server: Server;
-  readonly #clients = new Set<Socket>();
+  readonly #clock: Clock;
+  readonly #clients = new Set<Duplex>();
   /** The time since which each connection is silent, on the monotonic clock. Infinity: its client waits for an answer. */
-  readonly #silent = new Map<Socket, number>();
+  readonly #silent = new Map<Duplex, number>();
   readonly #closing = new AbortController();
-  #names: readonly string[] = [];
 
-  /** `closeMsMax`: how long answers may take when it closes. */
-  constructor(relay: Pick<ClusterRelay, 'connect'>, logger: Logger, closeMsMax = 2_000) {
+  /** `closeMsMax`: how long pending responses may take at shutdown. */
+  constructor(relay: Pick<ClusterRelay, 'connect'>, clock: Clock, logger: Logger, closeMsMax = 2_000) {
     this.#relay = relay;
+    this.#clock = clock;
     this.#closeMsMax = closeMsMax;
     this.#logger = logger;
-    this.#server = createServer(
-      { allowHalfOpen: true, noDelay: true, pauseOnConnect: true },
-      (client) => void this.#pass(client),
-    );
   }
 
-  /** `names`: all by which clients know this machine's API. Returns the port. */
-  listen({ host, port, names }: { host: string; port: number; names: readonly string[] }): Promise<number> {
-    this.#names = names;
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen({ host, port }, () => resolve((this.#server.address() as { port: number }).port));
-    });
-  }
-
-  /** Takes no more clients, and lets those who have asked something get their answer. */
+  /** Closes each connection once its pending response has arrived. The caller closes the port first. */
   async close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    const beganMs = systemClock.monotonicMs();
+    const beganMs = this.#clock.monotonicMs();
     while (this.#clients.size > 0) {
-      const nowMs = systemClock.monotonicMs();
-      const isOver = (client: Socket) =>
+      const nowMs = this.#clock.monotonicMs();
+      const isOver = (client: Duplex) =>
         nowMs - beganMs >= this.#closeMsMax || nowMs - Math.max(this.#silent.get(client) ?? 0, beganMs) >= silentMs;
       for (const client of this.#clients) if (isOver(client)) client.destroy();
-      await delay(systemClock, lookMs);
+      await delay(this.#clock, pollIntervalMs);
     }
     this.#closing.abort(new Error('the daemon is stopping'));
-    await closed;
   }
 
-  async #pass(client: Socket): Promise<void> {
+  /** `address` is the client's. `names` are those by which clients know this node's API. */
+  async accept(client: Duplex, address: string, names: readonly string[]): Promise<void> {
     const gone = new AbortController();
     this.#clients.add(client);
-    // It may have asked already.
+    // It may have sent a request already.
     this.#silent.set(client, Number.POSITIVE_INFINITY);
     client.once('close', () => {
       this.#clients.delete(client);
@@ -75,12 +61,11 @@ export class ClientPassage {
     client.on('error', (error) => this.#logger.debug({ error: errorMessage(error) }, 'client connection failed'));
     try {
       if (this.#clients.size > clientsMax) throw new Error(`more than ${clientsMax} clients are connected`);
-      const address = client.remoteAddress ?? '';
       const other = await this.#relay.connect('door-clients', AbortSignal.any([gone.signal, this.#closing.signal]));
-      other.write(`${JSON.stringify({ names: this.#names, address })}\n`);
-      this.#silent.set(client, systemClock.monotonicMs());
+      other.write(`${JSON.stringify({ names, address })}\n`);
+      this.#silent.set(client, this.#clock.monotonicMs());
       client.on('data', () => this.#silent.set(client, Number.POSITIVE_INFINITY));
-      other.on('data', () => this.#silent.set(client, systemClock.monotonicMs()));
+      other.on('data', () => this.#silent.set(client, this.#clock.monotonicMs()));
       join(client, other, (error) => this.#logger.debug({ error: errorMessage(error) }, 'client connection closed unexpectedly'));
     } catch (error) {
       if (!gone.signal.aborted) this.#logger.warn({ error: errorMessage(error) }, 'failed to proxy an API client connection');

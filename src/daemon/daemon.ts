@@ -242,7 +242,7 @@ class Machine implements Daemon {
   async #dismiss(index: number): Promise<void> {
     const { nodeName, incarnation } = this.#identity();
     // It asks through another machine, because this one's consensus reaches nobody any more.
-    const cluster = new ClusterRelay(this.#paths.streamsSocket);
+    const cluster = new ClusterRelay({ host: linuxHost(), paths: this.#paths });
     const announce = () => cluster.announceAway(nodeName, incarnation, AbortSignal.timeout(farewellMs));
     try {
       await announceDemotion(this.#paths, linuxHost(), announce);

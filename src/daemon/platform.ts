@@ -1,10 +1,11 @@
 /** What a daemon needs from outside, beyond the Host. linux/platform.ts is the real one; a simulation passes its own. */
+import type { Duplex } from 'node:stream';
 import type { AgentOptions } from '../agent/agent-options.ts';
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
 import type { openAudit } from '../config/audit.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { Host } from '../host/host.ts';
+import type { Host, Listener } from '../host/host.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { PeerRunner } from '../peer/peer-protocol.ts';
@@ -20,6 +21,10 @@ export interface Platform extends Pick<StateNeeds, 'openStore'> {
   controllerRunner: ControllerRunner;
   openAudit: typeof openAudit;
   listenApi(api: Api, options: Parameters<Api['listen']>[0]): Promise<unknown>;
+  /** A connection is paused until it is read, and may be half closed. */
+  listenTcp(at: { address: string; port: number }, onConnection: (client: Duplex, address: string) => void): Promise<Listener>;
+  /** Of the daemon's process. */
+  pid: number;
   listenApiSocket(server: Pick<Api, 'listenSocket'>, path: string, user: User): Promise<void>;
   programFacts(): ProgramFacts;
   /** Reads a join token from a file. `-` is standard input. */

@@ -1,9 +1,11 @@
 /** What runs on a node, by role. The witness' list is in witness/role.ts, so that its bundle loads none of this. */
 import type { Api } from '../api/types.ts';
+import { membershipCallsPart } from '../cluster/membership/calls.ts';
 import type { Joining } from '../cluster/membership/entering/own-membership.ts';
 import { announcePart, joinPart, openClusterPart, votersPart } from '../cluster/membership/part.ts';
 import type { MemberAdministration } from '../cluster/membership/voting/administration.ts';
 import { feedPart, removalPart, workerPeerPart } from '../cluster/membership/worker-part.ts';
+import { pkiCallsPart } from '../cluster/pki/calls.ts';
 import { issuerPart, keyRotationPart, workerKeysPart } from '../cluster/pki/part.ts';
 import type { People } from '../cluster/pki/users/people.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/part.ts';
@@ -12,6 +14,8 @@ import type { DiskSpace } from '../data-dir/disk-space.ts';
 import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { apiPart, auditPart, servePart } from './api-parts.ts';
 import { applySettingsPart } from './apply-settings.ts';
+import { featureCallsPart } from './control/control-routes.ts';
+import { statusCallsPart } from './control/machine-routes.ts';
 import {
   alertsPart,
   backupPart,
@@ -85,6 +89,10 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(agentPart)
   .add(backupPart)
   .add(alertsPart)
+  .add(pkiCallsPart)
+  .add(membershipCallsPart)
+  .add(featureCallsPart)
+  .add(statusCallsPart)
   .add(rpcPart)
   .add(startUpgradePart)
   .add(announcePart);

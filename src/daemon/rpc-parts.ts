@@ -1,30 +1,30 @@
 /** The parts that serve a node's RPCs. */
+
+import type { Api } from '../api/types.ts';
 import type { KnownMembers } from '../cluster/membership/workers/known-members.ts';
 import type { PartContext } from '../cluster/part.ts';
 import { ControlServer } from '../rpc/control-server.ts';
-import { type ControlledParts, controlRoutes } from './control/control-routes.ts';
-import { MemberDoor } from './control/member-door.ts';
+import type { ControlPlaneHandlers, Handlers } from '../rpc/table.ts';
+import type { StoreReader } from '../store/types.ts';
+import { listenForPeers } from './control/member-door.ts';
 import { type WorkerRoutesOptions, workerRoutes } from './control/worker-routes.ts';
 
-/** Serves the control socket, and the calls of other nodes. */
-export async function rpcPart(
-  node: PartContext & Omit<ControlledParts, 'upgrade'> & { upgrade: { routes: ControlledParts['upgrade'] } },
-) {
-  const { paths, state, api, logger } = node;
-  const routes = controlRoutes(node, { ...node, upgrade: node.upgrade.routes });
-  const control = new ControlServer(routes, logger);
+/** Serves the control socket and the calls of other nodes. It does not compile unless the earlier parts handle every call of the table. */
+export async function rpcPart(node: PartContext & { handlers: ControlPlaneHandlers; local: StoreReader; api: Api }) {
+  const { handlers, paths, local: store, api, host, logger } = node;
+  const control = new ControlServer(handlers, logger);
   node.defer(() => control.close());
-  const door = new MemberDoor({ store: state.local, api, control, logger });
-  node.defer(() => door.close());
-  await door.listen(paths.doorSocket);
-  await control.listen(paths.controlSocket);
-  return { routes };
+  const peers = await listenForPeers(paths.doorSocket, { host, store, api, control, logger });
+  node.defer(() => peers.close());
+  await control.listen(host.sockets, paths.controlSocket);
+  return { routes: handlers };
 }
 
 export async function workerRpcPart(
   node: PartContext &
     Omit<WorkerRoutesOptions, 'members' | 'settings' | 'shared'> & {
       known: KnownMembers;
+      handlers?: Partial<Handlers>;
       latestSettings: WorkerRoutesOptions['shared'];
       later: { clusterSettings?: WorkerRoutesOptions['settings'] };
     },
@@ -32,9 +32,9 @@ export async function workerRpcPart(
   const { known, latestSettings, later, paths, logger } = node;
   const settings = () => later.clusterSettings?.();
   const control = new ControlServer(
-    workerRoutes({ ...node, members: () => known.list, settings, shared: latestSettings }),
+    { ...workerRoutes({ ...node, members: () => known.list, settings, shared: latestSettings }), ...node.handlers },
     logger,
   );
   node.defer(() => control.close());
-  await control.listen(paths.controlSocket);
+  await control.listen(node.host.sockets, paths.controlSocket);
 }

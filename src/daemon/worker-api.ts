@@ -2,10 +2,11 @@
 import { createRelay } from '../api/index.ts';
 import type { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import type { PartContext, Task } from '../cluster/part.ts';
+import type { Listener } from '../host/host.ts';
 import { delay } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { MemberRecord, SettingsRecord } from '../records/cluster-records.ts';
-import { ClientPassage } from './api-proxy.ts';
+import { ApiProxy } from './api-proxy.ts';
 import { agentUser, servedNames } from './certificates.ts';
 import type { Platform } from './platform.ts';
 
@@ -26,8 +27,10 @@ export async function agentApiPart({ config, paths, relay, listenApiSocket, sign
 /** Opens the API port in the background, as soon as a control-plane node answers. */
 export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Task }) {
   const { config, relay, self, signal, clock, logger } = node;
-  const proxy = new ClientPassage(relay, logger.child({ part: 'clients' }));
+  const proxy = new ApiProxy(relay, clock, logger.child({ part: 'clients' }));
+  let listener: Listener | undefined;
   node.defer(() => proxy.close());
+  node.defer(() => listener?.close());
   let settings: SettingsRecord | undefined;
   const serving = serve().catch((error: unknown) => {
     if (!signal.aborted) node.onFatal(`failed to serve the API: ${errorMessage(error)}`);
@@ -40,11 +43,8 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
     await retry("updating this node's member record", () => relay.putRecord(self, signal));
     settings = (await retry('reading the cluster settings', () => relay.facts(signal))).settings;
     node.certificate.start();
-    await proxy.listen({
-      host: config.api.address,
-      port: config.api.port,
-      names: servedNames(config, settings, node.host.network),
-    });
+    const names = servedNames(config, settings, node.host.network);
+    listener = await node.listenTcp(config.api, (client, address) => void proxy.accept(client, address, names));
     // Nodes of earlier releases do not know this call.
     await relay.serves(config.nodeName, signal).catch((error: unknown) => {
       logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');

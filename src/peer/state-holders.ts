@@ -5,6 +5,8 @@
 import { decodeJson } from '../lib/bytes.ts';
 import type { Clock } from '../lib/clock.ts';
 import { holdsState, isWitness } from '../records/cluster-records.ts';
+import type { AnswerTo } from '../rpc/questions.ts';
+import { encodeQuestion } from '../rpc/questions.ts';
 import type { Member } from './peer-protocol.ts';
 
 /** How long an answer counts. */
@@ -75,15 +77,10 @@ export class StateHolders {
   }
 }
 
-export interface HoldsAnswer {
-  type: 'holds';
-  holds: boolean;
-}
-
-export const holdsQuestion = (peer: string): Uint8Array => Buffer.from(JSON.stringify({ type: 'holds', peer }));
+export const holdsQuestion = (peer: string): Uint8Array => encodeQuestion({ type: 'holds', peer });
 
 /** A node of an earlier release does not know the question. It obeys every member itself, so its cluster does until all are upgraded. */
 export function holdsAnswer(bytes: Uint8Array): boolean {
-  const answer = decodeJson<Partial<HoldsAnswer>>(bytes);
+  const answer = decodeJson<Partial<AnswerTo<'holds'>>>(bytes);
   return answer.type !== 'holds' || answer.holds === true;
 }

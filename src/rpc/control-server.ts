@@ -1,57 +1,51 @@
 /**
- * Serves the `kontiki` command on this machine over a Unix socket that only root can open. Requests are JSON; answers are JSON or
- * a stream of bytes. Errors are `{error, code, fields}` with a 4xx or 5xx status; a stream that fails breaks off.
+ * Serves the calls of table.ts over HTTP: to root on the control socket, and to other nodes. Requests are JSON; responses are JSON or a
+ * stream of bytes. Errors are `{error, code, fields}` with a 4xx or 5xx status; a stream that fails is cut off.
  */
-import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
-import { Readable } from 'node:stream';
+import { type Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import type { Listener, Sockets } from '../host/host.ts';
 import { errorMessage, KontikiError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { authorize } from './authorize.ts';
 import type { CallingNode, Handlers } from './table.ts';
 
-/** Workers answer less than machines that hold the state. */
+/** A worker serves fewer calls. */
 const elsewhere = 'run the command on a control-plane node (see kontiki member list), or upgrade this node';
 
 export class ControlServer {
   readonly #server: Server;
   readonly #handlers: Partial<Handlers>;
   /** Connections from other nodes. */
-  readonly #members = new Map<Socket, CallingNode>();
+  readonly #members = new Map<Duplex, CallingNode>();
   readonly #logger: Logger;
+  #listener: Listener | undefined;
 
   constructor(handlers: Partial<Handlers>, logger: Logger) {
     this.#handlers = handlers;
     this.#logger = logger;
     this.#server = createServer((request, response) => void this.#serve(request, response));
+    // The Host listens in its place. This event starts the request timeouts and the tracking of connections.
+    this.#server.emit('listening');
   }
 
-  listen(path: string): Promise<void> {
-    rmSync(path, { force: true });
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(path, () => {
-        chmodSync(path, 0o600);
-        resolve();
-      });
-    });
+  async listen(sockets: Sockets, path: string): Promise<void> {
+    this.#listener = await sockets.listen(path, (connection) => this.#server.emit('connection', connection));
   }
 
-  /** Serves the calls of another machine over this connection. */
-  take(socket: Socket, member: CallingNode): void {
+  /** Serves the calls of another node over this connection. */
+  take(socket: Duplex, member: CallingNode): void {
     this.#members.set(socket, member);
     socket.once('close', () => this.#members.delete(socket));
     this.#server.emit('connection', socket);
   }
 
-  close(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#server.close(() => resolve());
-      this.#server.closeAllConnections();
-      for (const socket of this.#members.keys()) socket.destroy();
-    });
+  close(): void {
+    this.#listener?.close();
+    this.#server.close();
+    this.#server.closeAllConnections();
+    for (const socket of this.#members.keys()) socket.destroy();
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -6,6 +6,7 @@ import { Archive, parseName } from '../../history/archive.ts';
 import type { HistoryChange } from '../../history/changes.ts';
 import { changesFromLog } from '../../history/from-log.ts';
 import { DiskDirectory } from '../../history/linux/directory.ts';
+import type { Host } from '../../host/host.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { periodMs } from '../../machinery/settings/schema-check.ts';
 import type { Store } from '../../store/store.ts';
@@ -22,7 +23,7 @@ export const historySettings = ({ keep, maxSizeMiB }: NodeConfig['history']): Hi
  * the folder cannot be used: then the daemon runs without a history.
  */
 export async function openHistory(
-  { paths, logger }: { paths: NodePaths; logger: Logger },
+  { host, paths, logger }: { host: Host; paths: NodePaths; logger: Logger },
   options: Omit<HistoryReconcilerOptions, 'archive' | 'missed' | 'settings' | 'open' | 'logger'>,
 ): Promise<HistoryReconciler | undefined> {
   const { store } = options;
@@ -32,7 +33,7 @@ export async function openHistory(
       ...options,
       archive,
       missed: await missedChanges(paths.raft, store, archive.last, logger),
-      open: (peer) => remoteHistory(new ClusterRelay(paths.streamsSocket, peer)),
+      open: (peer) => remoteHistory(new ClusterRelay({ host, paths }, peer)),
       logger: logger.child({ part: 'history' }),
     });
   } catch (error) {

@@ -30,8 +30,8 @@ export async function workerPeerPart(
 ) {
   const { config, identity, paths, join, signal, host, clock } = node;
   const { id, incarnation } = identity;
-  const relay = new ClusterRelay(paths.streamsSocket);
-  const known = new KnownMembers(paths.members);
+  const relay = new ClusterRelay(node);
+  const known = new KnownMembers(host.files, paths.members);
   const writeNote = noteWriter(node);
   writeNote(known.list);
 

@@ -1,6 +1,7 @@
 /** The parts that provide the cluster's settings to a node. */
 
 import type { SettingsNews } from '../../rpc/messages/settings.ts';
+import type { Handlers } from '../../rpc/table.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
@@ -17,7 +18,8 @@ export function settingsPart(node: PartContext & { encryption: Encryption }) {
     logger: logger.child({ part: 'settings' }),
   });
   defer(() => shared.close());
-  return { shared };
+  const handlers: Handlers<'GET /settings'> = { 'GET /settings': async () => shared.report() };
+  return { shared, handlers };
 }
 
 export function workerSettingsPart(

@@ -15,11 +15,11 @@ import { UpgradeTask } from './leader-part.ts';
 import { fetchMs, MachineUpgrade, type MachineUpgradeOptions } from './machine-part.ts';
 import { upgradeRoutes } from './orders.ts';
 
-type Context = Pick<DaemonContext, 'identity' | 'paths' | 'clock' | 'logger'>;
+type Context = Pick<DaemonContext, 'identity' | 'host' | 'paths' | 'clock' | 'logger'>;
 
 /** Any machine's part. `files`: what this machine has itself. */
 export function machineUpgrade(
-  { identity, paths, clock, logger }: Context,
+  { identity, host, paths, clock, logger }: Context,
   options: Pick<MachineUpgradeOptions, 'order' | 'tell' | 'restart'>,
   files?: KeptFiles,
 ): MachineUpgrade {
@@ -29,7 +29,7 @@ export function machineUpgrade(
     async read(holder, file, signal) {
       if (files && holder === identity.id) return files.read(file.sha256, file.from, signal);
       const bounded = AbortSignal.any([signal, AbortSignal.timeout(fetchMs)]);
-      return new ClusterRelay(paths.streamsSocket, holder).stream('POST /upgrade/file', file, bounded);
+      return new ClusterRelay({ host, paths }, holder).stream('POST /upgrade/file', file, bounded);
     },
     program: new OwnProgram(),
     clock,

@@ -1,72 +1,56 @@
 /**
- * Where the peer thread leads the streams that other members open to this machine: to the API, to the control socket's calls, and from clients
- * that have connected to another machine. The first line says which, and whose stream it is; the transport has authenticated that.
+ * Accepts the streams that other nodes open to this one: to the API, to the RPCs, and from API clients that connected to a worker. The peer
+ * writes the first line: the service, and the sender as the transport has authenticated it.
  */
-import { rmSync } from 'node:fs';
-import { createServer, type Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { PassedClient } from '../../api/http/connections.ts';
 import type { Api } from '../../api/types.ts';
-import { decodeJson } from '../../lib/bytes.ts';
+import type { Host, Listener } from '../../host/host.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { RelayedService } from '../../peer/voter-relay.ts';
-import { type MemberRecord, memberKey } from '../../records/cluster-records.ts';
+import { memberRecords } from '../../records/cluster-records.ts';
 import { roleOf } from '../../rpc/authorize.ts';
 import type { ControlServer } from '../../rpc/control-server.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { agentUser } from '../certificates.ts';
 
 const lineBytesMax = 8_192;
-const lineMs = 5_000;
+const headerTimeoutMs = 5_000;
 
-export interface MemberDoorOptions {
+export interface PeerRpcOptions {
+  host: Pick<Host, 'sockets' | 'clock'>;
   store: StoreReader;
   api: Pick<Api, 'takeMember' | 'takeClient'>;
   control: Pick<ControlServer, 'take'>;
   logger: Logger;
 }
 
-export class MemberDoor {
-  readonly #options: MemberDoorOptions;
-  readonly #server: Server;
-
-  constructor(options: MemberDoorOptions) {
-    this.#options = options;
-    this.#server = createServer({ allowHalfOpen: true }, (socket) => {
-      // The other side may go at any moment.
-      socket.on('error', (error) => options.logger.debug({ error: errorMessage(error) }, 'stream from another node failed'));
-      this.#open(socket).catch((error: unknown) => {
-        options.logger.debug({ error: errorMessage(error) }, 'rejected a stream from another node');
-        socket.destroy();
-      });
+/** Closing the listener leaves open streams to the API and the control server. */
+export function listenForPeers(path: string, options: PeerRpcOptions): Promise<Listener> {
+  const { host, logger } = options;
+  return host.sockets.listen(path, (socket) => {
+    // The other node may disconnect at any moment.
+    socket.on('error', (error) => logger.debug({ error: errorMessage(error) }, 'stream from another node failed'));
+    dispatch(socket, options).catch((error: unknown) => {
+      logger.debug({ error: errorMessage(error) }, 'rejected a stream from another node');
+      socket.destroy();
     });
-  }
+  });
+}
 
-  listen(path: string): Promise<void> {
-    rmSync(path, { force: true });
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(path, resolve);
-    });
-  }
-
-  /** Takes no more streams. Those that it has passed on are the API's and the control server's to end. */
-  close(): void {
-    this.#server.close();
-  }
-
-  async #open(socket: Socket): Promise<void> {
-    const { store, api, control } = this.#options;
-    const [service, peer = ''] = (await readLine(socket)).split(' ') as [RelayedService, string?];
-    const found = store.get(memberKey(peer));
-    const member = found && decodeJson<MemberRecord>(found.value);
-    if (!member) throw new Error(`${peer} is not a cluster member`);
-    if (service === 'door-control') return control.take(socket, member);
-    const role = roleOf(member);
-    if (role === 'witness') throw new Error(`${member.nodeName} is a witness and may not use the API`);
-    if (service === 'door-api') api.takeMember(socket, { user: agentUser(member), namesUsers: role === 'peer' });
-    else await api.takeClient(socket, passedClient(await readLine(socket)));
-  }
+async function dispatch(socket: Duplex, { host, store, api, control }: PeerRpcOptions): Promise<void> {
+  const [service, peer = ''] = (await readLine(socket, host.clock)).split(' ') as [RelayedService, string?];
+  const member = memberRecords.at(peer).get(store);
+  if (!member) throw new Error(`${peer} is not a cluster member`);
+  if (service === 'door-control') return control.take(socket, member);
+  const role = roleOf(member);
+  if (role === 'witness') throw new Error(`${member.nodeName} is a witness and may not use the API`);
+  // Node's HTTP and TLS servers take any Duplex.
+  if (service === 'door-api') api.takeMember(socket as Socket, { user: agentUser(member), namesUsers: role === 'peer' });
+  else await api.takeClient(socket as Socket, passedClient(await readLine(socket, host.clock)));
 }
 
 /** Throws when it is malformed. */
@@ -79,13 +63,15 @@ function passedClient(line: string): PassedClient {
   return { names, address: address.slice(0, 100) };
 }
 
-/** Reads up to the first line feed. The rest stays in the socket, for whoever reads on. */
-function readLine(socket: Socket): Promise<string> {
+/** Reads up to the first line feed. The rest stays in the socket. */
+function readLine(socket: Duplex, clock: Clock): Promise<string> {
   return new Promise((resolve, reject) => {
     let seen = Buffer.alloc(0);
-    const timer = setTimeout(() => settle(() => reject(new Error('timed out waiting for the stream header'))), lineMs);
+    const timer = clock.setTimer(headerTimeoutMs, () =>
+      settle(() => reject(new Error('timed out waiting for the stream header'))),
+    );
     const settle = (how: () => void) => {
-      clearTimeout(timer);
+      timer.cancel();
       socket.off('readable', read);
       socket.off('close', onClose);
       how();

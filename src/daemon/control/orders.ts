@@ -1,9 +1,11 @@
-/** What the API lets people do whose role allows it, without being root on a machine: see docs/user/dashboard.md. */
+/** The API's paths below /kontiki. RBAC decides who may use each: see docs/user/dashboard.md. */
 import { setBackupKey } from '../../api/backup-key.ts';
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
 import type { SnapshotSource } from '../../cluster/backup/recovery/backup.ts';
+import { joinOffer } from '../../cluster/membership/calls.ts';
 import type { JoinService } from '../../cluster/membership/entering/join.ts';
+import { accessHandlers } from '../../cluster/pki/calls.ts';
 import type { People } from '../../cluster/pki/users/people.ts';
 import { upgradeReport } from '../../cluster/upgrade/orders.ts';
 import type { NodeConfig } from '../../config/config.ts';
@@ -19,8 +21,6 @@ import { keptTag } from '../../records/tag-record.ts';
 import { authorize } from '../../rpc/authorize.ts';
 import type { ControlPlaneHandlers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { accessRoutes } from './access-routes.ts';
-import { joinOffer } from './member-routes.ts';
 
 const retryAfterSeconds = 10;
 
@@ -61,7 +61,7 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     [keptTagPath, { get: async (_user, query) => keptTag(store, query.get('image') ?? '') }],
     [imageNodesPath, { get: async (_user, query) => imageNodes(store, query.get('image') ?? '') }],
   ]);
-  const access = accessRoutes(people, server);
+  const access = accessHandlers(people, server);
   for (const path of ['/access/add', '/access/renew', '/access/revoke']) {
     const route = authorize(access, `POST ${path}`, 'admin');
     if (route) own.set(`/kontiki${path}`, { post: (body, signal) => explained(route.handle(body, signal) as Promise<object>) });

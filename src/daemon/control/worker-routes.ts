@@ -1,7 +1,4 @@
-/**
- * The control socket's calls on a worker. It answers calls about this machine itself, and has a control-plane member answer what every machine
- * may know. Whoever has a worker is no administrator, so for everything else commands need a kubeconfig or another machine.
- */
+/** The control socket's calls on a worker. `workerRoot` in src/rpc/table.ts says which it serves, relays or refuses. */
 
 import type { BackupKeeper } from '../../cluster/backup/keeper.ts';
 import { backupSettings } from '../../cluster/backup/settings.ts';
@@ -10,7 +7,8 @@ import { rangeProblems } from '../../cluster/membership/start-checks.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
 import { workerReport } from '../../cluster/settings/in-force.ts';
 import type { NodeConfig } from '../../config/config.ts';
-import { ownNetworks } from '../../host/linux/network.ts';
+import type { Host } from '../../host/host.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
@@ -20,27 +18,31 @@ import type { SettingsNews } from '../../rpc/messages/settings.ts';
 import { type CallName, calls, type Handlers, type JsonCall } from '../../rpc/table.ts';
 import type { AgentHandle } from '../platform.ts';
 
-/** The status comes without what another machine does not tell within this time. */
-const newsMsMax = 2_000;
+/** The status leaves out what the control plane does not report within this time. */
+const relayTimeoutMs = 2_000;
 const onWorker = (what: 'relay' | 'refuse') =>
   (Object.keys(calls) as CallName[]).filter((name) => calls[name].workerRoot === what);
 
 export interface WorkerRoutesOptions {
   config: NodeConfig;
+  host: Host;
+  pid: number;
   relay: ClusterRelay;
   peer: PeerThread;
   agent: AgentHandle;
   parts: () => WatchedPart[];
   members: () => Member[];
-  /** Undefined until another machine has told them. */
+  /** Undefined until the control plane has answered. */
   settings: () => SettingsRecord | undefined;
-  /** News of the settings of the cluster; undefined until another machine has told them. */
+  /** The latest ClusterSettings; undefined likewise. */
   shared: () => SettingsNews | undefined;
   backups: BackupKeeper;
 }
 
 export function workerRoutes({
   config,
+  host,
+  pid,
   relay,
   peer,
   agent,
@@ -69,7 +71,7 @@ export function workerRoutes({
       const { by, term, leader } = await peer.call('served', null);
       const known = settings();
       const news = <Name extends 'GET /cluster/backups' | 'GET /alerts' | 'GET /upgrade'>(name: Name) =>
-        relay.call(name, undefined, AbortSignal.timeout(newsMsMax)).catch(() => undefined);
+        relay.call(name, undefined, timeoutSignal(host.clock, relayTimeoutMs)).catch(() => undefined);
       const [told, alerts, ordered, manifests] = await Promise.all([
         news('GET /cluster/backups'),
         news('GET /alerts'),
@@ -80,11 +82,11 @@ export function workerRoutes({
       const idleManifests = manifests?.files.size ?? 0;
       return {
         nodeName: config.nodeName,
-        pid: process.pid,
+        pid: pid,
         agentPid: agent.pid,
         apiPort: config.api.port,
         servedBy: nameOf(by),
-        overlaps: known ? rangeProblems(known, config.nodeIp, ownNetworks()) : [],
+        overlaps: known ? rangeProblems(known, config.nodeIp, host.network.subnets()) : [],
         parts: parts(),
         ...(told ? { backups: told } : {}),
         ...(alerts ? { alerts } : {}),

@@ -6,6 +6,7 @@ import { endContainers } from '../../cluster/membership/leaving/machine-reset.ts
 import { openAudit } from '../../config/audit.ts';
 import { OwnProgram } from '../../data-dir/own-program.ts';
 import { linuxHost } from '../../host/linux/index.ts';
+import { listenTcp } from '../../host/linux/sockets.ts';
 import { heapGrowthKeeper } from '../../lib/v8-options.ts';
 import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
 import { threadRunner } from '../../peer/linux/thread-runner.ts';
@@ -23,6 +24,8 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     controllerRunner: controllerThreadRunner(host.alignedClock),
     openAudit,
     listenApi: (api, options) => api.listen(options),
+    listenTcp,
+    pid: process.pid,
     listenApiSocket: (server, path, user) => server.listenSocket(path, user),
     programFacts: () => new OwnProgram().facts,
     readToken: readGivenToken,

@@ -4,7 +4,6 @@ import { readGivenToken } from '../../cluster/membership/entering/given-token.ts
 import type { Joining } from '../../cluster/membership/entering/own-membership.ts';
 import { askForReplacement, finishReplacement } from '../../cluster/membership/entering/replacement.ts';
 import { Joiner } from '../../cluster/membership/entering/reverse-join.ts';
-import type { AskPeer } from '../../cluster/membership/questions.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { type Identity, saveIdentity } from '../../data-dir/identity.ts';
 import { writeDurably } from '../../host/linux/durable-file.ts';
@@ -16,6 +15,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
+import type { AskPeer } from '../../rpc/questions.ts';
 import { createTransport } from '../../transport/index.ts';
 
 const askMs = 10_000;

@@ -1,21 +1,22 @@
-/** What a witness calls at machines that hold the state, with as much HTTP as that needs: Node's would cost two megabytes. */
+/** A witness' RPC client. It speaks HTTP/1.0 itself, because node:http would cost two megabytes. */
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { NodeError } from '../../lib/node-error.ts';
+import type { ByteStream, RpcClient } from '../../rpc/table.ts';
 
 const headBytesMax = 8 * 1024;
 const jsonBytesMax = 1024 * 1024;
 
-/**
- * Makes a call over a stream to the control calls of another machine. Resolves with the bytes of the answer: by HTTP 1.0 that is all that comes until
- * the stream ends. Throws what the other machine complains of.
- */
-export async function callOver(
-  stream: Duplex,
-  call: string,
-  argument: object | undefined,
-  signal: AbortSignal,
-): Promise<AsyncGenerator<Uint8Array>> {
-  // Whoever reads learns of an error, but it may come when nobody does.
+/** `open` opens a stream to the RPCs of a control-plane node. */
+export function witnessClient(open: (signal: AbortSignal) => Promise<Duplex>): RpcClient {
+  return {
+    call: async (name, request, signal) => jsonOf(await send(await open(signal), name, request, signal)),
+    stream: async (name, request, signal) => send(await open(signal), name, request, signal),
+  };
+}
+
+/** Resolves with the response body, which is everything up to the end of the stream. Throws the other node's error. */
+async function send(stream: Duplex, call: string, argument: unknown, signal: AbortSignal): Promise<ByteStream> {
+  // A reader gets the error. Without this, one that comes between reads would be unhandled.
   stream.on('error', () => undefined);
   addAbortSignal(signal, stream);
   const body = argument === undefined ? '' : JSON.stringify(argument);
@@ -49,7 +50,7 @@ async function* rest(first: Buffer, chunks: AsyncIterator<Buffer>): AsyncGenerat
   }
 }
 
-export async function jsonOf<T>(bytes: AsyncIterable<Uint8Array>): Promise<T> {
+async function jsonOf<T>(bytes: AsyncIterable<Uint8Array>): Promise<T> {
   const chunks: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of bytes) {

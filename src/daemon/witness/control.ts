@@ -1,59 +1,50 @@
-/**
- * The control socket of a witness. It tells its own status, and passes every other call on to a machine that holds the state. It speaks as much
- * HTTP as that needs, because Node's would cost two megabytes.
- */
-import { chmodSync, rmSync } from 'node:fs';
-import { createServer, type Server, type Socket } from 'node:net';
+/** The control socket of a witness. It answers `GET /status` and forwards every other call. node:http would cost two megabytes. */
 import type { Duplex } from 'node:stream';
+import type { Host, Listener } from '../../host/host.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { join } from '../../peer/joined.ts';
+import type { DaemonStatus } from '../../rpc/messages/status.ts';
 
 const headBytesMax = 8 * 1024;
-const headMs = 5_000;
+const headTimeoutMs = 5_000;
 
 export interface WitnessControlOptions {
+  host: Pick<Host, 'sockets' | 'clock'>;
   path: string;
-  status: () => Promise<object>;
-  /** Opens a stream to the control calls of another machine. */
+  status: () => Promise<DaemonStatus>;
+  /** Opens a stream to the RPCs of a control-plane node. */
   open: () => Promise<Duplex>;
-  /** Told of calls that broke off. */
+  /** A call was cut off. */
   onBroken: (error: unknown) => void;
 }
 
-export function serveControl({ path, status, open, onBroken }: WitnessControlOptions): Promise<Server> {
-  rmSync(path, { force: true });
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
+export function serveControl({ host, path, status, open, onBroken }: WitnessControlOptions): Promise<Listener> {
+  return host.sockets.listen(path, (socket) => {
     socket.on('error', onBroken);
     void serve(socket).catch((error: unknown) => answer(socket, '503 Service Unavailable', { error: errorMessage(error) }));
   });
-  async function serve(socket: Socket): Promise<void> {
-    const head = await readHead(socket);
+  async function serve(socket: Duplex): Promise<void> {
+    const head = await readHead(socket, host.clock);
     if (head.toString('latin1').startsWith('GET /status ')) return answer(socket, '200 OK', await status());
     const stream = await open();
     stream.write(head);
     join(socket, stream, onBroken);
   }
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(path, () => {
-      chmodSync(path, 0o600);
-      resolve(server);
-    });
-  });
 }
 
-function answer(socket: Socket, code: string, value: object): void {
+function answer(socket: Duplex, code: string, value: object): void {
   const body = JSON.stringify(value);
   const head = ['content-type: application/json', `content-length: ${Buffer.byteLength(body)}`, 'connection: close'];
   socket.end(`HTTP/1.1 ${code}\r\n${head.join('\r\n')}\r\n\r\n${body}`);
 }
 
 /** The beginning of a request, at least its first line. */
-function readHead(socket: Socket): Promise<Buffer> {
+function readHead(socket: Duplex, clock: Clock): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     let seen = Buffer.alloc(0);
     const settle = (how: () => void) => {
-      clearTimeout(timer);
+      timer.cancel();
       socket.off('data', onData);
       socket.off('end', onEnd);
       socket.pause();
@@ -65,7 +56,7 @@ function readHead(socket: Socket): Promise<Buffer> {
       else if (seen.length > headBytesMax) settle(() => reject(new Error('malformed request')));
     };
     const onEnd = () => settle(() => reject(new Error('the caller disconnected')));
-    const timer = setTimeout(onEnd, headMs);
+    const timer = clock.setTimer(headTimeoutMs, onEnd);
     socket.on('data', onData);
     socket.once('end', onEnd);
   });

@@ -7,13 +7,6 @@ import { mkdirSync } from 'node:fs';
 import { askConfirmed } from '../../cluster/membership/entering/confirmed.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/entering/log-damage.ts';
 import { RemovalWatch } from '../../cluster/membership/leaving/removal-watch.ts';
-import {
-  type AskPeer,
-  decodeAnswer,
-  encodeQuestion,
-  type LogMembersAnswer,
-  readQuestion,
-} from '../../cluster/membership/questions.ts';
 import { AddressWatch } from '../../config/address-watch.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { ConsensusNode, FileLogStorage } from '../../consensus/index.ts';
@@ -35,8 +28,9 @@ import { LearnedAddresses } from '../../peer/learned-addresses.ts';
 import { readOffered } from '../../peer/log/snapshot-head.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { takenByte, VoterRelay } from '../../peer/voter-relay.ts';
+import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../rpc/questions.ts';
 import { createTransport } from '../../transport/index.ts';
-import { callOver, jsonOf } from './calls.ts';
+import { witnessClient } from './calls.ts';
 import { serveControl } from './control.ts';
 import { KeptSnapshot } from './kept-snapshot.ts';
 import { returnPages } from './return-pages.ts';
@@ -156,7 +150,7 @@ const follow = new RepeatingTask({
       const reply = await transport
         .askMember(peer, encodeQuestion({ type: 'log-members' }), AbortSignal.timeout(askMs))
         .catch(() => undefined);
-      const next = reply && decodeAnswer<LogMembersAnswer>('log-members', reply)?.members;
+      const next = reply && decodeAnswer('log-members', reply)?.members;
       if (!next) continue;
       const text = JSON.stringify(next);
       if (text === readIfExists(paths.members)) return;
@@ -206,8 +200,7 @@ transport.onAsk(async (from, request) => {
 async function forward(from: string, request: Uint8Array): Promise<Uint8Array> {
   const signal = AbortSignal.timeout(forwardMs);
   const body = { asked: id, from, request: Buffer.from(request).toString('base64') };
-  const reply = await callOver(await relay.open('door-control', signal), 'POST /cluster/ask', body, signal);
-  const { answer } = await jsonOf<{ answer: string }>(reply);
+  const { answer } = await witnessClient((stop) => relay.open('door-control', stop)).call('POST /cluster/ask', body, signal);
   follow.now();
   return Buffer.from(answer, 'base64');
 }
@@ -233,6 +226,7 @@ const upgrade = new WitnessUpgrade({
   logger: logger.child({ part: 'upgrade' }),
 });
 const control = await serveControl({
+  host: linuxHost(),
   path: paths.controlSocket,
   async status() {
     const told = transport.connected().length > 0 ? upgrade.report(AbortSignal.timeout(newsMsMax)) : undefined;

@@ -8,7 +8,8 @@ import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { UpgradeOrder } from '../../records/upgrade-record.ts';
-import { callOver, jsonOf } from './calls.ts';
+import type { JsonCall, RequestOf } from '../../rpc/table.ts';
+import { witnessClient } from './calls.ts';
 
 /** Nobody tells a witness that there is news. */
 const lookMs = 10_000;
@@ -37,7 +38,7 @@ export class WitnessUpgrade {
       order: (signal) => this.#tell(program.facts, signal),
       async read(holder, file, signal) {
         const bounded = AbortSignal.any([signal, AbortSignal.timeout(fetchMs)]);
-        return callOver(await open(holder, bounded), 'POST /upgrade/file', file, bounded);
+        return witnessClient((stop) => open(holder, stop)).stream('POST /upgrade/file', file, bounded);
       },
       tell: async (facts, signal) => void (await this.#tell(facts, signal)),
       restart,
@@ -69,15 +70,15 @@ export class WitnessUpgrade {
 
   /** The latest upgrade, as other machines show it. */
   async report(signal: AbortSignal): Promise<UpgradeReport | undefined> {
-    return (await this.#call<{ upgrade: UpgradeReport | null }>('GET /upgrade', undefined, signal)).upgrade ?? undefined;
+    return (await this.#call('GET /upgrade', undefined, signal)).upgrade ?? undefined;
   }
 
   async #tell(program: ProgramFacts, signal: AbortSignal): Promise<UpgradeOrder | undefined> {
-    return (await this.#call<{ order?: UpgradeOrder }>('POST /cluster/program', { program }, signal)).order;
+    return (await this.#call('POST /cluster/program', { program }, signal)).order;
   }
 
-  async #call<T>(call: string, argument: object | undefined, signal: AbortSignal): Promise<T> {
+  async #call<Name extends JsonCall>(call: Name, argument: RequestOf<Name>, signal: AbortSignal) {
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(askMs)]);
-    return jsonOf<T>(await callOver(await this.#open(undefined, bounded), call, argument, bounded));
+    return witnessClient((stop) => this.#open(undefined, stop)).call(call, argument, bounded);
   }
 }

@@ -1,6 +1,5 @@
 /** This host's network interfaces and routes. */
 import { existsSync, readFileSync } from 'node:fs';
-import { BlockList } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { canonical, type Family, familyOf } from '../../lib/addresses.ts';
 import {
@@ -70,17 +69,6 @@ export function secondNodeIp(nodeIp: string): string | undefined {
 export function ownNetworks(): Network[] {
   const found = [...networksOfRoutes(contentOf('/proc/net/route')), ...networksOfAddresses(contentOf('/proc/net/if_inet6'))];
   return found.filter(({ device, range }) => !isOwn(device) && !isLocal(range) && !/\/(32|128)$/.test(range));
-}
-
-/** Whether the address is in one of this host's subnets. */
-export function isInOwnNetwork(address: string): boolean {
-  const typeOf = (text: string) => (familyOf(text) === 'IPv4' ? 'ipv4' : 'ipv6');
-  const subnets = new BlockList();
-  for (const { range } of ownNetworks()) {
-    const [base = '', bits] = range.split('/');
-    subnets.addSubnet(base, Number(bits), typeOf(base));
-  }
-  return subnets.check(address, typeOf(address));
 }
 
 /** '' where the kernel lacks the family. */

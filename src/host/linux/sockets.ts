@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { Sockets } from '../host.ts';
 
 export const linuxSockets: Sockets = {
@@ -24,3 +24,16 @@ export const linuxSockets: Sockets = {
     }
   },
 };
+
+export async function listenTcp(
+  { address, port }: { address: string; port: number },
+  onConnection: (client: Socket, address: string) => void,
+) {
+  const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true };
+  const server = createServer(options, (client) => onConnection(client, client.remoteAddress ?? '')).listen({
+    host: address,
+    port,
+  });
+  await once(server, 'listening');
+  return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
+}

@@ -163,7 +163,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     assert.ok(id && privateKey);
     const { streamsSocket, controlSocket } = pathsOf(dataOf(worker));
     // What its own daemon uses, by its key.
-    const relay = new ClusterRelay(streamsSocket);
+    const relay = new ClusterRelay({ host: linuxHost(), paths: { streamsSocket } });
     const signal = AbortSignal.timeout(240_000);
     const facts = await relay.facts(signal);
     assert.not.match(JSON.stringify(facts), /PRIVATE KEY/);

@@ -17,6 +17,7 @@ import { marked, unmarked } from '../../../src/cluster/backup/whole-input.ts';
 import { answering } from '../../../src/cluster/membership/reachable.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
 import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
+import { linuxSockets } from '../../../src/host/linux/sockets.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { ControlServer } from '../../../src/rpc/control-server.ts';
@@ -138,7 +139,7 @@ test('over the control socket bytes come as they are made, and a break is an err
       silentLogger,
     );
     const socket = join(folder, 's');
-    await control.listen(socket);
+    await control.listen(linuxSockets, socket);
     try {
       const saved = await saveOpenly(join(folder, 'file'), () => requestStream(socket, 'POST /snapshot'));
       assert.is(saved.records, 7);
@@ -152,7 +153,7 @@ test('over the control socket bytes come as they are made, and a break is an err
       given.end();
       await new Promise((resolve) => given.on('close', resolve));
     } finally {
-      await control.close();
+      control.close();
     }
   });
 });

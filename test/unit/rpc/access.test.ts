@@ -8,9 +8,10 @@ import { text } from 'node:stream/consumers';
 import { isDeepStrictEqual } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MemberDoor } from '../../../src/daemon/control/member-door.ts';
+import { listenForPeers } from '../../../src/daemon/control/member-door.ts';
 import { ownPathsOf } from '../../../src/daemon/control/orders.ts';
 import { workerRoutes } from '../../../src/daemon/control/worker-routes.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../src/records/cluster-records.ts';
 import { ControlServer } from '../../../src/rpc/control-server.ts';
@@ -132,18 +133,18 @@ test('each caller may make exactly these calls', async () => {
   for (const [id, role] of Object.entries(members))
     await put(memberKey(id), encodeRecord({ id, nodeName: id, addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...role }));
 
+  const host = linuxHost();
   const names = Object.keys(calls);
   const routes = Object.fromEntries(names.map((name) => [name, async (received: unknown) => ({ received })]));
   const control = new ControlServer(routes as never, silentLogger);
   cleanup.defer(() => control.close());
-  await control.listen(join(directory, 'control'));
-  const door = new MemberDoor({ store, api: {} as never, control, logger: silentLogger });
-  cleanup.defer(() => door.close());
-  await door.listen(join(directory, 'peers'));
+  await control.listen(host.sockets, join(directory, 'control'));
+  const peers = await listenForPeers(join(directory, 'peers'), { host, store, api: {} as never, control, logger: silentLogger });
+  cleanup.defer(() => peers.close());
   const relay = { call: async () => ({ relayed: true }) };
   const worker = new ControlServer(workerRoutes({ config: {}, relay, members: () => [] } as never), silentLogger);
   cleanup.defer(() => worker.close());
-  await worker.listen(join(directory, 'worker'));
+  await worker.listen(host.sockets, join(directory, 'worker'));
   const api = ownPathsOf({ routes: () => routes } as never).get('/kontiki/control');
   const throughApi: Send = async (call, body) =>
     api?.post?.({ call, body }, new AbortController().signal, {} as never).catch(() => undefined) as Promise<Reply | undefined>;

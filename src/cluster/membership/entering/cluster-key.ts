@@ -11,10 +11,10 @@ import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../store/index.ts';
 import type { ClusterStore } from '../../../store/types.ts';
-import type { AskPeer } from '../questions.ts';
-import { type ClusterKeyAnswer, decodeAnswer, encodeQuestion } from '../questions.ts';
 
 /** How often the other members are asked for the key, one after another. The daemon does not start without it. */
 const roundMs = 500;
@@ -108,7 +108,7 @@ export async function askForClusterKey(
       try {
         const { from, answer } = await ask(address, encodeQuestion({ type: 'cluster-key' }), id);
         if (from !== id) continue;
-        const { key = '', others: more = [] } = decodeAnswer<ClusterKeyAnswer>('cluster-key', answer) ?? {};
+        const { key = '', others: more = [] } = decodeAnswer('cluster-key', answer) ?? {};
         const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === clusterKeyBytes);
         if (keys.some((each) => namedBySecret(each).id === name)) return keys;
       } catch (error) {

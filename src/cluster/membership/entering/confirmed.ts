@@ -4,8 +4,8 @@
  */
 import type { Clock } from '../../../lib/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import type { AskPeer } from '../questions.ts';
-import { decodeAnswer, encodeQuestion, type LoggedAnswer } from '../questions.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 
 /** Those who live answer in milliseconds, on a busy machine in seconds. Only where all others are cut off does a start take so long. */
 const patienceMs = 5_000;
@@ -34,7 +34,7 @@ export async function askConfirmed(
 
 async function heardBy(member: string, address: string, ask: AskPeer): Promise<number> {
   const { from, answer } = await ask(address, encodeQuestion({ type: 'logged' }), member);
-  const index = from === member ? decodeAnswer<LoggedAnswer>('logged', answer)?.index : undefined;
+  const index = from === member ? decodeAnswer('logged', answer)?.index : undefined;
   if (index === undefined) throw new Error('the member did not report a log index');
   return index;
 }

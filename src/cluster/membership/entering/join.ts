@@ -33,10 +33,10 @@ import {
 } from '../../../records/join-token.ts';
 import { knownAmong } from '../../../records/links.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { authorityOf } from '../authority.ts';
 import { multiaddrOf } from '../multiaddr.ts';
-import type { AskPeer } from '../questions.ts';
 import { rangeProblems } from '../start-checks.ts';
 import { isExpired } from '../tokens.ts';
 import { controlPlaneSize } from '../voting/control-plane-size.ts';

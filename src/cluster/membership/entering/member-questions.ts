@@ -1,19 +1,10 @@
 /** Answers the questions of other peers, and of strangers, on a member that holds the state. */
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import type { HoldsAnswer } from '../../../peer/state-holders.ts';
 import { holdsState, type MemberRecord, memberKey, memberRecords } from '../../../records/cluster-records.ts';
+import type { AnswerTo } from '../../../rpc/questions.ts';
+import { type AnswersQuestions, readQuestion } from '../../../rpc/questions.ts';
 import type { ClusterStore } from '../../../store/types.ts';
-import {
-  type AnswersQuestions,
-  type ClusterKeyAnswer,
-  type LoggedAnswer,
-  type LogMembersAnswer,
-  type MembershipAnswer,
-  type ProgressAnswer,
-  type ReplacementAnswer,
-  readQuestion,
-} from '../questions.ts';
 import { membersOf } from '../workers/cluster-routes.ts';
 import { isMember, type JoinService } from './join.ts';
 import { replaceMember } from './replacement-by-member.ts';
@@ -63,18 +54,18 @@ export class MemberQuestions implements AnswersQuestions {
     }
   }
 
-  async #standing(from: string): Promise<MembershipAnswer> {
+  async #standing(from: string): Promise<AnswerTo<'standing'>> {
     const { store } = this.#options;
     await store.barrier();
     return { type: 'standing', member: store.get(memberKey(from)) !== undefined };
   }
 
-  async #logged(from: string): Promise<LoggedAnswer> {
+  async #logged(from: string): Promise<AnswerTo<'logged'>> {
     const index = await this.#options.loggedBy(from);
     return { type: 'logged', ...(index === undefined ? {} : { index }) };
   }
 
-  async #clusterKey(from: string): Promise<ClusterKeyAnswer> {
+  async #clusterKey(from: string): Promise<AnswerTo<'cluster-key'>> {
     const { store, clusterKeys } = this.#options;
     await store.barrier();
     const record = memberRecords.at(from).get(store);
@@ -83,7 +74,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'cluster-key', key, others };
   }
 
-  async #holds(peer: string): Promise<HoldsAnswer> {
+  async #holds(peer: string): Promise<AnswerTo<'holds'>> {
     const { store } = this.#options;
     await store.barrier();
     const found = memberRecords.at(peer).get(store);
@@ -91,7 +82,7 @@ export class MemberQuestions implements AnswersQuestions {
   }
 
   /** A witness has no state in which it could look. */
-  async #logMembers(from: string): Promise<LogMembersAnswer> {
+  async #logMembers(from: string): Promise<AnswerTo<'log-members'>> {
     const { store } = this.#options;
     await store.barrier();
     if (!store.get(memberKey(from))) return { type: 'log-members' };
@@ -99,7 +90,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'log-members', members };
   }
 
-  async #replace(from: string, member: unknown): Promise<ReplacementAnswer> {
+  async #replace(from: string, member: unknown): Promise<AnswerTo<'replace'>> {
     const { id } = (member ?? {}) as Partial<MemberRecord>;
     if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
       return { type: 'replace', outcome: 'malformed request' };
@@ -107,7 +98,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'replace', outcome: await replaceMember(this.#options, from, { ...member, id }) };
   }
 
-  async #progress(from: string): Promise<ProgressAnswer> {
+  async #progress(from: string): Promise<AnswerTo<'progress'>> {
     const { store, status } = this.#options;
     if (!store.get(memberKey(from))) return { type: 'progress' };
     const { role, lastIndex, progress } = await status();

@@ -10,6 +10,7 @@ import { deferred } from '../../../lib/deferred.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import { type MemberRecord, memberPrefix, type ProgramFacts } from '../../../records/cluster-records.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
 import type { DaemonContext } from '../../context.ts';
 import { records } from '../../part.ts';
 import type { Encryption } from '../../state/encryption.ts';
@@ -18,7 +19,6 @@ import { DismissalWatch } from '../leaving/dismissal-watch.ts';
 import { watchForRemoval } from '../leaving/removal-watch.ts';
 import { memberListPublisher } from '../member-list.ts';
 import { multiaddrOf } from '../multiaddr.ts';
-import type { AskPeer } from '../questions.ts';
 import { ClusterRelay } from '../workers/cluster-relay.ts';
 import { membersOf } from '../workers/cluster-routes.ts';
 import { askConfirmed } from './confirmed.ts';
@@ -246,7 +246,7 @@ export class OwnMembership {
     const dismissal = new DismissalWatch({
       id: identity.id,
       status: () => state.lastStatus,
-      relay: new ClusterRelay(paths.streamsSocket),
+      relay: new ClusterRelay({ host: this.#options.host, paths }),
       onDismissed,
       clock,
       logger: logger.child({ part: 'place' }),

@@ -16,9 +16,9 @@ import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
-import type { AskPeer } from '../questions.ts';
-import { decodeAnswer, encodeQuestion, type ReplacementAnswer } from '../questions.ts';
 import { type IdentityHost, newReplacement, stampOf } from './log-damage.ts';
 
 /** The machine cannot be admitted again without a quorum. The daemon then ends and says what to do. */
@@ -113,7 +113,7 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
       const { from, answer } = await ask(address, question, member.id);
       if (from !== member.id) refusal = 'another node has its address';
       else {
-        const { outcome } = decodeAnswer<ReplacementAnswer>('replace', answer) ?? { outcome: 'malformed response' };
+        const { outcome } = decodeAnswer('replace', answer) ?? { outcome: 'malformed response' };
         return outcome;
       }
     } catch (error) {

@@ -13,8 +13,8 @@ import { Slots } from '../../../lib/slots.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import { memberKey, tokenRecords } from '../../../records/cluster-records.ts';
 import { hashOf, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
+import { type AskPeer, readQuestion } from '../../../rpc/questions.ts';
 import type { StoreReader } from '../../../store/types.ts';
-import { type AskPeer, readQuestion } from '../questions.ts';
 import { isExpired } from '../tokens.ts';
 import { type JoinOptions, joinCluster } from './join.ts';
 

@@ -8,9 +8,9 @@ import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../../peer/peer-thread-handle.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import { Reconciler } from '../../part.ts';
-import type { AskPeer } from '../questions.ts';
-import { decodeAnswer, encodeQuestion, type MembershipAnswer } from '../questions.ts';
 
 const intervalMs = 2_000;
 /** How many are asked in one round; the next round asks others. */
@@ -71,7 +71,7 @@ export class RemovalWatch {
     for (const address of addresses.slice(0, addressesMax)) {
       try {
         const { from, answer } = await ask(address, encodeQuestion({ type: 'standing' }), id);
-        if (from === id) return decodeAnswer<MembershipAnswer>('standing', answer)?.member;
+        if (from === id) return decodeAnswer('standing', answer)?.member;
       } catch (error) {
         logger.debug({ nodeName, address, error: errorMessage(error) }, 'a member did not respond to the membership check');
       }

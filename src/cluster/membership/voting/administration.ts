@@ -15,9 +15,9 @@ import { StatusError } from '../../../machinery/status.ts';
 import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../../records/cluster-records.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
 import type { MemberView } from '../../../rpc/messages/membership.ts';
+import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { guardRemoval } from '../leaving/removal-guard.ts';
-import { decodeAnswer, encodeQuestion, type ProgressAnswer } from '../questions.ts';
 import { votersMax } from './control-plane-size.ts';
 import { memberPaths } from './member-paths.ts';
 import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './membership-keeper.ts';
@@ -250,7 +250,7 @@ export class MemberAdministration {
     if (status.leader === undefined) return { status, known: false };
     // When the leader does not answer, its progress is shown as unknown.
     const reply = await ask(status.leader, encodeQuestion({ type: 'progress' })).catch(() => undefined);
-    const leader = reply && decodeAnswer<ProgressAnswer>('progress', reply)?.leader;
+    const leader = reply && decodeAnswer('progress', reply)?.leader;
     return leader ? { status: { ...status, id: status.leader, ...leader }, known: true } : { status, known: false };
   }
 

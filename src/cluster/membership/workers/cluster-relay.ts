@@ -1,11 +1,13 @@
 /**
- * Connects this machine to one that holds the state, through the peer thread: byte streams to its API, and calls of its control
- * socket. The peer thread chooses that machine, and another one when it is lost (voter-relay.ts).
+ * A node's client for the control plane: RPCs, and byte streams to the API. They go through the peer, which chooses a control-plane node and
+ * fails over to another (src/peer/voter-relay.ts).
  */
-import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { json } from 'node:stream/consumers';
+import type { Host } from '../../../host/host.ts';
+import { timeoutSignal } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { type RelayedService, takenByte } from '../../../peer/voter-relay.ts';
 import type { LogPlace, MemberRecord } from '../../../records/cluster-records.ts';
@@ -13,29 +15,36 @@ import type { WorkerFacts } from '../../../rpc/messages/membership.ts';
 import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf, RpcClient, StreamCall } from '../../../rpc/table.ts';
 
 /** Longer than any administrator's command takes. */
-const callMs = 100_000;
+const callTimeoutMs = 100_000;
+
+interface RelayContext {
+  host: Pick<Host, 'sockets' | 'clock'>;
+  paths: { streamsSocket: string };
+}
 
 export class ClusterRelay implements RpcClient {
-  readonly #streamsSocket: string;
+  readonly #node: RelayContext;
   readonly #peer: string;
 
-  /** Default: whichever machine the peer thread chooses. */
-  constructor(streamsSocket: string, peer = '*') {
-    this.#streamsSocket = streamsSocket;
+  /** Without `peer`, any control-plane node. */
+  constructor(node: RelayContext, peer = '*') {
+    this.#node = node;
     this.#peer = peer;
   }
 
-  /** Resolves when the other machine's daemon has accepted the stream. Rejects with NodeError 'NoVoter' when nothing was sent. */
+  /** Resolves when the other daemon has accepted the stream. Rejects with NodeError 'NoVoter' if nothing was sent. */
   async connect(service: RelayedService, signal: AbortSignal): Promise<Socket> {
-    signal.throwIfAborted();
-    const socket = connect({ path: this.#streamsSocket });
+    const { host, paths } = this.#node;
+    let socket: Duplex | undefined;
     try {
-      await once(socket, 'connect', { signal });
+      socket = await host.sockets.dial(paths.streamsSocket, signal);
+      // HTTP clients expect the connection to close when the server has ended it.
+      socket.allowHalfOpen = false;
       socket.write(`${this.#peer} ${service}\n`);
       await takenByte(socket, signal);
-      return socket;
+      return socket as Socket;
     } catch (error) {
-      socket.destroy();
+      socket?.destroy();
       signal.throwIfAborted();
       throw new NodeError('NoVoter', 'no control-plane node is reachable', {}, error);
     }
@@ -45,7 +54,7 @@ export class ClusterRelay implements RpcClient {
     return this.call('GET /cluster/facts', undefined, signal);
   }
 
-  /** Returns false when this machine has no record any more. */
+  /** Returns false when this node has no record any more. */
   async putRecord(record: MemberRecord, signal: AbortSignal): Promise<boolean> {
     return (await this.call('POST /cluster/record', { record }, signal)).known;
   }
@@ -61,21 +70,23 @@ export class ClusterRelay implements RpcClient {
     return (await this.call('POST /cluster/away', body, signal)).left;
   }
 
-  /** Says that this machine passes clients on to the API. */
+  /** Reports that this node proxies the API. */
   async serves(nodeName: string, signal: AbortSignal): Promise<void> {
     await this.call('POST /cluster/serves', { nodeName }, signal);
   }
 
-  /** Answers a question that another peer asked this machine. */
+  /** Answers a question that another peer asked this node. */
   async answer(asked: string, from: string, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const body = { asked, from, request: Buffer.from(bytes).toString('base64') };
     const { answer } = await this.call('POST /cluster/ask', body, signal);
     return Buffer.from(answer, 'base64');
   }
 
-  /** Calls the other machine's control socket. Throws the other machine's error message, or NodeError 'NoVoter'. */
+  /** Calls the other node's control socket. Throws the other node's error message, or NodeError 'NoVoter'. */
   async call<Name extends JsonCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ResponseOf<Name>> {
-    return (await json(await this.#send(name, body, AbortSignal.any([signal, AbortSignal.timeout(callMs)])))) as ResponseOf<Name>;
+    return (await json(
+      await this.#send(name, body, timeoutSignal(this.#node.host.clock, callTimeoutMs, signal)),
+    )) as ResponseOf<Name>;
   }
 
   stream<Name extends StreamCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ByteStream> {

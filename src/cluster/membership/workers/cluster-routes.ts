@@ -23,11 +23,11 @@ import { orderIn, upgradeKey } from '../../../records/upgrade-record.ts';
 import { required } from '../../../rpc/authorize.ts';
 import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import type { SettingsNews } from '../../../rpc/messages/settings.ts';
+import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { announceAway, forgetAway } from '../away.ts';
-import type { AnswersQuestions } from '../questions.ts';
 
 /** Changes within this time are reported together. */
 const newsEveryMs = 250;

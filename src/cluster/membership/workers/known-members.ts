@@ -1,16 +1,18 @@
 /** The members that a worker knows, now and at its next start. */
 
-import { readIfExists, writeDurably } from '../../../host/linux/durable-file.ts';
+import type { Files } from '../../../host/host.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 
 export class KnownMembers {
+  readonly #files: Files;
   readonly #file: string;
   #written: string;
   #list: Member[];
 
-  constructor(file: string) {
+  constructor(files: Files, file: string) {
+    this.#files = files;
     this.#file = file;
-    this.#written = readIfExists(file) ?? '[]';
+    this.#written = files.read(file) ?? '[]';
     this.#list = JSON.parse(this.#written) as Member[];
   }
 
@@ -18,18 +20,15 @@ export class KnownMembers {
     return this.#list;
   }
 
-  /**
-   * Calls `tell` when the list is new. Throws when it cannot be written down, as on a full disk: then it must be given again, but `tell` knows
-   * it already.
-   */
-  take(members: Member[], tell: (members: Member[]) => void): void {
+  /** Calls `onChange` if the list is new, even if it then throws because the disk is full. The next call retries the write. */
+  take(members: Member[], onChange: (members: Member[]) => void): void {
     const text = JSON.stringify(members);
     if (text !== JSON.stringify(this.#list)) {
       this.#list = members;
-      tell(members);
+      onChange(members);
     }
     if (text === this.#written) return;
-    writeDurably(this.#file, text);
+    this.#files.write(this.#file, text);
     this.#written = text;
   }
 }

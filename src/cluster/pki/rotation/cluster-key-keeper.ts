@@ -7,10 +7,10 @@ import type { ClusterKeyFile } from '../../../data-dir/cluster-key-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
 import { decodeKeys, encryptionKeysKey } from '../../../store/index.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { askForClusterKey } from '../../membership/entering/cluster-key.ts';
-import type { AskPeer } from '../../membership/questions.ts';
 import { Reconciler, records } from '../../part.ts';
 import { rotationRecord, storedKeyRecords } from './record.ts';
 

@@ -8,13 +8,27 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AuditEvent } from '../../../../src/api/audit/audit.ts';
 import { parsePolicy } from '../../../../src/api/audit/policy.ts';
-import { ClientPassage } from '../../../../src/daemon/api-proxy.ts';
+import { ApiProxy } from '../../../../src/daemon/api-proxy.ts';
+import { listenTcp } from '../../../../src/host/linux/sockets.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { testAuthority } from '../certificates.ts';
 import { listeningApi } from '../listening.ts';
 
 const policyOf = (rules: object[]) => parsePolicy({ rules }).policy;
 const path = '/api/v1/namespaces/default/configmaps';
+
+async function serve(proxy: ApiProxy, names: string[]) {
+  const listener = await listenTcp(
+    { address: '127.0.0.1', port: 0 },
+    (client, address) => void proxy.accept(client, address, names),
+  );
+  const close = () => {
+    listener.close();
+    return proxy.close();
+  };
+  return { port: listener.port, close };
+}
 
 /** An API, and another machine that only passes connections on to it. */
 async function passing() {
@@ -42,13 +56,13 @@ async function passing() {
       return socket;
     },
   };
-  const passage = new ClientPassage(relay, silentLogger);
-  const port = await passage.listen({ host: '127.0.0.1', port: 0, names: ['worker-1', '127.0.0.1'] });
+  const proxy = new ApiProxy(relay, systemClock, silentLogger);
+  const { port, close } = await serve(proxy, ['worker-1', '127.0.0.1']);
   return {
     ...{ it, authority, events, port },
     async close() {
       const closed = it.close();
-      await passage.close();
+      await close();
       door.close();
       await closed;
     },
@@ -96,8 +110,8 @@ test('a worker that stops takes nobody in any more, and waits for answers that a
       return socket;
     },
   };
-  const passage = new ClientPassage(relay, silentLogger, 60_000);
-  const port = await passage.listen({ host: '127.0.0.1', port: 0, names: [] });
+  const proxy = new ApiProxy(relay, systemClock, silentLogger, 60_000);
+  const { port, close } = await serve(proxy, []);
   const [asking, idle] = [connect(port, '127.0.0.1'), connect(port, '127.0.0.1')];
   asking.write('how are you?');
   while (sockets.size < 2) await once(api, 'connection');
@@ -107,7 +121,7 @@ test('a worker that stops takes nobody in any more, and waits for answers that a
       return socket;
     }),
   );
-  const closed = passage.close();
+  const closed = close();
   const refused = connect(port, '127.0.0.1');
   const [error] = (await once(refused, 'error')) as [NodeJS.ErrnoException];
   assert.is(error.code, 'ECONNREFUSED');

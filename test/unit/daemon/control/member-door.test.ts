@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MemberDoor } from '../../../../src/daemon/control/member-door.ts';
+import { listenForPeers } from '../../../../src/daemon/control/member-door.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
 import type { AuthorizedCall } from '../../../../src/rpc/authorize.ts';
@@ -21,7 +22,8 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
   await put(memberKey('b'), encodeRecord(member));
   const folder = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
   const given = Promise.withResolvers<CallingNode>();
-  const door = new MemberDoor({
+  const door = await listenForPeers(join(folder, 'door'), {
+    host: linuxHost(),
     store,
     api: {} as never,
     control: {
@@ -33,7 +35,6 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
     logger: silentLogger,
   });
   try {
-    await door.listen(join(folder, 'door'));
     const socket = connect(join(folder, 'door'));
     socket.on('error', () => undefined);
     socket.write('door-control b\n');

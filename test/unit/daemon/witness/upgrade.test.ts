@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { clusterRoutes } from '../../../../src/cluster/membership/workers/cluster-routes.ts';
 import { KeptFiles } from '../../../../src/cluster/upgrade/kept-files.ts';
 import { upgradeRoutes } from '../../../../src/cluster/upgrade/orders.ts';
-import { callOver, jsonOf } from '../../../../src/daemon/witness/calls.ts';
+import { witnessClient } from '../../../../src/daemon/witness/calls.ts';
 import { WitnessUpgrade } from '../../../../src/daemon/witness/upgrade.ts';
 import { OwnProgram } from '../../../../src/data-dir/own-program.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
@@ -73,7 +73,7 @@ async function other() {
   await new Promise<void>((resolve) => door.listen(path, resolve));
   closing.push(async () => {
     door.close();
-    await control.close();
+    control.close();
   });
   const asked: (string | undefined)[] = [];
   return {
@@ -91,21 +91,21 @@ async function other() {
 test('a call brings what the other machine answers, bytes as they are, or its complaint', async () => {
   const machine = await other();
   const { signal } = new AbortController();
-  const ask = async (call: string, argument?: object) => callOver(await machine.open(), call, argument, signal);
-  assert.equal(await jsonOf(await ask('GET /upgrade')), { upgrade: null });
+  const client = witnessClient(() => machine.open());
+  assert.equal(await client.call('GET /upgrade', undefined, signal), { upgrade: null });
   const content = Buffer.alloc(3_000_000, 'bytes of a program ');
   const sha256 = hash('sha256', content);
   for (let from = 0; from < content.length; from += 2 ** 20)
     await machine.files.add({ sha256, from, data: content.subarray(from, from + 2 ** 20).toString('base64') });
   await machine.files.finish(sha256).catch(() => undefined);
   const got: Uint8Array[] = [];
-  for await (const chunk of await ask('POST /upgrade/file', { sha256, from: 7 })) got.push(chunk);
+  for await (const chunk of await client.stream('POST /upgrade/file', { sha256, from: 7 }, signal)) got.push(chunk);
   assert.is(Buffer.compare(Buffer.concat(got), content.subarray(7)), 0);
   for (const [call, why] of [
     ['POST /tokens', /does not serve POST \/tokens/],
     ['POST /cluster/record', /does not serve/],
   ] as const)
-    await ask(call, { sha256: '../x' }).then(
+    await client.call(call, { sha256: '../x' } as never, signal).then(
       () => assert.unreachable(),
       (error: Error) => assert.match(error.message, why),
     );

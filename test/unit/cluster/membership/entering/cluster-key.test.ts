@@ -8,7 +8,6 @@ import * as assert from 'uvu/assert';
 import { openClusterKey } from '../../../../../src/cluster/membership/entering/cluster-key.ts';
 import { JoinService } from '../../../../../src/cluster/membership/entering/join.ts';
 import { MemberQuestions } from '../../../../../src/cluster/membership/entering/member-questions.ts';
-import { encodeQuestion } from '../../../../../src/cluster/membership/questions.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
 import {
   ClusterKeyFile,
@@ -20,6 +19,7 @@ import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
+import { encodeQuestion } from '../../../../../src/rpc/questions.ts';
 import { encryptedBy, namedBySecret } from '../../../../../src/store/index.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
 

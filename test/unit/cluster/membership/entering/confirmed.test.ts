@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { askConfirmed } from '../../../../../src/cluster/membership/entering/confirmed.ts';
-import type { AskPeer } from '../../../../../src/cluster/membership/questions.ts';
+import type { AskPeer } from '../../../../../src/rpc/questions.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
 const members = ['own', 'two', 'three'].map((id) => ({ id, nodeName: id, addresses: [id] }));

@@ -14,8 +14,6 @@ import { clusterRoutes } from '../../../../../src/cluster/membership/workers/clu
 import { MemberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
 import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
 import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
-import { machineRoutes } from '../../../../../src/daemon/control/machine-routes.ts';
-import { memberRoutes } from '../../../../../src/daemon/control/member-routes.ts';
 import { workerRoutes } from '../../../../../src/daemon/control/worker-routes.ts';
 import type { HeardVoter } from '../../../../../src/gossip/types.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
@@ -35,6 +33,7 @@ import {
 import { meshMax } from '../../../../../src/records/links.ts';
 import { putOwnFacts, setLogPlace } from '../../../../../src/records/member-record.ts';
 import type { MemberUpdate } from '../../../../../src/rpc/messages/membership.ts';
+import { calls } from '../../../../../src/rpc/table.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryClient } from '../../../machinery/client/memory-client.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
@@ -44,7 +43,7 @@ const heard = (peer: string, more: Partial<HeardVoter> = {}): HeardVoter => ({ p
 
 test('a worker takes every command that a machine with the state takes', () => {
   const known = workerRoutes({} as never);
-  const names = Object.keys({ ...machineRoutes({ state: {} } as never), ...memberRoutes({} as never) });
+  const names = Object.keys(calls).filter((name) => !/ \/(cluster|past|upgrade\/file)/.test(name));
   assert.equal(
     names.filter((name) => !(name in known)),
     [],
@@ -52,22 +51,23 @@ test('a worker takes every command that a machine with the state takes', () => {
 });
 
 test('a worker tells its status while the machines that it asks fail one after the other', async () => {
-  const calls: { path: string; reject: (error: Error) => void }[] = [];
+  const pending: { path: string; reject: (error: Error) => void }[] = [];
   const unhandled: unknown[] = [];
   const note = (error: unknown) => unhandled.push(error);
   process.on('unhandledRejection', note);
   const routes = workerRoutes({
     config: { nodeName: 'w', api: { port: 6443 }, manifestsPath: '/nonexistent' },
-    relay: { call: (path: string) => new Promise((_, reject) => calls.push({ path, reject })) },
+    relay: { call: (path: string) => new Promise((_, reject) => pending.push({ path, reject })) },
     peer: { call: async () => ({ by: undefined, term: 1, leader: undefined }) },
+    host: linuxHost(),
     agent: {},
     parts: () => [],
     members: () => [],
     settings: () => undefined,
   } as never);
   const answer = routes['GET /status']!(undefined as never, new AbortController().signal);
-  while (calls.length < 3) await new Promise((resolve) => setImmediate(resolve));
-  for (const { reject } of calls.toReversed()) {
+  while (pending.length < 3) await new Promise((resolve) => setImmediate(resolve));
+  for (const { reject } of pending.toReversed()) {
     reject(new Error('socket hang up'));
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -170,7 +170,7 @@ test('new members are known at once although the disk is full, and written down 
   const parent = mkdtempSync(`${tmpdir()}/kontiki-members-`);
   try {
     const file = `${parent}/data/members.json`;
-    const known = new KnownMembers(file);
+    const known = new KnownMembers(linuxHost().files, file);
     const members = [{ id: 'a', nodeName: 'node-a', addresses: ['/ip4/10.0.0.1/tcp/7420'] }];
     const told: unknown[] = [];
     const take = () => known.take(members, (news) => told.push(news));
@@ -180,7 +180,7 @@ test('new members are known at once although the disk is full, and written down 
     mkdirSync(`${parent}/data`);
     take();
     assert.is(told.length, 1);
-    assert.equal(new KnownMembers(file).list, members);
+    assert.equal(new KnownMembers(linuxHost().files, file).list, members);
   } finally {
     rmSync(parent, { recursive: true });
   }

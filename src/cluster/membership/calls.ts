@@ -1,0 +1,78 @@
+/** The RPCs about members and join tokens. Those for workers are in workers/. */
+
+import type { Api } from '../../api/types.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { hostPort } from '../../lib/addresses.ts';
+import { required } from '../../rpc/authorize.ts';
+import type { JoinOffer, TokenRequest } from '../../rpc/messages/membership.ts';
+import type { TakenBack } from '../../rpc/messages/pki.ts';
+import type { SettingsNews } from '../../rpc/messages/settings.ts';
+import type { Handlers } from '../../rpc/table.ts';
+import type { PartContext } from '../part.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import type { OpenedCluster } from './entering/founding.ts';
+import type { JoinService } from './entering/join.ts';
+import type { OwnMembership } from './entering/own-membership.ts';
+import { parseDialTarget } from './entering/reverse-join.ts';
+import { listTokens, revokeToken } from './tokens.ts';
+import type { MemberAdministration } from './voting/administration.ts';
+import { clusterRoutes } from './workers/cluster-routes.ts';
+
+const tokenTtlMs = 3_600_000;
+
+interface Needs {
+  api: Api;
+  state: StateReplica;
+  opened: OpenedCluster;
+  membership: OwnMembership;
+  administration: MemberAdministration;
+  shared: { news(): SettingsNews };
+  removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<TakenBack>;
+}
+
+export async function joinOffer(
+  config: NodeConfig,
+  joinService: JoinService,
+  { machines = 1, forWorkers }: TokenRequest = {},
+): Promise<JoinOffer> {
+  const token = await joinService.issueToken(tokenTtlMs, machines, forWorkers);
+  return { address: hostPort(config.nodeExternalIp ?? config.nodeIp, config.peer.port), token };
+}
+
+export function membershipCallsPart(node: PartContext & Needs) {
+  const { config, api, state, administration, shared, removeStolen, host, clock } = node;
+  const { joinService, inviter, questions: asks } = node.membership;
+  const {
+    encryption: { store },
+    authority,
+  } = node.opened;
+  const applied = () => state.local.applied.index;
+  const handlers = {
+    ...clusterRoutes({ store, applied, asks, authority, settings: () => shared.news(), client: api.client, host, clock }),
+    'GET /members': () => administration.list(),
+    'POST /members/remove': async ({ name, force, stolen, sinceMs, abandonReplicas }, signal) => {
+      if (stolen === true) return removeStolen(required(name, 'name'), sinceMs, signal);
+      const options = { abandonReplicas: abandonReplicas === true };
+      return { message: await administration.remove(required(name, 'name'), force === true, signal, options) };
+    },
+    'POST /members/promote': async ({ name, impatient }, signal) => ({
+      message: await administration.promote(required(name, 'name'), signal, impatient !== true),
+    }),
+    'POST /members/auto': async ({ name }, signal) => ({ message: await administration.auto(required(name, 'name'), signal) }),
+    'POST /members/demote': async ({ name, force }, signal) => ({
+      message: await administration.demote(required(name, 'name'), force === true, signal),
+    }),
+    'POST /members/add': async (request) => {
+      const targets = [request.dial ?? []].flat().map(parseDialTarget);
+      const offer = await joinOffer(config, joinService, request);
+      inviter.invite(targets, offer.token);
+      return offer;
+    },
+    'GET /tokens': async () => listTokens(store, clock.wallMs()),
+    'POST /tokens/revoke': ({ id }, signal) => revokeToken(store, required(id, 'id'), signal),
+    'POST /tokens': async ({ ttlMs = tokenTtlMs, machines, forWorkers }) => ({
+      token: await joinService.issueToken(ttlMs, machines, forWorkers),
+    }),
+  } satisfies Partial<Handlers>;
+  return { handlers };
+}

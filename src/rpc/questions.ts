@@ -1,0 +1,55 @@
+/**
+ * The questions that peers ask each other over the transport, outside Raft. Anyone may ask, so a removed node can learn of its removal; the
+ * transport authenticates the asker. The join handshake (src/cluster/membership/entering) uses the same channel.
+ */
+import type { ConsensusStatus } from '../consensus/types.ts';
+import type { MemberRecord } from '../records/cluster-records.ts';
+import type { MemberUpdate } from './messages/membership.ts';
+
+interface Questions {
+  /** Whether the asker is a member, confirmed by a quorum. */
+  standing: { answer: { member: boolean } };
+  /** The last log index that the asker has reported as durable, if this peer has heard one. */
+  logged: { answer: { index?: number } };
+  /** Whether that peer holds the state. */
+  holds: { question: { peer: string }; answer: { holds: boolean } };
+  /** Replication progress. Only the leader answers, and only to members. */
+  progress: { answer: { leader?: Pick<ConsensusStatus, 'lastIndex' | 'progress'> } };
+  /** All nodes that hold the log. Only to members. */
+  'log-members': { answer: { members?: MemberUpdate['members'] } };
+  /** In base64; `others` are former and next keys. Only to members that hold the state. */
+  'cluster-key': { answer: { key?: string; others?: string[] } };
+  /** Replaces the asker by its new identity. The outcome is 'replaced', 'unknown' (not a member), or why it failed. */
+  replace: { question: { member: MemberRecord }; answer: { outcome: string } };
+}
+
+type QuestionType = keyof Questions;
+type Question = {
+  [Type in QuestionType]: { type: Type } & (Questions[Type] extends { question: infer Fields } ? Fields : unknown);
+}[QuestionType];
+export type AnswerTo<Type extends QuestionType> = { type: Type } & Questions[Type]['answer'];
+
+/** With `peer`, a member that cannot be dialed at `address` is asked over its link, or over a connection that it opens. */
+export type AskPeer = (address: string, request: Uint8Array, peer?: string) => Promise<{ from: string; answer: Uint8Array }>;
+
+export interface AnswersQuestions {
+  /** `id` is the node that was asked: this one, or a worker that forwarded the question. */
+  answerFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array>;
+}
+
+export const encodeQuestion = (question: Question): Uint8Array => Buffer.from(JSON.stringify(question));
+
+/** Undefined if the bytes are not an answer of this type. */
+export function decodeAnswer<Type extends QuestionType>(type: Type, bytes: Uint8Array): AnswerTo<Type> | undefined {
+  const answer = readQuestion(bytes);
+  return answer?.type === type ? (answer as AnswerTo<Type>) : undefined;
+}
+
+/** The fields are untrusted. Undefined if the bytes are not JSON. */
+export function readQuestion(bytes: Uint8Array): { type?: string; member?: unknown; peer?: unknown } | undefined {
+  try {
+    return JSON.parse(Buffer.from(bytes).toString()) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
