@@ -61,6 +61,7 @@ import { askAgent } from './upstream/agents.ts';
 import { Upstreams } from './upstream/upstream.ts';
 import { createWebhooks } from './webhooks/index.ts';
 import { ServiceClaims } from './writes/services/address-claims.ts';
+import { isUnclaimedCrd } from './writes/unclaimed-definitions.ts';
 
 export { createRelay } from './relay/relay.ts';
 
@@ -89,7 +90,7 @@ export function createApi(options: ApiOptions): Api {
   const upstreams = new Upstreams({ agents, clock, closing: closed.signal });
   const hooks = createWebhooks({ store, clock, random, logger, upstreams, authorizer });
   const conversion = options.conversion ?? webhookConversion(hooks.convert);
-  const defined = new DefinedKinds({ store: store.local, table, logger, conversion });
+  const defined = new DefinedKinds({ store: store.local, table, logger, conversion, isUnclaimed: isUnclaimedCrd });
   const policies = new BoundPolicies(store.local);
   const admission = new AdmissionChain(
     standardPlugins([

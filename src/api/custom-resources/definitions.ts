@@ -15,8 +15,13 @@ import { customKinds } from './custom-kind.ts';
 
 const prefix = `/registry/${definitionGroup}/customresourcedefinitions/`;
 
+type IsUnclaimed = (definition: CustomResourceDefinition) => boolean;
+
 interface Known {
   kinds: KindDefinition[];
+  group: string;
+  /** A built-in CRD that nobody has replaced. */
+  unclaimed: boolean;
   /** A hash of what the kinds were built from: a change of conditions alone does not rebuild them. */
   made: string;
 }
@@ -25,6 +30,7 @@ export class DefinedKinds {
   readonly #store: StoreReader;
   readonly #table: KindTable;
   readonly #conversion: ConversionClient | undefined;
+  readonly #isUnclaimed: IsUnclaimed | undefined;
   readonly #logger: Logger;
   /** Keyed by the definition's key in the store. */
   readonly #known = new Map<string, Known>();
@@ -35,10 +41,13 @@ export class DefinedKinds {
     table: KindTable;
     logger: Logger;
     conversion?: ConversionClient | undefined;
+    /** Affects only the order of the groups in discovery. */
+    isUnclaimed?: IsUnclaimed;
   }) {
     this.#store = options.store;
     this.#table = options.table;
     this.#conversion = options.conversion;
+    this.#isUnclaimed = options.isUnclaimed;
     this.#logger = options.logger;
     this.#follow();
   }
@@ -72,9 +81,10 @@ export class DefinedKinds {
   #put(key: string, definition: CustomResourceDefinition): boolean {
     if (!isEstablished(definition)) return this.#known.delete(key);
     const { spec, status, metadata } = definition;
-    const made = hash('sha256', JSON.stringify([metadata.uid, spec, status?.acceptedNames]));
+    const unclaimed = this.#isUnclaimed?.(definition) ?? false;
+    const made = hash('sha256', JSON.stringify([metadata.uid, spec, status?.acceptedNames, unclaimed]));
     if (this.#known.get(key)?.made === made) return false;
-    this.#known.set(key, { kinds: this.#kindsOf(definition), made });
+    this.#known.set(key, { kinds: this.#kindsOf(definition), group: spec.group, unclaimed, made });
     return true;
   }
 
@@ -89,7 +99,10 @@ export class DefinedKinds {
   }
 
   #publish(): void {
-    const keys = [...this.#known.keys()].sort();
-    this.#table.setCustom(keys.flatMap((key) => this.#known.get(key)?.kinds ?? []));
+    const known = [...this.#known.keys()].sort().flatMap((key) => this.#known.get(key) ?? []);
+    const fallbackGroups = new Set(known.map(({ group }) => group));
+    for (const { group, unclaimed } of known) if (!unclaimed) fallbackGroups.delete(group);
+    const kinds = known.flatMap((one) => one.kinds);
+    this.#table.setCustom(kinds, fallbackGroups);
   }
 }

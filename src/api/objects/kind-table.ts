@@ -54,6 +54,7 @@ class KindIndex {
 export class KindTable {
   readonly #builtIn: readonly KindDefinition[];
   #custom: readonly KindDefinition[] = [];
+  #fallbackGroups: ReadonlySet<string> = new Set();
   #index: KindIndex;
   #generation = 0;
   readonly #listeners = new Set<() => void>();
@@ -78,9 +79,13 @@ export class KindTable {
     return [...this.#builtIn, ...this.#custom];
   }
 
-  /** Sets the user-defined kinds, one for each version. A built-in kind of the same name takes precedence. */
-  setCustom(kinds: readonly KindDefinition[]): void {
+  /**
+   * Sets the user-defined kinds, one for each version. A built-in kind of the same name takes precedence. `fallbackGroups` have only built-in
+   * CRDs, which must not hide a resource of the same name that an operator installs.
+   */
+  setCustom(kinds: readonly KindDefinition[], fallbackGroups: ReadonlySet<string>): void {
     this.#custom = kinds;
+    this.#fallbackGroups = fallbackGroups;
     this.#index = new KindIndex();
     for (const kind of this.kinds) this.#index.add(kind);
     const custom = new Set(kinds.map(({ group }) => group));
@@ -115,8 +120,8 @@ export class KindTable {
   }
 
   /**
-   * The core group, then the others by name. Groups with only deprecated versions come last, because clients use the first group that has a
-   * resource.
+   * The core group, then the others by name. Fallback groups and groups with only deprecated versions come last, because clients use the first
+   * group that has a resource.
    */
   groups(): GroupVersions[] {
     return [...this.#index.groups]
@@ -130,7 +135,8 @@ export class KindTable {
   }
 
   #rank(group: string): number {
-    return this.#index.current.has(group) ? 0 : 1;
+    if (this.isOld(group)) return 2;
+    return this.#fallbackGroups.has(group) ? 1 : 0;
   }
 }
 

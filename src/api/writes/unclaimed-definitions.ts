@@ -49,6 +49,9 @@ export function isUnclaimed({ group, plural }: Kind, object: KubeObject): boolea
 export const isUnclaimedDefinition = (kind: Kind, object: KubeObject): boolean =>
   kind.group === definitionGroup && isUnclaimed(kind, object);
 
+export const isUnclaimedCrd = (crd: CustomResourceDefinition): boolean =>
+  isUnclaimed({ group: definitionGroup, plural: 'customresourcedefinitions' }, crd);
+
 /** Whether the configuration of an apply takes the place of the cluster's own object. One that only adds a label does not. */
 export function claims(kind: Kind, config: KubeObject, object: KubeObject): boolean {
   return isUnclaimed(kind, object) && provided[`${kind.group}/${kind.plural}`]!.isWhole(config);

@@ -28,7 +28,7 @@ const gadgets = {
   },
 } as unknown as CustomResourceDefinition;
 const table = new KindTable(kinds);
-table.setCustom(customKinds(gadgets, undefined));
+table.setCustom(customKinds(gadgets, undefined), new Set());
 
 const rule = (group: string, version: string, ...resources: string[]) => ({
   ...{ apiGroups: [group], apiVersions: [version], resources, operations: ['*'] },

@@ -73,6 +73,24 @@ for (const [way, bring] of Object.entries(ways)) {
   });
 }
 
+for (const [way, install] of Object.entries(ways)) {
+  test(`${way}: discovery lists the installed group before the built-in CRDs, so kubectl resolves a plain name to it`, async () => {
+    const it = await listeningApi();
+    try {
+      const groups = async () =>
+        (await it.request('/apis'))
+          .json<{ groups: { name: string }[] }>()
+          .groups.map((group) => group.name)
+          .filter((group) => group.startsWith('traefik.') || group === 'gateway.networking.k8s.io');
+      assert.equal(await groups(), ['gateway.networking.k8s.io', 'traefik.containo.us', 'traefik.io']);
+      await install(it);
+      assert.equal(await groups(), ['traefik.io', 'gateway.networking.k8s.io', 'traefik.containo.us']);
+    } finally {
+      await it.close();
+    }
+  });
+}
+
 test('versions with objects stay: no definition may lose them', async () => {
   const it = await definingApi();
   try {
