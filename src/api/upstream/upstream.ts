@@ -14,6 +14,7 @@ import { trustSystemAuthorities } from '../../lib/system-trust.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
 import type { AddressPlace, Place } from './places.ts';
+import { certificateError } from './server-certificate.ts';
 
 /** Connections to one webhook, extension server or proxied port, and how many of them are kept idle. Requests wait for a free one. */
 const socketsMax = 256;
@@ -128,7 +129,7 @@ export class Upstreams {
 
   async #connect(server: Server): Promise<Duplex> {
     const socket = await dial(server.place(), this.#options);
-    return server.tls ? secured(socket, server.tls) : socket;
+    return server.tls ? secured(socket, server.tls, this.#options.clock) : socket;
   }
 }
 
@@ -140,7 +141,7 @@ function answerOf(request: ClientRequest, body: Buffer): Promise<IncomingMessage
   });
 }
 
-function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTrust): Duplex {
+function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTrust, clock: Clock): Duplex {
   if (!ca) trustSystemAuthorities();
   const secure = tls.connect({
     // Node closes a new connection if data arrives before the request is sent. That can be part of the server's TLS handshake when this
@@ -150,12 +151,20 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
     ...(cert && key ? { cert, key } : {}),
     // Server Name Indication does not support addresses (RFC 6066, 3), but certificates do.
     ...(isIP(serverName) ? { host: serverName } : { servername: serverName, host: serverName }),
-    rejectUnauthorized: !insecure,
+    // With a bundle, the listener below decides.
+    rejectUnauthorized: !insecure && !ca,
     // A trusted intermediate certificate suffices, as in Go.
     allowPartialTrustChain: true,
     ALPNProtocols: ['http/1.1'],
     minVersion: 'TLSv1.2',
   });
+  if (ca && !insecure) {
+    // Node.js emits this synchronously at the end of the handshake, so a refused server gets no byte of the request.
+    secure.once('secureConnect', () => {
+      const error = certificateError(secure, ca, serverName, clock.wallMs());
+      if (error) secure.destroy(error);
+    });
+  }
   // Where the request was given up meanwhile, Node ends the connection and nobody else listens: the error would end the process.
   secure.on('error', () => undefined);
   return secure;
