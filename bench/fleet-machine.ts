@@ -6,7 +6,7 @@ import http from 'node:http';
 import type { Duplex } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { SharedConnection } from '../src/api/relay/shared-connection.ts';
-import { joinCluster } from '../src/cluster/membership/entering/join.ts';
+import { joinCluster } from '../src/cluster/membership/join/join.ts';
 import { ClusterRelay } from '../src/cluster/membership/workers/cluster-relay.ts';
 import { MemberFeed } from '../src/cluster/membership/workers/feed.ts';
 import type { Summary } from '../src/gossip/agent-summary.ts';

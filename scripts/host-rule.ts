@@ -12,8 +12,14 @@ const directories: string[] = [
   'agent/pod-facts/',
   'agent/pods/',
   'agent/policies/',
+  'cluster/membership/',
+  'cluster/pki/',
+  'cluster/settings/',
+  'cluster/state/',
+  'config/',
   'gossip/',
   'peer/',
+  'records/',
 ];
 
 const systemModules =

@@ -1,7 +1,7 @@
 /** The files that are made from the program itself, so that they are never out of date. Pure. */
 import type { Command, Option } from 'commander';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
-import { configHelp } from '../config/config.ts';
+import { configHelp } from '../config/linux/load.ts';
 import { configurationPage, exampleFile } from '../config/reference.ts';
 import { metricsPage } from '../machinery/metrics/page.ts';
 import { accessHelp } from './client/api-access.ts';

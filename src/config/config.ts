@@ -2,16 +2,14 @@
  * Reads a machine's configuration: checks a YAML file against cluster-config/schema.json, then adds defaults that only the
  * machine knows.
  */
-import { existsSync, readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
-import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
 import type { ConfiguredDevice } from '../agent/devices/configured-devices.ts';
 import type { RuntimeName } from '../agent/host/types.ts';
 import type { TargetSettings } from '../backup/targets/index.ts';
-import { defaultAddress, ownAddresses } from '../host/linux/network.ts';
-import { realFolder } from '../host/linux/real-folder.ts';
+import type { Files } from '../host/host.ts';
+import type { Family } from '../lib/addresses.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { LogLevel } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
@@ -26,8 +24,8 @@ import { deviceProblems } from './device-settings.ts';
 import { type EvictionConfig, evictionProblems } from './eviction-settings.ts';
 import { mirrorProblems } from './mirror-settings.ts';
 import { familiesOf, type Ranges, rangesFor } from './ranges.ts';
-import { type Setting, settingsOf, valueAt } from './reference.ts';
-import { isContainer, remembered } from './remembered.ts';
+import { valueAt } from './reference.ts';
+import { remembered } from './remembered.ts';
 
 /** These are in a file of their own, since a witness loads no configuration. */
 export { type NodePaths, pathsOf } from './paths.ts';
@@ -133,45 +131,18 @@ export type NodeKeys = Partial<Pick<NodeConfig, 'nodeName' | 'nodeIp' | 'nodeExt
 /** The smallest MTU that IPv6 allows. */
 const underlayMtuMin = 1_280;
 
-/** The configuration that Debian's package brings. Every command uses it unless told otherwise. */
-export const installedConfig = '/etc/kontiki/config.yaml';
-/** Names another one. `kontiki dev shell` sets it, so that commands there are about that peer. */
-export const configVariable = 'KONTIKI_CONFIG';
-export const configHelp = `the daemon's configuration file; default: $${configVariable}, else ${installedConfig}, or the built-in defaults if there is no such file`;
-const usualConfig = () => process.env[configVariable] || (existsSync(installedConfig) ? installedConfig : undefined);
-
-/** Throws NodeError 'InvalidConfig' with every problem and its path. Without any file it returns the defaults. `keys` override the file. */
-export function loadConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfig {
-  return file === undefined ? parseConfig('', 'the defaults', keys) : parseConfig(readConfig(file), file, keys);
+/** What the defaults and checks of a configuration depend on. */
+export interface ConfigHost {
+  files: Files;
+  hostname(): string;
+  /** The IP addresses of one interface, or of all. */
+  addresses(device?: string): string[];
+  defaultAddress(device: string | undefined, families: readonly Family[]): string | undefined;
 }
 
-/**
- * The configuration of a daemon. Its name defaults to the hostname even if the data belongs to another node, so that a cloned or swapped disk is
- * refused. A container is the exception: it gets a new hostname each time it is created.
- */
-export function loadDaemonConfig(file?: string, keys: NodeKeys = {}): NodeConfig {
-  const config = loadConfig(file, keys);
-  if (!config.isNodeNameGiven && !isContainer()) config.nodeName = hostname().toLowerCase();
-  return config;
-}
-
-/** Every value in force with `file`, and where it comes from. Throws like loadConfig. */
-export function loadSettings(file = usualConfig()): Setting[] {
-  const content = file === undefined ? '' : readConfig(file);
-  const config = parseConfig(content, file ?? 'the defaults');
-  return settingsOf(config, schema, readYaml(content).value, file ?? '');
-}
-
-function readConfig(file: string): Buffer {
-  try {
-    return readFileSync(file);
-  } catch (error) {
-    throw new NodeError('InvalidConfig', `cannot read the configuration: ${errorMessage(error)}`, { file }, error);
-  }
-}
-
-/** Works like loadConfig, from a file's content. `source` is named in errors. */
-export function parseConfig(content: Uint8Array | string, source: string, keys: NodeKeys = {}): NodeConfig {
+/** Throws NodeError 'InvalidConfig' with every problem and its path. `source` is named in errors. `keys` override the content. */
+export function configOn(host: ConfigHost, content: Uint8Array | string, source: string, keys: NodeKeys = {}): NodeConfig {
+  const { files } = host;
   let yaml: YamlText;
   try {
     yaml = readYaml(content, { unquoted: true });
@@ -188,9 +159,9 @@ export function parseConfig(content: Uint8Array | string, source: string, keys: 
   if (problems.length === 0) problems.push(...imageCollectionProblems(config.agent));
   if (problems.length === 0) problems.push(...mirrorProblems(config.agent));
   if (problems.length === 0) problems.push(...evictionProblems(config.agent.eviction));
-  if (problems.length === 0) problems.push(...lxcfsProblems(config.agent.lxcfs));
+  if (problems.length === 0) problems.push(...lxcfsProblems(files, config.agent.lxcfs));
   if (problems.length === 0) problems.push(...deviceProblems(config.agent.devices));
-  if (problems.length === 0) problems.push(...resolverProblems(config.agent));
+  if (problems.length === 0) problems.push(...resolverProblems(files, config.agent));
   if (problems.length === 0 && config.agent.underlayMtu !== 0 && config.agent.underlayMtu < underlayMtuMin) {
     problems.push(`agent.underlayMtu must be 0 or at least ${underlayMtuMin}`);
   }
@@ -203,22 +174,22 @@ export function parseConfig(content: Uint8Array | string, source: string, keys: 
     config.placeFile = `${resolve(config.dataDir)}.backup.json`;
   }
   // The kernel lists mounts by their real place. Who looks for those of a pod by another name finds none, and deletes through them.
-  if (problems.length === 0) config.dataDir = realFolder(config.dataDir);
+  if (problems.length === 0) config.dataDir = files.realPath(config.dataDir);
   if (problems.length > 0) {
     throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${unseen(content)}`, { source, problems });
   }
   config.warnings = yaml.more ? [`${source}: only the first YAML document is used; everything after "---" is ignored`] : [];
   Object.assign(config, keys);
-  const known = remembered(config.dataDir);
+  const known = remembered(files, config.dataDir);
   config.isNodeNameGiven = config.nodeName !== undefined;
-  config.nodeName ??= known?.nodeName ?? hostname().toLowerCase();
+  config.nodeName ??= known?.nodeName ?? host.hostname().toLowerCase();
   leaveOutLabels(config);
   config.isNodeIpGiven = config.nodeIp !== undefined;
   const rangeKeys = (['podCidr', 'serviceCidr'] as const).filter((key) => valueAt(yaml.value, ['cluster', key]) != null);
   config.givenRanges = Object.fromEntries(rangeKeys.map((key) => [key, config.cluster[key]]));
   const { nodeInterface, givenRanges } = config;
-  const kept = () => known?.own.find((address) => ownAddresses(nodeInterface).includes(address));
-  const usual = () => defaultAddress(nodeInterface, givenRanges.podCidr ? familiesOf(givenRanges.podCidr) : []);
+  const kept = () => known?.own.find((address) => host.addresses(nodeInterface).includes(address));
+  const usual = () => host.defaultAddress(nodeInterface, givenRanges.podCidr ? familiesOf(givenRanges.podCidr) : []);
   // Without a network only loopback is left; the daemon refuses to start with that.
   setNodeIp(config, config.nodeIp ?? kept() ?? usual() ?? '127.0.0.1');
   return config;
@@ -260,13 +231,13 @@ function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
   return problems;
 }
 
-function resolverProblems({ resolvConf }: NodeConfig['agent']): string[] {
+function resolverProblems(files: Files, { resolvConf }: NodeConfig['agent']): string[] {
   // The default file may be missing: a machine can do without DNS.
-  if (resolvConf === '/etc/resolv.conf' || existsSync(resolvConf)) return [];
+  if (resolvConf === '/etc/resolv.conf' || files.exists(resolvConf)) return [];
   return [`agent.resolvConf: file ${resolvConf} does not exist`];
 }
 
-function lxcfsProblems({ mode, path }: NodeConfig['agent']['lxcfs']): string[] {
-  if (mode !== 'required' || existsSync(`${path}/proc/meminfo`)) return [];
+function lxcfsProblems(files: Files, { mode, path }: NodeConfig['agent']['lxcfs']): string[] {
+  if (mode !== 'required' || files.exists(`${path}/proc/meminfo`)) return [];
   return [`agent.lxcfs.mode is "required", but lxcfs is not mounted at ${path}: ${path}/proc/meminfo does not exist`];
 }

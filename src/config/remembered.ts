@@ -1,5 +1,6 @@
 /** The name and addresses under which a member was last known. They are the defaults of its configuration. */
-import { existsSync, readFileSync } from 'node:fs';
+
+import type { Files } from '../host/host.ts';
 import { canonical } from '../lib/addresses.ts';
 import { pathsOf } from './paths.ts';
 
@@ -12,11 +13,11 @@ export interface Remembered {
 }
 
 /** Undefined for a host that is no member. */
-export function remembered(dataDir: string): Remembered | undefined {
+export function remembered(files: Files, dataDir: string): Remembered | undefined {
   const paths = pathsOf(dataDir);
-  const identity = readJson<{ id: string; nodeName: string; member: boolean }>(paths.identity);
+  const identity = readJson<{ id: string; nodeName: string; member: boolean }>(files, paths.identity);
   if (!identity?.member) return undefined;
-  const members = readJson<{ id: string; addresses: string[] }[]>(paths.members) ?? [];
+  const members = readJson<{ id: string; addresses: string[] }[]>(files, paths.members) ?? [];
   const addressesOf = (isOwn: boolean) =>
     members.flatMap(({ id, addresses }) => ((id === identity.id) === isOwn ? addresses.flatMap(ipOf) : []));
   return { nodeName: identity.nodeName, own: addressesOf(true), others: addressesOf(false) };
@@ -26,14 +27,11 @@ export function remembered(dataDir: string): Remembered | undefined {
 const ipOf = (multiaddr: string): string[] =>
   multiaddr.includes('/p2p-circuit') ? [] : (/^\/ip[46]\/([^/]+)\//.exec(multiaddr)?.slice(1).map(canonical) ?? []);
 
-function readJson<T>(file: string): T | undefined {
+function readJson<T>(files: Files, file: string): T | undefined {
   try {
-    return JSON.parse(readFileSync(file, 'utf8')) as T;
+    return JSON.parse(files.read(file) ?? 'null') ?? undefined;
   } catch {
     // Every command loads the configuration, also without root and to repair a damaged file. The daemon reports such a file itself.
     return undefined;
   }
 }
-
-/** Whether this is Kontiki's container image. `docker exec` does not inherit the variable from the entrypoint. */
-export const isContainer = (): boolean => Boolean(process.env.KONTIKI_CONTAINER) || existsSync('/usr/lib/kontiki/container');

@@ -4,7 +4,7 @@ import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
 import type { Api } from '../api/types.ts';
 import type { HistoryReconciler } from '../cluster/history/keeper.ts';
 import { historySettings } from '../cluster/history/open.ts';
-import type { FollowedSettings } from '../cluster/settings/followed-settings.ts';
+import type { FollowedSettings } from '../cluster/settings/node.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { openIdSettings } from '../config/open-id.ts';
 import type { Files } from '../host/host.ts';

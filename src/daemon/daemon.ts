@@ -6,18 +6,19 @@
 import { existsSync, rmSync } from 'node:fs';
 import { finishStaging, isStaged } from '../cluster/backup/recovery/staging.ts';
 import { announceDemotion } from '../cluster/membership/api-service.ts';
-import { checkFamilies, demandDisk, foundOrReturn } from '../cluster/membership/entering/founding-check.ts';
-import { isOfCluster, type MembershipNote, readNote, returnBy } from '../cluster/membership/membership-note.ts';
-import { checkStart } from '../cluster/membership/start-checks.ts';
+import { checkFamilies, demandDisk, foundOrReturn } from '../cluster/membership/join/bootstrap-check.ts';
+import { checkStart } from '../cluster/membership/linux/start-checks.ts';
+import { isOfCluster, type MembershipNote, readNote, returnBy } from '../cluster/membership/membership-file.ts';
 import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import { AddressWatch } from '../config/address-watch.ts';
 import { type NodePaths, pathsOf, setNodeIp } from '../config/config.ts';
-import { chooseNodeIp } from '../config/node-ip.ts';
+import { chooseNodeIp } from '../config/linux/node-ip.ts';
 import { readTerm } from '../consensus/index.ts';
-import { DiskSpace } from '../data-dir/disk-space.ts';
+import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../data-dir/lock.ts';
-import { makePrivate, refuseTakenNames } from '../data-dir/private-folder.ts';
+import { LinuxDiskSpace } from '../data-dir/linux/disk-space.ts';
+import { releaseLock, takeLock } from '../data-dir/linux/lock.ts';
+import { makePrivate, refuseTakenNames } from '../data-dir/linux/private-directory.ts';
 import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { daemonClock } from '../lib/aligned-clock.ts';
 import { assert } from '../lib/assert.ts';
@@ -92,7 +93,7 @@ class Machine implements Daemon {
       throw new NodeError('InvalidConfig', `cannot use dataDir ${dataDir}: ${errorMessage(error)}`, { dataDir }, error);
     }
     // This comes first: on a full disk nothing can be written before the reserve is released.
-    this.#disk = new DiskSpace(dataDir, this.#logger.child({ part: 'disk' }));
+    this.#disk = new LinuxDiskSpace(dataDir, this.#logger.child({ part: 'disk' }));
     takeLock(this.#paths);
     try {
       finishStaging(dataDir);

@@ -1,5 +1,5 @@
 /** The parts that start and watch the daemon's other threads and processes. */
-import type { Joining } from '../cluster/membership/entering/own-membership.ts';
+import type { Joining } from '../cluster/membership/node.ts';
 import { type PartContext, Reconciler } from '../cluster/part.ts';
 import { showParts } from '../cluster/state/metrics.ts';
 import { silenceMsMax, type WatchedPart } from '../lib/watchdog.ts';

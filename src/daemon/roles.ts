@@ -1,13 +1,13 @@
 /** What runs on a node, by role. The witness' list is in witness/role.ts, so that its bundle loads none of this. */
 import type { Api } from '../api/types.ts';
+import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import { membershipCallsPart } from '../cluster/membership/calls.ts';
-import type { Joining } from '../cluster/membership/entering/own-membership.ts';
+import type { Joining } from '../cluster/membership/node.ts';
 import { announcePart, joinPart, openClusterPart, votersPart } from '../cluster/membership/part.ts';
-import type { MemberAdministration } from '../cluster/membership/voting/administration.ts';
 import { feedPart, removalPart, workerPeerPart } from '../cluster/membership/worker-part.ts';
 import { pkiCallsPart } from '../cluster/pki/calls.ts';
 import { issuerPart, keyRotationPart, workerKeysPart } from '../cluster/pki/part.ts';
-import type { People } from '../cluster/pki/users/people.ts';
+import type { People } from '../cluster/pki/users/users.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/part.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';

@@ -1,9 +1,9 @@
 /** The parts that hold a control-plane node's replica of the state. */
 
 import type { DaemonContext } from '../cluster/context.ts';
-import { awayOf } from '../cluster/membership/away.ts';
-import { noteDamage } from '../cluster/membership/entering/log-damage.ts';
 import { HealthTable } from '../cluster/membership/health-table.ts';
+import { awayOf } from '../cluster/membership/planned-restart.ts';
+import { noteDamage } from '../cluster/membership/replace/log-damage.ts';
 import type { PartContext } from '../cluster/part.ts';
 import { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { watchDiskSpace } from '../cluster/state/disk-pressure.ts';

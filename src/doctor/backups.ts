@@ -3,7 +3,7 @@
 import { openTarget, TargetError } from '../backup/targets/index.ts';
 import { isKeyMissing } from '../cluster/backup/plan.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
-import { knownBackup } from '../cluster/settings/place-note.ts';
+import { knownBackup } from '../cluster/settings/backup-target-file.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { linuxFiles } from '../host/linux/index.ts';
 import { systemClock } from '../lib/clock.ts';

@@ -1,12 +1,12 @@
 /** What `kontiki doctor` looks at on this machine. */
 
 import { probeKernel } from '../agent/kernel-features.ts';
-import { demandDisk, foundOrReturn } from '../cluster/membership/entering/founding-check.ts';
-import { readNote } from '../cluster/membership/membership-note.ts';
-import { checkStart } from '../cluster/membership/start-checks.ts';
+import { demandDisk, foundOrReturn } from '../cluster/membership/join/bootstrap-check.ts';
+import { checkStart } from '../cluster/membership/linux/start-checks.ts';
+import { readNote } from '../cluster/membership/membership-file.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
 import { readIdentity } from '../data-dir/identity.ts';
-import { runningDaemon } from '../data-dir/lock.ts';
+import { runningDaemon } from '../data-dir/linux/lock.ts';
 import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { examineBackupTarget } from './backups.ts';

@@ -6,7 +6,7 @@ import { request } from 'node:https';
 import { connect } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { mirrorPort } from '../agent/mirror/linux/mirror-process.ts';
-import { isWithin } from '../cluster/membership/start-checks.ts';
+import { isWithin } from '../cluster/membership/cidrs.ts';
 import type { Network } from '../host/interfaces.ts';
 import { ownNetworks } from '../host/linux/network.ts';
 import { errorMessage } from '../lib/errors.ts';

@@ -49,7 +49,7 @@ export interface MemberRecord {
    * The machine has no key of the cluster while it is a worker. Missing: a release that cannot work without. Never taken back, as a thief would.
    */
   ownKeysOnly?: true;
-  /** It can follow a replacement of all keys (src/cluster/pki/rotation). Earlier releases leave this out. */
+  /** It can follow a replacement of all keys (src/cluster/pki). Earlier releases leave this out. */
   followsKeys?: true;
   /** Earlier releases leave this out. */
   program?: ProgramFacts;

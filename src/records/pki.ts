@@ -1,9 +1,11 @@
 /** The cluster's certificate authority, and the certificates that it issues (ECDSA P-256). */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { Host } from '../host/host.ts';
+import { NodeError } from '../lib/node-error.ts';
 import { randomBytes } from '../lib/random.ts';
+import type { StoreReader } from '../store/types.ts';
 import { extensions, signedCertificate, subjectName, subjectOf } from './certificate-form.ts';
-import type { AuthorityRecord } from './cluster-records.ts';
+import { type AuthorityRecord, authorityRecord } from './cluster-records.ts';
 import { hashOfAuthority } from './join-token.ts';
 
 const dayMs = 86_400_000;
@@ -20,6 +22,13 @@ export interface IssuedCertificate {
   /** PEM. */
   cert: string;
   key: string;
+}
+
+/** Throws NodeError 'NotAMember' when the record is missing. */
+export function authorityOf(store: StoreReader): AuthorityRecord {
+  const record = authorityRecord.get(store);
+  if (!record) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
+  return record;
 }
 
 export async function createAuthority(host: PkiHost, commonName: string): Promise<AuthorityRecord> {

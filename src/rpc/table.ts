@@ -10,7 +10,7 @@ import type { AccessView, Revocation } from '../machinery/access/people.ts';
 import type { UpgradeReport } from '../machinery/upgrade-report.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { LogPlace, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
-import type { CertificateQuestion } from '../records/machine-certificate.ts';
+import type { CertificateQuestion } from '../records/node-certificate.ts';
 import type { UpgradeOrder } from '../records/upgrade-record.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';

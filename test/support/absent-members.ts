@@ -3,7 +3,7 @@
  * they ask, and host:port of a member.
  */
 
-import { joinCluster } from '../../src/cluster/membership/entering/join.ts';
+import { joinCluster } from '../../src/cluster/membership/join/join.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { systemRandom } from '../../src/lib/random.ts';
 import type { MemberRecord } from '../../src/records/cluster-records.ts';

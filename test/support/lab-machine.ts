@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { signalPeer, trySignal } from '../../src/cli/lab/peers.ts';
 import { healSyncs, slowSyncs } from '../../src/cli/lab/slow-disk.ts';
 import { peerOf } from '../../src/cli/lab-state/state.ts';
-import { clearMachine } from '../../src/cluster/membership/leaving/machine-reset.ts';
-import { loadConfig, pathsOf } from '../../src/config/config.ts';
+import { clearMachine } from '../../src/cluster/membership/linux/reset.ts';
+import { pathsOf } from '../../src/config/config.ts';
+import { loadConfig } from '../../src/config/linux/load.ts';
 import { errorCode } from '../../src/lib/errors.ts';
 import type { Lab } from './lab.ts';
 

@@ -1,7 +1,8 @@
 /** Waits for the agent of this machine, which listens a moment after its daemon. */
 import { connect } from 'node:net';
-import { loadConfig, type NodePaths, pathsOf } from '../../config/config.ts';
-import { runningDaemon } from '../../data-dir/lock.ts';
+import { type NodePaths, pathsOf } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
+import { runningDaemon } from '../../data-dir/linux/lock.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { CliError } from '../terminal/errors.ts';

@@ -2,7 +2,8 @@
 import { accessSync, constants } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { loadConfig, pathsOf } from '../../config/config.ts';
+import { pathsOf } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
 import type { Client } from '../../machinery/client/client.ts';

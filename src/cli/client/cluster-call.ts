@@ -1,7 +1,8 @@
 /** Administrators' calls. On a control-plane node the daemon answers. Elsewhere they go through the API, with the user's kubeconfig. */
 
 import { existsSync } from 'node:fs';
-import { loadConfig, pathsOf } from '../../config/config.ts';
+import { pathsOf } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { ByteStream, JsonCall, ResponseOf, StreamCall } from '../../rpc/table.ts';

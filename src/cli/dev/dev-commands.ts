@@ -3,8 +3,9 @@
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
-import { configVariable, pathsOf } from '../../config/config.ts';
+import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
+import { pathsOf } from '../../config/config.ts';
+import { configVariable } from '../../config/linux/load.ts';
 import { daemonTree } from '../../daemon/linux/process-tree.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';

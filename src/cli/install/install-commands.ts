@@ -2,9 +2,10 @@
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
-import { configVariable, type NodeKeys } from '../../config/config.ts';
+import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
+import type { NodeKeys } from '../../config/config.ts';
 import { endpointOf } from '../../config/endpoint.ts';
+import { configVariable } from '../../config/linux/load.ts';
 import { type GivenToken, joiningOf } from '../machines/joining.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../machines/node-options.ts';
 import { answerOf } from '../machines/reachability.ts';

@@ -1,13 +1,14 @@
 /** What `kontiki install` checks before it changes anything. */
 
-import { checkFamilies } from '../../cluster/membership/entering/founding-check.ts';
-import { checkStart } from '../../cluster/membership/start-checks.ts';
-import { loadDaemonConfig, type NodeConfig, type NodeKeys, pathsOf } from '../../config/config.ts';
+import { checkFamilies } from '../../cluster/membership/join/bootstrap-check.ts';
+import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
+import { type NodeConfig, type NodeKeys, pathsOf } from '../../config/config.ts';
 import { endpointOf } from '../../config/endpoint.ts';
-import { addressesOf, chooseNodeIp } from '../../config/node-ip.ts';
+import { loadDaemonConfig } from '../../config/linux/load.ts';
+import { addressesOf, chooseNodeIp } from '../../config/linux/node-ip.ts';
 import { type Remembered, remembered } from '../../config/remembered.ts';
 import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
-import { runningDaemon } from '../../data-dir/lock.ts';
+import { runningDaemon } from '../../data-dir/linux/lock.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/addresses.ts';
@@ -32,7 +33,7 @@ export async function preflight(
   if (identity?.removed) throw new CliError('Usage', removedMessage(identity.nodeName));
   const endpoint = join && endpointOf(join.address);
   if (join && !endpoint) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');
-  const member = remembered(config.dataDir);
+  const member = remembered(linuxFiles, config.dataDir);
   if (member) {
     await checkMember(config, member, keys, join, serviceOptions);
     return keys;

@@ -2,8 +2,9 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { resetMachine } from '../../cluster/membership/leaving/machine-reset.ts';
-import { loadConfig, pathsOf } from '../../config/config.ts';
+import { resetMachine } from '../../cluster/membership/linux/reset.ts';
+import { pathsOf } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import { readIdentity } from '../../data-dir/identity.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { linuxFiles } from '../../host/linux/index.ts';

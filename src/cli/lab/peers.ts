@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { stringify } from 'yaml';
-import { tokenVariable } from '../../cluster/membership/entering/given-token.ts';
+import { tokenVariable } from '../../cluster/membership/linux/token-file.ts';
 import { pathsOf } from '../../config/config.ts';
 import { daemonTree } from '../../daemon/linux/process-tree.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';

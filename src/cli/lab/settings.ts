@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
-import { loadConfig } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import { keysOf, valueAt } from '../../config/reference.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { CliError } from '../terminal/errors.ts';

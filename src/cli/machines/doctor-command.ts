@@ -1,7 +1,8 @@
 /** `kontiki doctor`: checks this node and its connections to the other nodes, and prints a fix for each problem. */
 import type { Command } from 'commander';
-import { loadConfig, loadSettings, type NodeConfig, pathsOf } from '../../config/config.ts';
-import { runningDaemon } from '../../data-dir/lock.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { loadConfig, loadSettings } from '../../config/linux/load.ts';
+import { runningDaemon } from '../../data-dir/linux/lock.ts';
 import { examineBackups } from '../../doctor/backups.ts';
 import { type Finding, good, problem, warning } from '../../doctor/finding.ts';
 import { examineMachine } from '../../doctor/index.ts';

@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
-import { tokenVariable } from '../../cluster/membership/entering/given-token.ts';
-import { configHelp, loadConfig, loadDaemonConfig, type NodePaths, pathsOf } from '../../config/config.ts';
-import { isContainer } from '../../config/remembered.ts';
+import { tokenVariable } from '../../cluster/membership/linux/token-file.ts';
+import { type NodePaths, pathsOf } from '../../config/config.ts';
+import { configHelp, isContainer, loadConfig, loadDaemonConfig } from '../../config/linux/load.ts';
 import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
 import { replacedCode } from '../../data-dir/own-program.ts';
 import { linuxFiles } from '../../host/linux/index.ts';

@@ -1,6 +1,6 @@
 /** Whether a new host and the cluster can connect to each other. One direction is enough. */
 
-import { addressesOf } from '../../config/node-ip.ts';
+import { addressesOf } from '../../config/linux/node-ip.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { knock } from '../../lib/knock.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';

@@ -2,10 +2,11 @@
 import { existsSync } from 'node:fs';
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { clearMachine, replicasOf, resetMachine, volumesOf } from '../../cluster/membership/leaving/machine-reset.ts';
-import { loadConfig, pathsOf } from '../../config/config.ts';
+import { clearMachine, replicasOf, resetMachine, volumesOf } from '../../cluster/membership/linux/reset.ts';
+import { pathsOf } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import { cleanUpHost } from '../../daemon/linux/host-cleanup.ts';
-import { demandUnlocked } from '../../data-dir/lock.ts';
+import { demandUnlocked } from '../../data-dir/linux/lock.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger } from '../../lib/logger.ts';

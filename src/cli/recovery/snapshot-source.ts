@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
 import { backupOf } from '../../cluster/backup/names.ts';
 import { targetAt } from '../../cluster/backup/settings.ts';
-import { knownBackup } from '../../cluster/settings/place-note.ts';
+import { knownBackup } from '../../cluster/settings/backup-target-file.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';

@@ -1,6 +1,7 @@
 /** What commands share: their options, and how they show what they found. */
 import { type Command, Option } from 'commander';
-import { configHelp, loadConfig, pathsOf } from '../../config/config.ts';
+import { pathsOf } from '../../config/config.ts';
+import { configHelp, loadConfig } from '../../config/linux/load.ts';
 import { CliError } from './errors.ts';
 
 export function withConfig(command: Command): Command {

@@ -2,7 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { loadConfig } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import { leftMeaning } from '../../doctor/left-volumes.ts';
 import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/output.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';

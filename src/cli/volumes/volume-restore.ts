@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Readable } from 'node:stream';
-import { loadConfig } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from '../../machinery/resources.ts';

@@ -3,7 +3,7 @@
 import type { NodeConfig } from '../../config/config.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { DaemonContext } from '../context.ts';
-import type { FollowedSettings } from '../settings/followed-settings.ts';
+import type { FollowedSettings } from '../settings/node.ts';
 import { showBackups } from '../state/metrics.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { BackupRunner } from './backup-runner.ts';

@@ -11,7 +11,7 @@ import type { KindDefinition } from '../../machinery/kind.ts';
 import { secrets } from '../../machinery/resources.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { DaemonContext } from '../context.ts';
-import type { FollowedSettings } from '../settings/followed-settings.ts';
+import type { FollowedSettings } from '../settings/node.ts';
 import type { Cluster } from './applying.ts';
 import { folderKeeper } from './folder-keeper.ts';
 import { Repositories } from './git/repositories.ts';

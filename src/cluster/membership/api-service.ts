@@ -13,7 +13,7 @@ import { endpointSlices } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
 import { agentSynced } from '../../peer/endpoint-sync-barrier.ts';
-import { leaveOpenly } from './away.ts';
+import { leaveOpenly } from './planned-restart.ts';
 
 /** A machine that does not answer in time has trouble of its own. */
 const ledMsMax = 2_000;

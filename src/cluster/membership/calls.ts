@@ -10,12 +10,12 @@ import type { SettingsNews } from '../../rpc/messages/settings.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { PartContext } from '../part.ts';
 import type { StateReplica } from '../state/state-replica.ts';
-import type { OpenedCluster } from './entering/founding.ts';
-import type { JoinService } from './entering/join.ts';
-import type { OwnMembership } from './entering/own-membership.ts';
-import { parseDialTarget } from './entering/reverse-join.ts';
-import { listTokens, revokeToken } from './tokens.ts';
-import type { MemberAdministration } from './voting/administration.ts';
+import type { MemberAdministration } from './administration.ts';
+import type { OpenedCluster } from './bootstrap.ts';
+import type { JoinService } from './join/join.ts';
+import { parseDialTarget } from './join/reverse-join.ts';
+import { listTokens, revokeToken } from './join/tokens.ts';
+import type { OwnMembership } from './node.ts';
 import { clusterRoutes } from './workers/cluster-routes.ts';
 
 const tokenTtlMs = 3_600_000;

@@ -1,9 +1,9 @@
 /**
  * Implements NodeHealth from the peer thread's reports: the last view of each machine, and whether its silence is expected
- * (away.ts).
+ * (planned-restart.ts).
  */
 import type { NodeHealth, NodeHealthView } from '../../machinery/node-health.ts';
-import type { Away } from './away.ts';
+import type { Away } from './planned-restart.ts';
 
 export class HealthTable implements NodeHealth {
   readonly #awayOf: (nodeName: string, heard: number | undefined) => Away | undefined;

@@ -2,7 +2,7 @@
 import { retriedWriter } from '../../data-dir/retried-write.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import type { DaemonContext } from '../context.ts';
-import { noteWriter } from './membership-note.ts';
+import { noteWriter } from './membership-file.ts';
 
 /** The result is called from a store listener, so it must not throw. The transport gets the members even if the disk is full. */
 export function memberListPublisher(

@@ -5,14 +5,14 @@ import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.t
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
+import { MemberAdministration } from './administration.ts';
 import { clientsLeft, leaveService, returnToService } from './api-service.ts';
-import { announceAway, leaveOpenly } from './away.ts';
-import { openCluster, refreshMember } from './entering/founding.ts';
-import { type Joining, OwnMembership } from './entering/own-membership.ts';
-import { finishReplacement } from './entering/replacement.ts';
+import { openCluster, refreshMember } from './bootstrap.ts';
 import type { HealthTable } from './health-table.ts';
-import { MemberAdministration } from './voting/administration.ts';
-import { MembershipTask } from './voting/membership-task.ts';
+import { MembershipTask } from './leader.ts';
+import { type Joining, OwnMembership } from './node.ts';
+import { announceAway, leaveOpenly } from './planned-restart.ts';
+import { finishReplacement } from './replace/replacement.ts';
 
 export const announceTimeoutMs = 2_000;
 

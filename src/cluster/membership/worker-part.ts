@@ -8,12 +8,12 @@ import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.t
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
 import type { PartContext } from '../part.ts';
 import { clientsLeft } from './api-service.ts';
-import { leaveOpenly } from './away.ts';
-import type { Joining } from './entering/own-membership.ts';
-import { watchForRemoval } from './leaving/removal-watch.ts';
-import { noteWriter } from './membership-note.ts';
+import { watchForRemoval } from './leave/removal-watch.ts';
+import { noteWriter } from './membership-file.ts';
 import { multiaddrOf } from './multiaddr.ts';
+import type { Joining } from './node.ts';
 import { announceTimeoutMs } from './part.ts';
+import { leaveOpenly } from './planned-restart.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
 import { MemberFeed } from './workers/feed.ts';
 import { KnownMembers } from './workers/known-members.ts';

@@ -8,16 +8,16 @@ import { shownAuthorities } from '../../records/pki.ts';
 import type { AccessRequest } from '../../rpc/messages/pki.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { DaemonContext } from '../context.ts';
-import type { OpenedCluster } from '../membership/entering/founding.ts';
+import type { MemberAdministration } from '../membership/administration.ts';
+import type { OpenedCluster } from '../membership/bootstrap.ts';
+import { isWithin } from '../membership/cidrs.ts';
 import type { HealthTable } from '../membership/health-table.ts';
-import { isWithin } from '../membership/start-checks.ts';
-import type { MemberAdministration } from '../membership/voting/administration.ts';
 import type { PartContext } from '../part.ts';
-import { KeyOrders } from './rotation/orders.ts';
-import { rotationRecord } from './rotation/record.ts';
+import { KeyOrders } from './administration.ts';
+import { rotationRecord } from './record.ts';
 import type { KubeconfigIssuer } from './users/issuer.ts';
-import type { People } from './users/people.ts';
 import { refusal } from './users/roles.ts';
+import type { People } from './users/users.ts';
 
 const rotationTimeoutMs = 10_000;
 

@@ -2,20 +2,20 @@
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
-import type { OpenedCluster } from '../membership/entering/founding.ts';
-import type { OwnMembership } from '../membership/entering/own-membership.ts';
+import type { OpenedCluster } from '../membership/bootstrap.ts';
 import type { HealthTable } from '../membership/health-table.ts';
+import type { OwnMembership } from '../membership/node.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import type { ClusterRelay } from '../membership/workers/cluster-relay.ts';
 import { keepOwnCertificate } from '../membership/workers/own-certificate.ts';
 import type { PartContext } from '../part.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { certificateSigner } from './certificate-requests.ts';
-import { clusterKeySync } from './rotation/cluster-key-keeper.ts';
-import { PresentKeys } from './rotation/present-keys.ts';
-import { RotationTask } from './rotation/rotation-task.ts';
+import { PresentKeys } from './current-keys.ts';
+import { RotationTask } from './leader.ts';
+import { clusterKeySync } from './node.ts';
 import { KubeconfigIssuer } from './users/issuer.ts';
-import { People } from './users/people.ts';
+import { People } from './users/users.ts';
 
 /** A certificate is handed out only once it is recorded. The controller retries. */
 const recordTimeoutMs = 10_000;

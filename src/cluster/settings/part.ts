@@ -5,9 +5,9 @@ import type { Handlers } from '../../rpc/table.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
-import { FollowedSettings } from './followed-settings.ts';
-import { workerReport } from './in-force.ts';
-import { placeWriter } from './place-note.ts';
+import { placeWriter } from './backup-target-file.ts';
+import { FollowedSettings } from './node.ts';
+import { workerReport } from './plan.ts';
 
 export function settingsPart(node: PartContext & { encryption: Encryption }) {
   const { config, encryption, defer, logger } = node;

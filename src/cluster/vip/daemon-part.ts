@@ -4,7 +4,7 @@ import { withSleep } from '../../lib/clock.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
 import type { DaemonContext } from '../context.ts';
 import type { HealthTable } from '../membership/health-table.ts';
-import type { FollowedSettings } from '../settings/followed-settings.ts';
+import type { FollowedSettings } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { SharedAddress } from './holder.ts';
 import { successorFor } from './successor.ts';

@@ -3,7 +3,7 @@ import { decodeJson } from '../../lib/bytes.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
 import { type MemberRecord, memberKey } from '../../records/cluster-records.ts';
 import type { SharedAddressStatus } from '../../rpc/messages/status.ts';
-import type { FollowedSettings } from '../settings/followed-settings.ts';
+import type { FollowedSettings } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 
 /** Undefined: the machines share none. */

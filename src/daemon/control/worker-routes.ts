@@ -3,9 +3,9 @@
 import type { BackupKeeper } from '../../cluster/backup/keeper.ts';
 import { backupSettings } from '../../cluster/backup/settings.ts';
 import { lookAt } from '../../cluster/gitops/folder.ts';
-import { rangeProblems } from '../../cluster/membership/start-checks.ts';
+import { rangeProblems } from '../../cluster/membership/cidrs.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
-import { workerReport } from '../../cluster/settings/in-force.ts';
+import { workerReport } from '../../cluster/settings/plan.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Host } from '../../host/host.ts';
 import { timeoutSignal } from '../../lib/clock.ts';

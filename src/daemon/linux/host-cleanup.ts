@@ -5,7 +5,7 @@ import { createExecutor } from '../../agent/host/executor.ts';
 import { AddressAnnouncer } from '../../agent/network/address-announcer.ts';
 import { AppArmor } from '../../agent/runtime/apparmor.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
-import { realFolder } from '../../host/linux/real-folder.ts';
+import { realFolder } from '../../host/linux/real-path.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';

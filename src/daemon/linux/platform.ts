@@ -1,9 +1,9 @@
 /** The composition root: the real implementations that the parts are given. */
 
-import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
-import { openState } from '../../cluster/membership/entering/replacement.ts';
-import { endContainers } from '../../cluster/membership/leaving/machine-reset.ts';
-import { openAudit } from '../../config/audit.ts';
+import { endContainers } from '../../cluster/membership/linux/reset.ts';
+import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
+import { openState } from '../../cluster/membership/replace/replacement.ts';
+import { openAudit } from '../../config/linux/audit.ts';
 import { OwnProgram } from '../../data-dir/own-program.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { listenTcp } from '../../host/linux/sockets.ts';

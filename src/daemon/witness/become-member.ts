@@ -1,9 +1,9 @@
 /** What a witness needs other machines for before it can start: its place in the cluster, or another identity after its log was lost. */
 
-import { readGivenToken } from '../../cluster/membership/entering/given-token.ts';
-import type { Joining } from '../../cluster/membership/entering/own-membership.ts';
-import { askForReplacement, finishReplacement } from '../../cluster/membership/entering/replacement.ts';
-import { Joiner } from '../../cluster/membership/entering/reverse-join.ts';
+import { Joiner } from '../../cluster/membership/join/reverse-join.ts';
+import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
+import type { Joining } from '../../cluster/membership/node.ts';
+import { askForReplacement, finishReplacement } from '../../cluster/membership/replace/replacement.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { type Identity, saveIdentity } from '../../data-dir/identity.ts';
 import { writeDurably } from '../../host/linux/durable-file.ts';

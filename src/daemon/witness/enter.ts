@@ -3,16 +3,16 @@
  * identity (become-member.ts): what that needs is not kept in memory, and not read by other starts.
  */
 import { existsSync } from 'node:fs';
-import { demandDisk } from '../../cluster/membership/entering/founding-check.ts';
-import type { Joining } from '../../cluster/membership/entering/own-membership.ts';
-import { noteWriter, readNote, returnBy } from '../../cluster/membership/membership-note.ts';
+import { demandDisk } from '../../cluster/membership/join/bootstrap-check.ts';
+import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
+import { noteWriter, readNote, returnBy } from '../../cluster/membership/membership-file.ts';
 import { multiaddrOf } from '../../cluster/membership/multiaddr.ts';
-import { checkStart } from '../../cluster/membership/start-checks.ts';
+import type { Joining } from '../../cluster/membership/node.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
-import { chooseNodeIp } from '../../config/node-ip.ts';
+import { chooseNodeIp } from '../../config/linux/node-ip.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../data-dir/lock.ts';
-import { makePrivate } from '../../data-dir/private-folder.ts';
+import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
+import { makePrivate } from '../../data-dir/linux/private-directory.ts';
 import { readIfExists } from '../../host/linux/durable-file.ts';
 import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { entryFile } from '../../lib/entry-points.ts';

@@ -4,14 +4,14 @@
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
-import { askConfirmed } from '../../cluster/membership/entering/confirmed.ts';
-import { logDamage, noteDamage } from '../../cluster/membership/entering/log-damage.ts';
-import { RemovalWatch } from '../../cluster/membership/leaving/removal-watch.ts';
+import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
+import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
+import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { AddressWatch } from '../../config/address-watch.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { ConsensusNode, FileLogStorage } from '../../consensus/index.ts';
 import { readIdentity, removedMessage, saveIdentity } from '../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../data-dir/lock.ts';
+import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
 import { replacedCode } from '../../data-dir/own-program.ts';
 import { GossipLoop } from '../../gossip/gossip-loop.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';

@@ -11,7 +11,7 @@ import { syncNow } from '../../lib/sync.ts';
 import type { Files, Host, HostNetwork, Keys } from '../host.ts';
 import { readIfExists, writeDurably } from './durable-file.ts';
 import { defaultDevice, ownDevices, ownNetworks, secondNodeIp } from './network.ts';
-import { realFolder } from './real-folder.ts';
+import { realFolder } from './real-path.ts';
 import { linuxSockets } from './sockets.ts';
 
 export const linuxFiles: Files = {

@@ -21,6 +21,6 @@ export interface SettingsNews {
   loadBalancer: { addresses: string[] };
   /** Missing while it has a secret: then the worker asks when it has volumes to save. */
   backup?: NodeConfig['backup'];
-  /** See fileDecidesBackup in src/cluster/settings/in-force.ts. */
+  /** See fileDecidesBackup in src/cluster/settings/plan.ts. */
   backupOfFiles?: string;
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { lxcfsFiles, lxcfsMounts } from '../../../src/agent/runtime/lxcfs.ts';
-import { parseConfig } from '../../../src/config/config.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import { image, Lab, until } from './support/lab.ts';
 
 const path = mkdtempSync(join(tmpdir(), 'kontiki-lxcfs-'));

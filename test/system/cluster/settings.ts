@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
 import { parse, stringify } from 'yaml';
-import type { ShownSetting } from '../../../src/cluster/settings/shown.ts';
+import type { ShownSetting } from '../../../src/cluster/settings/report.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { probeKernel } from '../../../src/agent/kernel-features.ts';
-import { checkStart } from '../../../src/cluster/membership/start-checks.ts';
-import { parseConfig } from '../../../src/config/config.ts';
+import { checkStart } from '../../../src/cluster/membership/linux/start-checks.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import type { Identity } from '../../../src/data-dir/identity.ts';
 import { examineKernel } from '../../../src/doctor/machine.ts';
 

@@ -8,14 +8,13 @@ import { busyboxImage, programFiles, writeImageArchive } from '../../../scripts/
 import { signToken } from '../../../src/api/access/tokens/jwt.ts';
 import { SigningKeys } from '../../../src/api/access/tokens/signing-keys.ts';
 import { isAlive, type LabPeer } from '../../../src/cli/lab-state/state.ts';
-import { authorityOf } from '../../../src/cluster/membership/authority.ts';
 import { Encryption } from '../../../src/cluster/state/encryption.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
 import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { pods } from '../../../src/machinery/resources.ts';
-import { issueCertificate } from '../../../src/records/pki.ts';
+import { authorityOf, issueCertificate } from '../../../src/records/pki.ts';
 import { namedBySecret, Store } from '../../../src/store/index.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
 import { podsReady } from '../../support/by-request.ts';

@@ -14,7 +14,7 @@ import { readIdentity } from '../../../src/data-dir/identity.ts';
 import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { pods } from '../../../src/machinery/resources.ts';
-import { askedCertificate } from '../../../src/records/machine-certificate.ts';
+import { askedCertificate } from '../../../src/records/node-certificate.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { JsonCall } from '../../../src/rpc/table.ts';
 import { podsReady } from '../../support/by-request.ts';

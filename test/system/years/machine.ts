@@ -3,8 +3,9 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
 import { onPeer } from '../../../src/cli/lab/peers.ts';
 import { isAlive, type LabPeer, peerOf } from '../../../src/cli/lab-state/state.ts';
-import { clearMachine } from '../../../src/cluster/membership/leaving/machine-reset.ts';
-import { loadConfig, type NodeConfig, pathsOf } from '../../../src/config/config.ts';
+import { clearMachine } from '../../../src/cluster/membership/linux/reset.ts';
+import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
+import { loadConfig } from '../../../src/config/linux/load.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import { references } from '../../../src/cli/reference.ts';
-import { loadConfig, parseConfig } from '../../../src/config/config.ts';
+import { loadConfig, parseConfig } from '../../../src/config/linux/load.ts';
 import { keysOf, settingsOf } from '../../../src/config/reference.ts';
 
 test('an empty file gives the defaults', () => {

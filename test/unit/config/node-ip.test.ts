@@ -4,7 +4,8 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { loadConfig, loadDaemonConfig, parseConfig, pathsOf, setNodeIp } from '../../../src/config/config.ts';
+import { pathsOf, setNodeIp } from '../../../src/config/config.ts';
+import { loadConfig, loadDaemonConfig, parseConfig } from '../../../src/config/linux/load.ts';
 import { type HostNetwork, pickAddress } from '../../../src/config/node-ip.ts';
 import { familyProblem } from '../../../src/config/ranges.ts';
 import { remembered } from '../../../src/config/remembered.ts';
@@ -91,7 +92,7 @@ test('a host can change its name until it has joined; then only a container may 
     assert.equal([loadDaemonConfig(file).nodeName, loadDaemonConfig(file, { nodeName: 'b' }).nodeName], ['pi2', 'b']);
     const own = { id: identity.id, addresses: ['/ip4/10.0.0.2/tcp/7420', '/ip4/10.0.0.1/tcp/7420/p2p/a/p2p-circuit'] };
     writeFileSync(paths.members, JSON.stringify([own, { id: 'a', addresses: ['/ip6/fd00::1/tcp/7420'] }]));
-    assert.equal(remembered(dataDir), { nodeName: 'pi2', own: ['10.0.0.2'], others: ['fd00::1'] });
+    assert.equal(remembered(linuxFiles, dataDir), { nodeName: 'pi2', own: ['10.0.0.2'], others: ['fd00::1'] });
   } finally {
     delete process.env.KONTIKI_CONTAINER;
     rmSync(dataDir, { recursive: true });

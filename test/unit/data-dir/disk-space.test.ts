@@ -8,10 +8,11 @@ import * as assert from 'uvu/assert';
 import { asideOf } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { diskPressure, nextDiskLookMs, voterDisks, watchDiskSpace } from '../../../src/cluster/state/disk-pressure.ts';
-import { parseConfig } from '../../../src/config/config.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import { startDaemon } from '../../../src/daemon/daemon.ts';
-import { DiskSpace, planDisk } from '../../../src/data-dir/disk-space.ts';
+import { type DiskSpace, planDisk } from '../../../src/data-dir/disk-space.ts';
+import { LinuxDiskSpace } from '../../../src/data-dir/linux/disk-space.ts';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { createLogger, silentLogger } from '../../../src/lib/logger.ts';
 import { lowBytesOf } from '../../../src/lib/low-disk.ts';
@@ -97,7 +98,7 @@ test('the others are told of a disk at first, and when it changes', async () => 
 test('the reserve is a real file that takes its room', () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-room-'));
   try {
-    const room = new DiskSpace(join(dir, 'data'), createLogger('test', 'error'));
+    const room = new LinuxDiskSpace(join(dir, 'data'), createLogger('test', 'error'));
     const { low, reserveBytes, freeBytes, totalBytes, lowBytes } = room.state;
     assert.ok(totalBytes >= freeBytes);
     assert.is(lowBytes, lowBytesOf(totalBytes));
@@ -120,7 +121,7 @@ asRoot(test)('on a disk that logs have filled to the last byte, the daemon makes
     writeFileSync(asideOf(log('loud')), Buffer.alloc(12 * mib));
     const fill = () => writeFileSync(log('loud'), Buffer.alloc(24 * mib));
     assert.throws(fill, /ENOSPC/);
-    const { freeBytes } = new DiskSpace(dir, silentLogger).state;
+    const { freeBytes } = new LinuxDiskSpace(dir, silentLogger).state;
     assert.ok(freeBytes > 15 * mib, `${freeBytes} bytes are free`);
     assert.is(readFileSync(log('quiet'), 'utf8'), 'a line\n');
   } finally {

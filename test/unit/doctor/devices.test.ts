@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { parseConfig } from '../../../src/config/config.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import { examineDevices } from '../../../src/doctor/devices.ts';
 
 test('the devices of a machine come with the lines for them, and missing ones are told', () => {

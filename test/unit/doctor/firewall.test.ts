@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { parseConfig } from '../../../src/config/config.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import { examineFirewall, type HostFirewalls } from '../../../src/doctor/firewall.ts';
 
 const config = parseConfig('agent: { kubeletPort: 10255, podRoutes: wireguard }', 'test');

@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { parseConfig } from '../../../src/config/config.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import { examineHostSystem, type HostSystem } from '../../../src/doctor/host-system.ts';
 
 const config = parseConfig('', 'test');

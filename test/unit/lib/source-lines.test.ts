@@ -22,7 +22,7 @@ function assertThrownAt(stack: string, file: string, code: string): void {
 test('a stack trace of the main process names the source file and line', () => {
   assertThrownAt(
     stderrOf('dist/main.js', 'config', 'check', '/nonexistent/config.yaml'),
-    'src/config/config.ts',
+    'src/config/linux/load.ts',
     'new NodeError(',
   );
 });

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pathCells, pathProblems } from '../../../src/cli/machines/paths-text.ts';
-import { memberPaths } from '../../../src/cluster/membership/voting/member-paths.ts';
+import { memberPaths } from '../../../src/cluster/membership/member-paths.ts';
 import { decodeHeartbeat, encodeHeartbeat } from '../../../src/gossip/index.ts';
 import { LinkPaths } from '../../../src/gossip/link-paths.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../../src/machinery/network/pod-paths.ts';

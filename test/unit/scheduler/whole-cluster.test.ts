@@ -1,7 +1,7 @@
 /** What the scheduler reads and writes, as the real API has it: priorities by class, nominated nodes, conditions, rules between pods. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { parseConfig } from '../../../src/config/config.ts';
+import { parseConfig } from '../../../src/config/linux/load.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { Pod, PodSpec } from '../../../src/machinery/types.ts';
 import { isReady } from '../controllers/cluster.ts';

@@ -3,7 +3,7 @@
 import { join, resolve } from 'node:path';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../../data-dir/lock.ts';
+import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { linuxHost } from '../../../host/linux/index.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';

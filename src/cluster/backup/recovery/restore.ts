@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { noSecrets, readable, type Secrets } from '../../../backup/encryption.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../../data-dir/lock.ts';
+import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { replaceFile } from '../../../lib/output.ts';

@@ -13,8 +13,8 @@ import type { Member } from '../../../peer/peer-protocol.ts';
 import { type AuthorityRecord, authorityKey, isWitness, memberPrefix, settingsKey } from '../../../records/cluster-records.ts';
 import { followRecords } from '../../../records/followed-records.ts';
 import { knownAmong, servingApi } from '../../../records/links.ts';
-import { signMachineCertificate } from '../../../records/machine-certificate.ts';
 import { putOwnFacts, setLogPlace, setProgram } from '../../../records/member-record.ts';
+import { signMachineCertificate } from '../../../records/node-certificate.ts';
 import type { PkiHost } from '../../../records/pki.ts';
 import { acceptedAuthorities, authorityMark } from '../../../records/pki.ts';
 import { memberNamed, membersIn } from '../../../records/recorded-members.ts';
@@ -27,7 +27,7 @@ import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { leaveService, returnToService } from '../api-service.ts';
-import { announceAway, forgetAway } from '../away.ts';
+import { announceAway, forgetAway } from '../planned-restart.ts';
 
 /** Changes within this time are reported together. */
 const newsEveryMs = 250;

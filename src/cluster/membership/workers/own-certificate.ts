@@ -5,7 +5,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { TlsFiles } from '../../../machinery/access/credentials.ts';
-import { askedCertificate } from '../../../records/machine-certificate.ts';
+import { askedCertificate } from '../../../records/node-certificate.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
 
 const lookMs = { without: 1_000, with: 60_000 };

@@ -12,8 +12,8 @@ import type { EvictionSettings, Observations, Threshold } from '../../../../src/
 import { Ledger } from '../../../../src/agent/pod-facts/ledger.ts';
 import { admit } from '../../../../src/agent/pods/admission/admission.ts';
 import { HostPorts } from '../../../../src/agent/ports/host-ports.ts';
-import { parseConfig } from '../../../../src/config/config.ts';
 import { evictionProblems, evictionSettings } from '../../../../src/config/eviction-settings.ts';
+import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Pod, PodSpec } from '../../../../src/machinery/types.ts';

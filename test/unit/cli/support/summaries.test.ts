@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
 import { pick } from '../../../../src/cli/support/allow-list.ts';
 import * as summaries from '../../../../src/cli/support/summaries.ts';
-import { parseConfig } from '../../../../src/config/config.ts';
+import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { settingsOf } from '../../../../src/config/reference.ts';
 import type { Event, Pod } from '../../../../src/machinery/types.ts';
 

@@ -1,10 +1,10 @@
 /** Around the keeper: refreshing and removing records, tokens, learned addresses, and how a removed machine finds out. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { announceAway } from '../../../../src/cluster/membership/away.ts';
-import { RemovalWatch } from '../../../../src/cluster/membership/leaving/removal-watch.ts';
-import { deleteExpiredTokens, listTokens, revokeToken } from '../../../../src/cluster/membership/tokens.ts';
-import { MembershipTask, recordedMembers } from '../../../../src/cluster/membership/voting/membership-task.ts';
+import { deleteExpiredTokens, listTokens, revokeToken } from '../../../../src/cluster/membership/join/tokens.ts';
+import { MembershipTask, recordedMembers } from '../../../../src/cluster/membership/leader.ts';
+import { RemovalWatch } from '../../../../src/cluster/membership/leave/removal-watch.ts';
+import { announceAway } from '../../../../src/cluster/membership/planned-restart.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 import type { NodeHealth } from '../../../../src/machinery/node-health.ts';

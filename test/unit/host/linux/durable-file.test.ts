@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { beginStaging, commitStaging, finishStaging } from '../../../../src/cluster/backup/recovery/staging.ts';
-import { finishReplacement } from '../../../../src/cluster/membership/entering/replacement.ts';
+import { finishReplacement } from '../../../../src/cluster/membership/replace/replacement.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../src/data-dir/cluster-key-file.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../../../src/data-dir/identity.ts';

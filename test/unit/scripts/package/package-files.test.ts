@@ -17,7 +17,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
 import { systemdUnit } from '../../../../src/cli/install/service-files.ts';
-import { parseConfig, pathsOf } from '../../../../src/config/config.ts';
+import { pathsOf } from '../../../../src/config/config.ts';
+import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { asRoot } from '../../../support/as-root.ts';
 
 const test = suite('package files');

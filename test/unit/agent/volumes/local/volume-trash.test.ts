@@ -18,7 +18,7 @@ import * as assert from 'uvu/assert';
 import { storedVolumes } from '../../../../../src/agent/volumes/local/stored-volumes.ts';
 import { trashFloor } from '../../../../../src/agent/volumes/local/trash-space.ts';
 import { VolumeTrash } from '../../../../../src/agent/volumes/local/volume-trash.ts';
-import { DiskSpace } from '../../../../../src/data-dir/disk-space.ts';
+import { LinuxDiskSpace } from '../../../../../src/data-dir/linux/disk-space.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { asRoot } from '../../../../support/as-root.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
@@ -129,7 +129,7 @@ asRoot(test)(
 
       const { bavail, bsize } = statfsSync(dataDir);
       writeFileSync(join(dataDir, 'others'), Buffer.alloc(bavail * bsize, 1));
-      assert.is(new DiskSpace(dataDir, silentLogger).state.low, false);
+      assert.is(new LinuxDiskSpace(dataDir, silentLogger).state.low, false);
       assert.equal(handles(), ['d']);
       writeFileSync(join(dataDir, 'more'), Buffer.alloc(statfsSync(dataDir).bavail * bsize - 4_096, 1));
       await put('late', 'a PVC can be deleted on a full disk');

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { saveSnapshotFile, type VerifiedSnapshot } from '../../../../../src/cluster/backup/recovery/backup.ts';
 import { encodeSnapshotFile, type SnapshotFileHeader } from '../../../../../src/cluster/backup/recovery/snapshot-file.ts';
-import { parseConfig } from '../../../../../src/config/config.ts';
+import { parseConfig } from '../../../../../src/config/linux/load.ts';
 import { type Entry, FileLogStorage, type Membership } from '../../../../../src/consensus/index.ts';
 import { encodeTransaction, type Operation, Store } from '../../../../../src/store/index.ts';
 

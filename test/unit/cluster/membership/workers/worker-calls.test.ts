@@ -10,7 +10,7 @@ import { persistentVolumeClaims, persistentVolumes } from '../../../../../src/ma
 import { backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
 import { localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
-import { askedCertificate } from '../../../../../src/records/machine-certificate.ts';
+import { askedCertificate } from '../../../../../src/records/node-certificate.ts';
 import { createAuthority } from '../../../../../src/records/pki.ts';
 import { authorize } from '../../../../../src/rpc/authorize.ts';
 import type { SignedCertificate } from '../../../../../src/rpc/messages/pki.ts';

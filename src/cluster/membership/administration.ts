@@ -1,0 +1,283 @@
+/**
+ * What administrators can see and change of the members. A command checks that the quorum would survive, writes the wish into the
+ * member's record, and waits until the leader's membership keeper has carried it out. Works on any peer.
+ */
+
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { versionIn } from '../../lib/version.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import { nodes } from '../../machinery/resources.ts';
+import { StatusError } from '../../machinery/status.ts';
+import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import { decodeAnswer, encodeQuestion } from '../../rpc/questions.ts';
+import type { ClusterStore, Operation } from '../../store/types.ts';
+import { votersMax } from './control-plane-size.ts';
+import { recordedMembers } from './leader.ts';
+import { guardRemoval } from './leave/removal-guard.ts';
+import { memberPaths } from './member-paths.ts';
+import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './plan.ts';
+import type { MembershipView } from './view.ts';
+
+/**
+ * How long a command waits for the leader. A machine restarts its daemon when it starts or stops holding the log. Afterwards the leader
+ * goes on with what was recorded.
+ */
+const timeoutMs = 80_000;
+const pollMs = 100;
+
+export interface MemberAdministrationOptions {
+  ownId: string;
+  store: ClusterStore;
+  nodeHealth: NodeHealth;
+  client: Client;
+  status: () => Promise<ConsensusStatus>;
+  /** Asks a connected member. */
+  ask: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
+  /** Ends what was on the machine's disk. Left out: nothing was. */
+  onRemoved?: (nodeName: string, signal: AbortSignal) => Promise<void>;
+  clock: Clock;
+}
+
+export class MemberAdministration {
+  readonly #options: MemberAdministrationOptions;
+
+  constructor(options: MemberAdministrationOptions) {
+    this.#options = options;
+  }
+
+  /** Uses only what this peer knows, so it also works without a quorum. */
+  async list(): Promise<MemberView[]> {
+    const { ownId, nodeHealth } = this.#options;
+    const { status, known } = await this.#leadersStatus();
+    const { voters, votersOutgoing, learners } = status.membership;
+    const { items } = await this.#options.client.list(nodes, { resourceVersion: '0' });
+    const versions = new Map(items.map(({ metadata, status }) => [metadata.name, versionIn(status?.nodeInfo?.kubeletVersion)]));
+    const byName = this.#records().sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+    const pathsOf = memberPaths(byName, nodeHealth, items);
+    return byName.map((record) => {
+      const { id, nodeName, addresses, apiPort, incarnation, wanted = 'auto', log = 'held' } = record;
+      const votes = voters.includes(id) || votersOutgoing.includes(id);
+      const outside = log === 'none' || log === 'dismissed' ? 'client' : 'joining';
+      const role = id === status.leader ? 'leader' : votes ? 'voter' : learners.includes(id) ? 'learner' : outside;
+      const match = id === status.leader ? status.lastIndex : status.progress[id]?.match;
+      const lag = !known || match === undefined ? null : Math.max(0, status.lastIndex - match);
+      const verdict = id === ownId ? 'alive' : (nodeHealth.get(nodeName)?.verdict ?? 'suspect');
+      const version = versions.get(nodeName) ?? nodeHealth.get(nodeName)?.version ?? null;
+      const kind = isWitness(record) && ({ witness: true } as const);
+      return {
+        name: nodeName,
+        id,
+        role,
+        ...kind,
+        verdict,
+        wanted,
+        addresses,
+        apiPort,
+        lag,
+        incarnation: incarnation ?? null,
+        version,
+        ...pathsOf(record),
+      };
+    });
+  }
+
+  /**
+   * Removes a machine from the cluster. Throws NodeError 'NoSuchMember' or 'MemberRefused'. `also` is written with the wish, so that both happen
+   * or neither. `abandonReplicas`: even if it has the last in-sync replica of a volume.
+   */
+  async remove(
+    name: string,
+    force: boolean,
+    signal: AbortSignal,
+    { also = [], abandonReplicas = false }: { also?: readonly Operation[]; abandonReplicas?: boolean } = {},
+  ): Promise<string> {
+    const { store, client, ownId } = this.#options;
+    await this.#confirm(signal);
+    const member = this.#find(name);
+    if (!member) {
+      // An earlier removal was interrupted.
+      if (await this.#deleteNode(name, signal)) return `${name} was no longer a member; its Node is deleted`;
+      throw this.#noSuchMember(name);
+    }
+    if (member.id === ownId) {
+      throw new NodeError('MemberRefused', `${name} cannot remove itself: run this on another node`);
+    }
+    if (member.wanted !== 'gone') {
+      if (!abandonReplicas) await guardRemoval(client, name, signal);
+      this.#refuse('removing', name, outlookWithout(await this.#view(), member.id), force);
+      await this.#want(member.id, 'gone', signal, also);
+    } else if (also.length > 0) await store.write({ conditions: [], operations: [...also] }, signal);
+    await this.#until(`the removal of ${name}`, signal, async () => store.get(memberKey(member.id)) === undefined);
+    await this.#deleteNode(name, signal);
+    await this.#options.onRemoved?.(name, signal);
+    return `${name} is no longer a member${isWitness(member) ? '' : '; its Node is deleted and its pods are rescheduled'}`;
+  }
+
+  /**
+   * Makes a machine a voter. Throws NodeError 'NoSuchMember' or 'MemberRefused'. With `patient` false it only records the wish: a
+   * worker that asks for itself restarts and would not hear the outcome.
+   */
+  async promote(name: string, signal: AbortSignal, patient = true): Promise<string> {
+    await this.#confirm(signal);
+    const member = this.#mustFindMachine(name);
+    const view = await this.#view();
+    const { voters } = view.status.membership;
+    if (!voters.includes(member.id)) {
+      if (voters.length >= votersMax) {
+        throw new NodeError('MemberRefused', `the cluster already has the maximum of ${votersMax} voters; demote one first`);
+      }
+      if (!isReachable(view, member.id)) {
+        const { voters: after, reachable, needed } = outlookWith(view, member.id);
+        const what = `${name} is unreachable; promoting it would make ${after} voters with ${reachable} reachable, and a quorum of ${needed}`;
+        throw new NodeError('MemberRefused', `${what} would be required for every write: start it first, or remove it`);
+      }
+    }
+    await this.#want(member.id, 'voter', signal);
+    if (!patient) return `${name} is restarting as a control-plane node to replicate the Raft log; see: kontiki member list`;
+    const votes = async () => (await this.#options.status()).membership.voters.includes(member.id);
+    await this.#until(`the promotion of ${name}`, signal, votes);
+    const count = (await this.#options.status()).membership.voters.length;
+    const even = count % 2 === 0 ? `; ${count} voters tolerate no more failures than ${count - 1}` : '';
+    return `${name} is now a control-plane node${even}`;
+  }
+
+  /** Makes a machine a worker: it drops its vote, its log and its state. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
+  async demote(name: string, force: boolean, signal: AbortSignal): Promise<string> {
+    await this.#confirm(signal);
+    const member = this.#mustFindMachine(name);
+    this.#refuse('demoting', name, outlookWithout(await this.#view(), member.id), force);
+    await this.#want(member.id, 'client', signal);
+    if (member.id === this.#options.ownId) return `${name} is restarting as a worker node; see: kontiki member list`;
+    await this.#until(`the demotion of ${name}`, signal, async () => {
+      const { voters, votersOutgoing } = (await this.#options.status()).membership;
+      if ([...voters, ...votersOutgoing].includes(member.id)) return false;
+      const { log } = this.#mustFind(name);
+      return log === 'none' || log === 'dismissed';
+    });
+    return `${name} is now a worker node`;
+  }
+
+  /** Undoes promote or demote: the leader chooses the role again. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
+  async auto(name: string, signal: AbortSignal): Promise<string> {
+    await this.#confirm(signal);
+    const member = this.#mustFind(name);
+    await this.#want(member.id, 'auto', signal);
+    return `the role of ${name} is assigned automatically again`;
+  }
+
+  /** Fails early when there is no quorum: nothing could be changed then. */
+  async #confirm(signal: AbortSignal): Promise<void> {
+    try {
+      await this.#options.store.barrier(signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      const { voters } = (await this.#options.status()).membership;
+      const needed = Math.floor(voters.length / 2) + 1;
+      const message = `the cluster has no leader: any change requires a quorum of ${needed} of its ${voters.length} voters`;
+      throw new NodeError('MemberRefused', `${message} (${errorMessage(error)})`, { voters }, error);
+    }
+  }
+
+  #refuse(doing: string, name: string, outlook: QuorumOutlook, force: boolean): void {
+    const { verdict, voters, reachable, needed } = outlook;
+    const left = `${doing} ${name} leaves ${voters} ${voters === 1 ? 'voter' : 'voters'}, ${reachable} of them reachable`;
+    if (verdict === 'fatal') {
+      const what =
+        voters === 0 ? 'the cluster could no longer accept writes' : `quorum requires ${needed}, so all writes would stop`;
+      throw new NodeError('MemberRefused', `${left}; ${what}. Start the unreachable nodes, or first remove those that are lost`);
+    }
+    if (verdict === 'fragile' && !force) {
+      const what = `quorum requires ${needed}, so the next failure would stop all writes`;
+      throw new NodeError('MemberRefused', `${left}; ${what}. Add another node first, or use --force`);
+    }
+  }
+
+  async #want(id: string, wanted: Wanted, signal: AbortSignal, also: readonly Operation[] = []): Promise<void> {
+    const { store } = this.#options;
+    const member = memberRecords.at(id);
+    for (;;) {
+      const { value: record, unchanged } = member.read(store);
+      if (!record) return;
+      if (record.wanted === 'gone') throw new NodeError('MemberRefused', `${record.nodeName} is being removed`);
+      if ((record.wanted ?? 'auto') === wanted) return;
+      const operations = [member.put({ ...record, wanted }), ...also];
+      if ((await store.write({ conditions: [unchanged], operations }, signal)).ok) return;
+    }
+  }
+
+  async #until(what: string, signal: AbortSignal, done: () => Promise<boolean>): Promise<void> {
+    const { clock } = this.#options;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    while (!(await done())) {
+      if (clock.monotonicMs() >= deadlineMs) {
+        const message = `${what} was accepted, but did not complete within ${timeoutMs / 1000} s; the leader keeps retrying`;
+        throw new NodeError('MemberRefused', `${message}; see: kontiki member list`);
+      }
+      await delay(clock, pollMs, signal);
+    }
+  }
+
+  /** Returns false when there was no Node. */
+  async #deleteNode(name: string, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#options.client.delete(nodes, name, { signal });
+      return true;
+    } catch (error) {
+      if (error instanceof StatusError && error.code === 404) return false;
+      throw error;
+    }
+  }
+
+  /** The membership as the leader's keeper sees it. Throws NodeError 'MemberRefused' when no leader answers. */
+  async #view(): Promise<MembershipView> {
+    const { store, nodeHealth, clock } = this.#options;
+    const { status, known } = await this.#leadersStatus();
+    if (!known) throw new NodeError('MemberRefused', "the leader did not report the members' replication progress; try again");
+    return { status, recorded: recordedMembers(store, nodeHealth, new Map(), clock.monotonicMs()) };
+  }
+
+  /** This peer's status with the leader's id, last index and progress of the followers, if the leader has answered (`known`). */
+  async #leadersStatus(): Promise<{ status: ConsensusStatus; known: boolean }> {
+    const { status: ownStatus, ask } = this.#options;
+    const status = await ownStatus();
+    if (status.role === 'leader') return { status, known: true };
+    if (status.leader === undefined) return { status, known: false };
+    // When the leader does not answer, its progress is shown as unknown.
+    const reply = await ask(status.leader, encodeQuestion({ type: 'progress' })).catch(() => undefined);
+    const leader = reply && decodeAnswer('progress', reply)?.leader;
+    return leader ? { status: { ...status, id: status.leader, ...leader }, known: true } : { status, known: false };
+  }
+
+  #records(): MemberRecord[] {
+    return membersIn(this.#options.store);
+  }
+
+  #find(name: string): MemberRecord | undefined {
+    return this.#records().find((member) => member.nodeName === name);
+  }
+
+  #mustFind(name: string): MemberRecord {
+    const member = this.#find(name);
+    if (!member) throw this.#noSuchMember(name);
+    return member;
+  }
+
+  /** A witness can be nothing else. */
+  #mustFindMachine(name: string): MemberRecord {
+    const member = this.#mustFind(name);
+    if (!isWitness(member)) return member;
+    const what = `${name} is a witness, which votes automatically when needed`;
+    throw new NodeError('MemberRefused', `${what}; to remove it from the cluster: kontiki member remove ${name}`);
+  }
+
+  #noSuchMember(name: string): NodeError {
+    const names = this.#records().map(({ nodeName }) => nodeName);
+    return new NodeError('NoSuchMember', `member ${name} not found; members: ${names.join(', ')}`);
+  }
+}

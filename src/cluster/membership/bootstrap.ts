@@ -1,0 +1,146 @@
+/** The first writes of a cluster, and what every start must find in the store before it may serve. */
+
+import { ClusterKeyFile } from '../../data-dir/cluster-key-file.ts';
+import { assert } from '../../lib/assert.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { delay } from '../../lib/clock.ts';
+import { randomUuid } from '../../lib/random.ts';
+import {
+  type AuthorityRecord,
+  authorityKey,
+  authorityRecord,
+  type MemberRecord,
+  memberRecords,
+  nodeNameRecords,
+  type SettingsRecord,
+  settingsKey,
+  settingsRecord,
+} from '../../records/cluster-records.ts';
+import { putOwnFacts } from '../../records/member-record.ts';
+import { authorityOf, createAuthority } from '../../records/pki.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import type { DaemonContext } from '../context.ts';
+import { Encryption } from '../state/encryption.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import { rangeProblems, withSecondFamily } from './cidrs.ts';
+import { openClusterKey } from './join/cluster-key.ts';
+import type { OwnMembership } from './node.ts';
+
+const retryMs = 100;
+
+/** What a machine must know of its cluster before it may serve. */
+export interface OpenedCluster {
+  settings: SettingsRecord;
+  encryption: Encryption;
+  authority: AuthorityRecord;
+  clusterKeys: ClusterKeyFile;
+}
+
+/** Waits until this machine has the state of a founded cluster and can decrypt it. The founder founds the cluster. */
+export async function openCluster(
+  context: DaemonContext,
+  {
+    state,
+    membership,
+    self,
+    signal,
+  }: { state: StateReplica; membership: OwnMembership; self: MemberRecord; signal: AbortSignal },
+): Promise<OpenedCluster> {
+  const { config, paths, identity, host, logger } = context;
+  const { cluster: store } = state;
+  let clusterKeys = new ClusterKeyFile(host.files, paths.clusterKey);
+  const openEncryption = async () => {
+    const [file, ownId, ask] = [paths.clusterKey, identity.id, membership.ask];
+    clusterKeys = await openClusterKey({ file, ownId, ask, store, host, logger, signal });
+    return new Encryption({ store, clusterKeys: clusterKeys.find, resources: config.encryption.resources, logger });
+  };
+  const founded = identity.founder ? await foundCluster(context, store, openEncryption, self, signal) : undefined;
+  await awaitFoundation(store, signal);
+  const settings = await currentSettings(context, store, signal);
+  membership.followMembers();
+  const encryption = founded ?? (await openEncryption());
+  membership.opened(encryption);
+  return { settings, encryption, authority: authorityOf(encryption.store), clusterKeys };
+}
+
+/**
+ * Creates the certificate authority and the settings unless they exist, in one transaction. Only the founder calls it.
+ * `openEncryption` creates the cluster key first, so that the authority's private key is never in the log unencrypted. Returns
+ * what it has opened.
+ */
+async function foundCluster(
+  { config, host, clock }: DaemonContext,
+  store: ClusterStore,
+  openEncryption: () => Promise<Encryption>,
+  self: MemberRecord,
+  signal: AbortSignal,
+): Promise<Encryption | undefined> {
+  await barrierUntilReady(store, clock, signal);
+  if (store.get(settingsKey)) return undefined;
+  const authority = await createAuthority(host, 'kontiki-ca');
+  const settings: SettingsRecord = { clusterId: randomUuid(host.random), ...config.cluster };
+  const operations = [
+    settingsRecord.put(settings),
+    authorityRecord.put(authority),
+    memberRecords.at(self.id).put(self),
+    nodeNameRecords.at(self.nodeName).put(self.id),
+  ];
+  const encryption = await openEncryption();
+  await encryption.store.write({ conditions: operations.map(({ key }) => ({ key, modRevision: 0 })), operations }, signal);
+  return encryption;
+}
+
+/** Waits until this peer's store belongs to a founded cluster. The authority may be encrypted. */
+async function awaitFoundation(store: ClusterStore, signal: AbortSignal): Promise<void> {
+  while (!store.get(settingsKey) || !store.get(authorityKey)) {
+    await store.waitForRevision(store.revision + 1, signal);
+    signal.throwIfAborted();
+  }
+}
+
+/** The cluster's settings, with the second address family if this machine's configuration is the first to have it. */
+async function currentSettings(
+  { config, host, clock, logger }: DaemonContext,
+  store: ClusterStore,
+  signal: AbortSignal,
+): Promise<SettingsRecord> {
+  const { cluster, nodeIp } = config;
+  for (;;) {
+    const { value: settings, unchanged } = settingsRecord.read(store);
+    assert(settings, 'a bootstrapped cluster must have settings');
+    const wider = withSecondFamily(settings, cluster);
+    const problems = rangeProblems(wider ?? settings, nodeIp, host.network.subnets());
+    // What a cluster has cannot be changed, so these are only told.
+    for (const problem of problems) logger.warn({ problem }, "the cluster's CIDRs overlap");
+    if (!wider || problems.length > 0) return settings;
+    await barrierUntilReady(store, clock, signal);
+    const written = await store.write({ conditions: [unchanged], operations: [settingsRecord.put(wider)] }, signal);
+    if (written.ok) return wider;
+  }
+}
+
+/** Updates this peer's record, because its addresses may change with a restart. Retries until it succeeds. */
+export async function refreshMember(store: ClusterStore, self: MemberRecord, clock: Clock, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await barrierUntilReady(store, clock, signal);
+    try {
+      await putOwnFacts(store, self, signal);
+      return;
+    } catch (error) {
+      if (signal.aborted) throw error;
+      await delay(clock, retryMs, signal);
+    }
+  }
+}
+
+/** Repeats the barrier while there is no leader yet. */
+async function barrierUntilReady(store: ClusterStore, clock: Clock, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    try {
+      return await store.barrier(signal);
+    } catch (error) {
+      if (signal.aborted) throw error;
+      await delay(clock, retryMs, signal);
+    }
+  }
+}

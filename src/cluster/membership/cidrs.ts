@@ -1,0 +1,50 @@
+/** Checks a cluster's pod and service CIDRs, and adds a second IP family. Pure. */
+import { BlockList, isIPv6 } from 'node:net';
+import type { Network } from '../../host/interfaces.ts';
+import { familyOf } from '../../lib/addresses.ts';
+import type { SettingsRecord } from '../../records/cluster-records.ts';
+
+type Ranges = Pick<SettingsRecord, 'podCidr' | 'serviceCidr'>;
+
+/** Overlaps that would give one address to two of them: a pod, a service, a machine, another in the machine's networks. */
+export function rangeProblems({ podCidr, serviceCidr }: Ranges, nodeIp: string, networks: readonly Network[] = []): string[] {
+  const [pods, services] = [podCidr, serviceCidr].map((ranges) => ranges.split(',')) as [string[], string[]];
+  const problems = pods.flatMap((range) =>
+    services
+      .filter((other) => overlap(range, other))
+      .map((other) => `cluster.podCidr ${range} overlaps cluster.serviceCidr ${other}`),
+  );
+  for (const [key, ranges] of Object.entries({ podCidr: pods, serviceCidr: services })) {
+    for (const range of ranges) {
+      if (isWithin(range, nodeIp)) {
+        problems.push(`cluster.${key} ${range} contains this node's nodeIp ${nodeIp}`);
+        continue;
+      }
+      const network = networks.find((each) => overlap(range, each.range));
+      if (network) problems.push(`cluster.${key} ${range} overlaps this host's subnet ${network.range} (${network.device})`);
+    }
+  }
+  return problems;
+}
+
+const typeOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
+const baseOf = (range: string) => range.split('/')[0] ?? '';
+
+const overlap = (one: string, other: string) => isWithin(one, baseOf(other)) || isWithin(other, baseOf(one));
+
+export function isWithin(range: string, address: string): boolean {
+  const [base = '', bits] = range.split('/');
+  const list = new BlockList();
+  list.addSubnet(base, Number(bits), typeOf(base));
+  return list.check(address, typeOf(address));
+}
+
+/** The settings with the ranges that the configuration adds; undefined when it adds none. What a cluster has never changes. */
+export function withSecondFamily(settings: SettingsRecord, configured: Ranges): SettingsRecord | undefined {
+  const next = { ...settings };
+  for (const key of ['podCidr', 'serviceCidr'] as const) {
+    const [first = '', second] = configured[key].split(',');
+    if (settings[key] === first && second && familyOf(second) !== familyOf(first)) next[key] = configured[key];
+  }
+  return next.podCidr === settings.podCidr && next.serviceCidr === settings.serviceCidr ? undefined : next;
+}

@@ -1,0 +1,50 @@
+/**
+ * Decides which machines hold the log and the state. With more than three machines, as many as can vote: 3 or 5. With fewer, all
+ * of them: a second machine does not vote, but has the only copy when the first one's disk is lost. Pure.
+ */
+import type { PeerId } from '../../consensus/types.ts';
+import type { MembershipView } from './view.ts';
+
+export const votersMax = 5;
+/** All machines hold the log while there are at most this many. */
+const alwaysHolding = 3;
+
+export const oddAtMost = (count: number) => (count % 2 === 0 ? count - 1 : count);
+
+/** How many of `machines` living and willing machines should hold the log. */
+export function controlPlaneSize(machines: number): number {
+  return machines <= alwaysHolding ? machines : oddAtMost(Math.min(votersMax, machines));
+}
+
+/**
+ * The choice has every witness, which counts as none of the machines. Prefers the present voters, then machines that an administrator asked for,
+ * then those that are closest to voting. A voter or learner counts as alive until it has been dead for `graceMs`.
+ */
+export function chooseControlPlane({ status, recorded }: MembershipView, graceMs: number): Set<PeerId> {
+  const { voters, learners } = status.membership;
+  const willing: PeerId[] = [];
+  const witnesses: PeerId[] = [];
+  for (const [peer, { wanted, deadForMs, log }] of recorded) {
+    if (log === 'witness') {
+      witnesses.push(peer);
+      continue;
+    }
+    const patienceMs = voters.includes(peer) || learners.includes(peer) ? graceMs : 0;
+    const lives = peer === status.id || deadForMs === undefined || deadForMs < patienceMs;
+    if (lives && (wanted === 'auto' || wanted === 'voter')) willing.push(peer);
+  }
+  const asked = (peer: PeerId) => recorded.get(peer)?.wanted === 'voter';
+  const effort = (peer: PeerId) => {
+    if (voters.includes(peer)) return 0;
+    const needs = learners.includes(peer)
+      ? 1
+      : { held: 2, witness: 2, called: 3, none: 4, dismissed: 5 }[recorded.get(peer)?.log ?? 'held'];
+    return asked(peer) ? needs : needs + 10;
+  };
+  const match = (peer: PeerId) => status.progress[peer]?.match ?? 0;
+  const sorted = willing.toSorted((a, b) => effort(a) - effort(b) || match(b) - match(a) || (a < b ? -1 : 1));
+  const chosen = new Set([...witnesses, ...sorted.slice(0, controlPlaneSize(willing.length))]);
+  for (const peer of sorted)
+    if (voters.includes(peer) || (asked(peer) && chosen.size - witnesses.length < votersMax)) chosen.add(peer);
+  return chosen;
+}

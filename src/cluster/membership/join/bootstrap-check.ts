@@ -1,0 +1,92 @@
+/** Decides whether a machine without data may found a cluster: only when nothing speaks for an older one that it belongs to. */
+import { type NodeConfig, pathsOf } from '../../../config/config.ts';
+import { familyProblem } from '../../../config/ranges.ts';
+import type { Identity } from '../../../data-dir/identity.ts';
+import type { Files, Host } from '../../../host/host.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { isBelow, type MembershipNote, mountPoints, mountTable } from '../membership-file.ts';
+import { answering } from '../reachable.ts';
+
+/** What Debian's package starts the daemon with, and the note of the data folder that this daemon has. */
+const service = { options: '/etc/default/kontiki', noteFile: '/var/lib/kontiki.member.json' };
+
+/** Nothing may be written to the data folder before. Throws NodeError 'DataMissing' when it is not the one that the machine had, or its agent's is not. */
+export function demandDisk(
+  files: Files,
+  { dataDir, noteFile }: Pick<NodeConfig, 'dataDir' | 'noteFile'>,
+  note: MembershipNote | undefined,
+  identity: Identity | undefined,
+  table = mountTable(files),
+): void {
+  if (!note?.identity) return;
+  const isThere = (disk: string | undefined) => disk === undefined || mountPoints(table).includes(disk);
+  const missing = (what: string, disk: string | undefined, folder: string) =>
+    `the disk with the ${what} of ${note.nodeName} is missing: nothing is mounted at ${disk}, where ${folder} was. Mount it; if it is permanently lost, `;
+  if (identity?.id !== note.identity.id && !isThere(note.disk)) {
+    const cure =
+      'run: kontiki reset --yes, then run kontiki member add on a cluster member, and run the printed command on this host';
+    throw new NodeError('DataMissing', missing('data', note.disk, dataDir) + cure);
+  }
+  const { agent } = pathsOf(dataDir);
+  // Where the folder is elsewhere by now, somebody has moved it.
+  if (!isThere(note.agentDisk) && isBelow(files.realPath(agent), note.agentDisk ?? '/')) {
+    const cure = `remove ${noteFile}: the node then starts without them`;
+    throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + cure);
+  }
+}
+
+/** A cluster's CIDRs cannot be changed later. Throws NodeError 'InvalidConfig' if this node could not run pods with them. */
+export function checkFamilies({ cluster, nodeIp }: Pick<NodeConfig, 'cluster' | 'nodeIp'>): void {
+  const problem = familyProblem(cluster, nodeIp);
+  if (problem) throw new NodeError('InvalidConfig', problem);
+}
+
+/**
+ * 'return' when the machine can take its former place. Throws NodeError 'MayNotFound' with what was found and what to type. Only members that
+ * the note names are asked.
+ */
+export async function foundOrReturn(
+  { files, network }: Pick<Host, 'files' | 'network'>,
+  { nodeName, noteFile }: Pick<NodeConfig, 'nodeName' | 'noteFile'>,
+  note: MembershipNote | undefined,
+  serviceOptions = noteFile === service.noteFile ? files.read(service.options) : undefined,
+): Promise<'found' | 'return'> {
+  if (note?.identity && note.members.every(({ id }) => id === note.identity?.id)) {
+    const cure = 'if you have a backup: kontiki backup restore FILE';
+    throw refusal(
+      `according to ${noteFile}, this host was ${note.nodeName}, the only node of its cluster, and its data is gone`,
+      cure,
+    );
+  }
+  const others = (note?.members ?? []).filter(({ id }) => id !== note?.identity?.id);
+  if (note && others.length > 0) {
+    if (note.identity && note.nodeName === nodeName) return 'return';
+    const [alive] = await answering(network, others);
+    const names = others.map((member) => member.nodeName).join(', ');
+    if (note.identity) {
+      const cure = `to rejoin, set nodeName: ${note.nodeName}; to join as a new node: ${joining(alive?.address)}`;
+      throw refusal(
+        `according to ${noteFile}, this host is node ${note.nodeName}, not ${nodeName}, in a cluster with ${names}`,
+        cure,
+      );
+    }
+    if (alive) {
+      const was = `until kontiki reset, this host was node ${note.nodeName} in a cluster with ${names}, and ${alive.nodeName} is still reachable`;
+      const listed = `if kontiki member list there still shows ${note.nodeName}, first run: kontiki member remove ${note.nodeName}`;
+      throw refusal(was, `to rejoin: ${joining(alive.address)}; ${listed}`);
+    }
+  }
+  if (/^[^#]*--join/m.test(serviceOptions ?? '')) {
+    throw refusal(`${service.options} configures this host to join a cluster`, 'to join: systemctl start kontiki');
+  }
+  return 'found';
+}
+
+const joining = (address = 'ADDRESS:7420') =>
+  `kontiki up --join ${address} --token-file -, with a join token created on a member by: kontiki token create --nodes 1`;
+
+const refusal = (found: string, cure: string) =>
+  new NodeError(
+    'MayNotFound',
+    `refusing to bootstrap a cluster: ${found}; ${cure}; to bootstrap a new cluster anyway: kontiki up --new-cluster`,
+  );

@@ -1,0 +1,120 @@
+/**
+ * The cluster key: 256 bits that wrap the keys of encrypted values. Each machine keeps it in a file of its own (mode 0600); it is
+ * never in the log. A machine without the key gets it from another member over the transport, which has authenticated both. See
+ * docs/adr/0008-secrets-at-rest.md. How it is replaced: src/cluster/pki.
+ */
+
+import { ClusterKeyFile, clusterKeyBytes, newClusterKey } from '../../../data-dir/cluster-key-file.ts';
+import type { Host } from '../../../host/host.ts';
+import { delay } from '../../../lib/clock.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { membersIn } from '../../../records/recorded-members.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
+import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../store/index.ts';
+import type { ClusterStore } from '../../../store/types.ts';
+
+/** How often the other members are asked for the key, one after another. The daemon does not start without it. */
+const roundMs = 500;
+const warnEveryRounds = 20;
+
+export interface ClusterKeyOptions {
+  /** Where this machine keeps the key. */
+  file: string;
+  store: ClusterStore;
+  ownId: string;
+  ask: AskPeer;
+  host: Pick<Host, 'clock' | 'files' | 'random'>;
+  logger: Logger;
+  signal: AbortSignal;
+}
+
+/**
+ * Resolves when this machine has the cluster's key. The first machine that needs a key makes it; others wait for a member that
+ * has it. Throws NodeError 'ClusterKeyMissing' when this machine is alone and has a wrong key or none.
+ */
+export async function openClusterKey(options: ClusterKeyOptions): Promise<ClusterKeyFile> {
+  const { store, host, logger, signal } = options;
+  for (let round = 0; ; round++) {
+    // Read anew each time: somebody may have put a copy there.
+    const own = new ClusterKeyFile(host.files, options.file);
+    const record = store.get(encryptionKeysKey);
+    if (record) {
+      const { clusterKey } = decodeKeys(record.value);
+      if (own.use(clusterKey)) return own;
+      own.add(await askForClusterKey(options, clusterKey));
+      if (own.use(clusterKey)) return own;
+      if (round % warnEveryRounds === 0) logger.warn({ clusterKey }, 'waiting for a member that has the cluster key');
+    } else {
+      await makeFirst(options, own);
+      if (store.get(encryptionKeysKey)) continue;
+    }
+    await delay(host.clock, roundMs, signal);
+  }
+}
+
+/**
+ * Writes the key to the file before anything is encrypted with it. If another machine was first, the next round asks that one.
+ */
+async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own: ClusterKeyFile): Promise<void> {
+  try {
+    await store.barrier(signal);
+    if (store.get(encryptionKeysKey)) return;
+    const key = own.inUse ?? newClusterKey(host.random);
+    own.add([key]);
+    const value = encodeKeys(firstKeys(key));
+    await store.write(
+      { conditions: [{ key: encryptionKeysKey, modRevision: 0 }], operations: [{ type: 'put', key: encryptionKeysKey, value }] },
+      signal,
+    );
+  } catch (error) {
+    if (signal.aborted) throw error;
+    logger.warn({ error }, 'failed to store the initial encryption key; retrying');
+  }
+}
+
+/**
+ * All keys of the first other member that has the one with this name; none when nobody answers with it. Throws NodeError
+ * 'ClusterKeyMissing' when there is no other member.
+ */
+export async function askForClusterKey(
+  { file, store, ownId, ask, logger }: Omit<ClusterKeyOptions, 'host' | 'signal'>,
+  name: string,
+): Promise<Buffer[]> {
+  const listed = () => {
+    const members = membersIn(store);
+    return members.filter(({ id }) => id !== ownId);
+  };
+  let others = listed();
+  if (others.length === 0) {
+    // A founder that gets the log again reads it from the beginning, when it was alone.
+    const isPresent = await store.barrier().then(
+      () => true,
+      () => false,
+    );
+    if (!isPresent) return [];
+    others = listed();
+  }
+  if (others.length === 0) {
+    throw new NodeError(
+      'ClusterKeyMissing',
+      `Secrets are encrypted with cluster key ${name}, which is missing from ${file}: copy it there, see docs/user/recovery.md`,
+    );
+  }
+  for (const { id, addresses } of others) {
+    for (const address of addresses) {
+      try {
+        const { from, answer } = await ask(address, encodeQuestion({ type: 'cluster-key' }), id);
+        if (from !== id) continue;
+        const { key = '', others: more = [] } = decodeAnswer('cluster-key', answer) ?? {};
+        const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === clusterKeyBytes);
+        if (keys.some((each) => namedBySecret(each).id === name)) return keys;
+      } catch (error) {
+        logger.debug({ address, reason: errorMessage(error) }, 'failed to request the cluster key from a member');
+      }
+    }
+  }
+  return [];
+}

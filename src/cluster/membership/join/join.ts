@@ -1,0 +1,319 @@
+/**
+ * How a machine joins: it proves to any member that it knows a join token, the member writes a record for it, and the leader's
+ * membership keeper takes it in. Both proofs are bound to the peer ids, which the transport has authenticated.
+ */
+
+import { isIP } from 'node:net';
+import { familyProblem } from '../../../config/ranges.ts';
+import type { Host } from '../../../host/host.ts';
+import type { Network } from '../../../host/interfaces.ts';
+import { decodeJson } from '../../../lib/bytes.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { type Random, randomBytes } from '../../../lib/random.ts';
+import { version } from '../../../lib/version.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import {
+  isWitness,
+  type MemberRecord,
+  memberRecords,
+  nodeNameRecords,
+  settingsRecord,
+  type TokenRecord,
+  tokenRecords,
+} from '../../../records/cluster-records.ts';
+import {
+  createToken,
+  formatToken,
+  hashOf,
+  hashOfAuthority,
+  joinProof,
+  parseToken,
+  sameProof,
+} from '../../../records/join-token.ts';
+import { knownAmong } from '../../../records/links.ts';
+import { authorityOf } from '../../../records/pki.ts';
+import { membersIn } from '../../../records/recorded-members.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import type { ClusterStore, StoreReader } from '../../../store/types.ts';
+import { rangeProblems } from '../cidrs.ts';
+import { controlPlaneSize } from '../control-plane-size.ts';
+import { multiaddrOf } from '../multiaddr.ts';
+import { isExpired } from './tokens.ts';
+
+/** What a newcomer tells of itself. Earlier releases leave its networks out. */
+type Newcomer = Omit<MemberRecord, 'id'> & { networks?: readonly Network[] };
+
+type JoinRequest = { type: 'hello' } | { type: 'join'; tokenId: string; nonce: string; member: Newcomer; proof: string };
+
+type JoinAnswer =
+  /** Earlier releases do not tell that they know what a witness is. */
+  | { type: 'hello'; knowsWitness?: true }
+  | { type: 'admitted'; members: Member[]; caHash: string; proof: string }
+  | { type: 'refused'; message: string };
+
+const encode = (message: JoinRequest | JoinAnswer) => Buffer.from(JSON.stringify(message));
+
+export interface JoinOptions {
+  /** `host:port` of any member's peer port. */
+  address: string;
+  token: string;
+  self: MemberRecord;
+  /** The networks of this machine, which must not overlap the cluster's ranges. */
+  networks?: readonly Network[];
+  ask: AskPeer;
+  random: Random;
+}
+
+const wrongToken = 'the join token is invalid; create a new one on a member with: kontiki token create';
+const usedToken =
+  'the join token has no uses left; create a new one for each node: kontiki member add, ' +
+  'or one for N nodes: kontiki token create --nodes N';
+
+const tooOldForWitness = `a witness requires release ${version} on all nodes: upgrade them first`;
+
+const apiPortUsual = 6443;
+const networksMax = 100;
+
+/** Returns the members to connect to. Throws NodeError 'InvalidToken' or 'JoinRefused'. */
+export async function joinCluster({ address, token: text, self, networks = [], ask, random }: JoinOptions): Promise<Member[]> {
+  const token = parseToken(text);
+  const multiaddr = multiaddrOf(address);
+  try {
+    const { from, answer: greeting } = await ask(multiaddr, encode({ type: 'hello' }));
+    const { knowsWitness } = decodeJson<{ knowsWitness?: true }>(greeting);
+    if (isWitness(self) && !knowsWitness) throw new NodeError('JoinRefused', `${address}: ${tooOldForWitness}`);
+    const nonce = randomBytes(random, 16).toString('hex');
+    const secretHash = hashOf(token.secret);
+    const { id: _id, ...record } = self;
+    const member: Newcomer = { ...record, networks: networks.slice(0, networksMax) };
+    const proof = joinProof('newcomer', secretHash, self.id, from, nonce, JSON.stringify(member));
+    const reply = await ask(multiaddr, encode({ type: 'join', tokenId: token.id, nonce, member, proof }));
+    if (reply.from !== from) throw new NodeError('JoinRefused', `the identity of ${address} changed during the join`);
+    const answer = decodeJson<JoinAnswer>(reply.answer);
+    if (answer.type === 'refused') throw new NodeError('JoinRefused', answer.message);
+    if (answer.type !== 'admitted') throw new NodeError('JoinRefused', `unexpected response from ${address}`);
+    const content = JSON.stringify([answer.members, answer.caHash]);
+    const expected = joinProof('member', secretHash, self.id, from, nonce, content);
+    if (!sameProof(expected, answer.proof) || answer.caHash.slice(0, 32) !== token.caHash) {
+      throw new NodeError('JoinRefused', `${address} is not a member of the cluster that issued this token`);
+    }
+    return answer.members;
+  } catch (error) {
+    if (error instanceof NodeError) throw error;
+    const port = Number(address.split(':').at(-1));
+    const reason = [apiPortUsual, self.apiPort].includes(port)
+      ? `${port} is the API server port; use the peer port: 7420, unless peer.port is set on that node`
+      : errorMessage(error);
+    throw new NodeError('JoinRefused', `cannot join through ${address}: ${reason}`, { address }, error);
+  }
+}
+
+/** Answers joining machines on a member. */
+export class JoinService {
+  readonly #opening: Promise<ClusterStore>;
+  readonly #host: Pick<Host, 'clock' | 'random'>;
+
+  /** `store` shows tokens and authority decrypted. Requests wait until it resolves; it must not reject. */
+  constructor(store: ClusterStore | Promise<ClusterStore>, host: Pick<Host, 'clock' | 'random'>) {
+    this.#opening = Promise.resolve(store);
+    this.#host = host;
+  }
+
+  /** Creates a token that is valid for `ttlMs`, and admits so many machines; without their number, any. */
+  async issueToken(ttlMs: number, machines?: number, forWorkers = false): Promise<string> {
+    const store = await this.#opening;
+    await store.barrier();
+    const token = createToken(hashOfAuthority(authorityOf(store)), this.#host.random);
+    const expiresMs = this.#host.clock.wallMs() + ttlMs;
+    const counted = machines === undefined ? {} : { machinesLeft: machines };
+    const record: TokenRecord = {
+      id: token.id,
+      secretHash: hashOf(token.secret),
+      expiresMs,
+      ttlMs,
+      ...counted,
+      ...(forWorkers && { forWorkers }),
+    };
+    const stored = tokenRecords.at(token.id);
+    await store.write({ conditions: [stored.absent()], operations: [stored.put(record)] });
+    return formatToken(token);
+  }
+
+  /** Answers one request of the peer `from`. `ownId` is the id of this peer. */
+  async answer(ownId: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    let request: JoinRequest;
+    try {
+      request = decodeJson<JoinRequest>(bytes);
+    } catch {
+      return encode({ type: 'refused', message: 'malformed request' });
+    }
+    if (request.type === 'hello') return encode({ type: 'hello', knowsWitness: true });
+    if (request.type !== 'join' || !isMember(request.member)) return encode({ type: 'refused', message: 'malformed request' });
+    return encode(await this.#admit(ownId, from, request));
+  }
+
+  async #admit(ownId: string, from: string, request: Extract<JoinRequest, { type: 'join' }>): Promise<JoinAnswer> {
+    const store = await this.#opening;
+    await store.barrier();
+    const token = typeof request.tokenId === 'string' ? tokenRecords.at(request.tokenId).get(store) : undefined;
+    const content = JSON.stringify(request.member);
+    const expected = token && joinProof('newcomer', token.secretHash, from, ownId, String(request.nonce), content);
+    if (!token || !expected || !sameProof(expected, String(request.proof))) {
+      return { type: 'refused', message: wrongToken };
+    }
+    if (isExpired(token, this.#host.clock.wallMs())) {
+      const why =
+        token.expiresMs < this.#host.clock.wallMs()
+          ? 'has expired'
+          : "was created on a node whose clock was ahead of this member's";
+      return { type: 'refused', message: `the join token ${why}; create a new one on a member with: kontiki token create` };
+    }
+    const { nodeName, addresses, apiAddress, apiPort, incarnation, networks, ownKeysOnly } = request.member;
+    const misplaced = misplacement(store, from, apiAddress, networks) ?? wrongFamily(store, request.member);
+    if (misplaced) return { type: 'refused', message: misplaced };
+    if (!ownKeysOnly && membersIn(store).every((member) => member.ownKeysOnly)) {
+      return {
+        type: 'refused',
+        message: `this host runs an older release than the cluster: install release ${version} first`,
+      };
+    }
+    const unfit = witnessProblem(membersIn(store), from, request.member);
+    if (unfit) return { type: 'refused', message: unfit };
+    const { knowsWitness, log } = request.member;
+    const kept = {
+      ...(token.forWorkers && !isWitness({ log }) && { wanted: 'client' as const }),
+      ...(ownKeysOnly && { ownKeysOnly }),
+      ...(knowsWitness && { knowsWitness }),
+      ...(isWitness({ log }) && { log }),
+    };
+    const member = { id: from, nodeName, addresses, apiAddress, apiPort, incarnation, ...kept };
+    const refusal = await this.#record(store, member, token.id);
+    if (refusal) return { type: 'refused', message: refusal };
+    // All of a large cluster would not fit into an answer.
+    const members = knownAmong(membersIn(store))(from).map(({ id, addresses, nodeName, log }) => ({
+      id,
+      addresses,
+      nodeName,
+      log,
+    }));
+    const caHash = hashOfAuthority(authorityOf(store));
+    const proof = joinProof('member', token.secretHash, from, ownId, String(request.nonce), JSON.stringify([members, caHash]));
+    return { type: 'admitted', members, caHash, proof };
+  }
+
+  /**
+   * Writes the newcomer's record, and in the same transaction that the token admits one machine less. A member that asks again, because it did
+   * not hear the answer, needs no second use. Returns the reason when it is refused.
+   */
+  async #record(store: ClusterStore, member: MemberRecord, tokenId: string): Promise<string | undefined> {
+    for (;;) {
+      const holder = membersIn(store).find((other) => other.nodeName === member.nodeName && other.id !== member.id);
+      if (holder) {
+        return (
+          `a node named ${member.nodeName} is already a member, with a different identity; if that was this host and its data is ` +
+          `lost, run on a member: kontiki member remove ${member.nodeName}, then join again; otherwise choose another nodeName`
+        );
+      }
+      const own = memberRecords.at(member.id);
+      const { value: before, unchanged } = own.read(store);
+      const wanted = before?.wanted ?? member.wanted;
+      const others = membersIn(store).filter(({ id }) => id !== member.id);
+      const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : placeOfNewcomer(others));
+      const next = { ...member, log, ...(wanted ? { wanted } : {}) };
+      if (wanted === 'gone') return `${member.nodeName} is being removed; join again when the removal has finished`;
+      // Somebody may have revoked it meanwhile.
+      const admission = tokenRecords.at(tokenId);
+      const { value: token, unchanged: tokenUnchanged } = admission.read(store);
+      if (!token) return wrongToken;
+      const { machinesLeft } = token;
+      const isCounted = machinesLeft !== undefined && !before;
+      if (isCounted && machinesLeft < 1) return usedToken;
+      const name = nodeNameRecords.at(member.nodeName);
+      const use = isCounted ? [admission.put({ ...token, machinesLeft: machinesLeft - 1 })] : [];
+      const result = await store.write({
+        conditions: [unchanged, name.read(store).unchanged, tokenUnchanged],
+        operations: [own.put(next), name.put(member.id), ...use],
+      });
+      if (result.ok) return undefined;
+    }
+  }
+}
+
+/**
+ * A newcomer's address must not be in a cluster range, nor may its networks overlap one. Clusters that were founded with machines in their
+ * ranges keep accepting them.
+ */
+function misplacement(store: StoreReader, id: string, apiAddress: string, networks?: readonly Network[]): string | undefined {
+  const settings = settingsRecord.get(store);
+  if (!settings || !isIP(apiAddress)) return undefined;
+  const [problem] = rangeProblems(settings, apiAddress, networks);
+  if (problem === undefined) return undefined;
+  const others = membersIn(store).filter((member) => isIP(member.apiAddress));
+  const isUsual = others.some((member) => member.id === id || rangeProblems(settings, member.apiAddress).length > 0);
+  return isUsual ? undefined : problem;
+}
+
+/** A node of an IP family that the pod CIDR lacks would never become Ready. A witness has no pods. */
+function wrongFamily(store: StoreReader, { apiAddress, log }: Newcomer): string | undefined {
+  const settings = settingsRecord.get(store);
+  if (!settings || !isIP(apiAddress) || isWitness({ log })) return undefined;
+  return familyProblem(settings, apiAddress);
+}
+
+/** Why a cluster with these members cannot admit the newcomer `id`: it, or they, cannot deal with a witness. Pure. */
+export function witnessProblem(
+  members: readonly MemberRecord[],
+  id: string,
+  { log, knowsWitness }: Pick<MemberRecord, 'log' | 'knowsWitness'>,
+): string | undefined {
+  const others = members.filter((member) => member.id !== id);
+  const present = others.find(isWitness);
+  if (!isWitness({ log })) {
+    const isOld = present !== undefined && !knowsWitness;
+    return isOld ? `this host runs an older release without witness support: install release ${version} first` : undefined;
+  }
+  if (present) {
+    const cure = `if it is lost, run on a member: kontiki member remove ${present.nodeName}`;
+    return `the cluster already has a witness, ${present.nodeName}, and needs only one; ${cure}`;
+  }
+  const old = others.filter((member) => !member.knowsWitness).map(({ nodeName }) => nodeName);
+  return old.length > 0 ? `${old.join(', ')}: ${tooOldForWitness}` : undefined;
+}
+
+/** Whether a newcomer beside these machines should hold the log from the start, rather than be called to it later. */
+export function placeOfNewcomer(others: readonly MemberRecord[]): 'held' | 'none' {
+  const willing = others.filter((record) => !isWitness(record) && ['auto', 'voter'].includes(record.wanted ?? 'auto'));
+  const holding = willing.filter(({ log = 'held' }) => log === 'held' || log === 'called');
+  return holding.length < controlPlaneSize(willing.length + 1) ? 'held' : 'none';
+}
+
+/** Whether all fields of a member record except the id have the right types. */
+export function isMember(value: unknown): value is Newcomer {
+  const member = value as Partial<Newcomer> | null;
+  return (
+    typeof member === 'object' &&
+    member !== null &&
+    typeof member.nodeName === 'string' &&
+    /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/.test(member.nodeName) &&
+    Array.isArray(member.addresses) &&
+    member.addresses.length > 0 &&
+    member.addresses.length <= 16 &&
+    member.addresses.every((address) => typeof address === 'string' && address.length < 256) &&
+    typeof member.apiAddress === 'string' &&
+    Number.isInteger(member.apiPort) &&
+    (member.incarnation === undefined || Number.isInteger(member.incarnation)) &&
+    (member.log === undefined || typeof member.log === 'string') &&
+    (member.ownKeysOnly === undefined || member.ownKeysOnly === true) &&
+    (member.knowsWitness === undefined || member.knowsWitness === true) &&
+    (member.networks === undefined || (Array.isArray(member.networks) && member.networks.length <= networksMax)) &&
+    (member.networks ?? []).every(isNetwork)
+  );
+}
+
+function isNetwork(value: unknown): value is Network {
+  const { device, range } = (value ?? {}) as Partial<Network>;
+  const [address = '', bits = ''] = typeof range === 'string' ? range.split('/') : [];
+  const bitsMax = { 0: -1, 4: 32, 6: 128 }[isIP(address) as 0 | 4 | 6];
+  return typeof device === 'string' && device.length < 256 && /^\d{1,3}$/.test(bits) && Number(bits) <= bitsMax;
+}

@@ -1,0 +1,39 @@
+/** Lists and revokes join tokens, and deletes them some time after they have expired. */
+import { NodeError } from '../../../lib/node-error.ts';
+import { isInFuture } from '../../../lib/stored-time.ts';
+import { type TokenRecord, tokenRecords } from '../../../records/cluster-records.ts';
+import type { TokenView } from '../../../rpc/messages/membership.ts';
+import type { ClusterStore, StoreReader } from '../../../store/types.ts';
+
+/** The clock of the member that checks a token decides. The leader's clock may be ahead of it by no more than this. */
+const expiredKeptMs = 3_600_000;
+/** Expired tokens that one transaction deletes. The next round deletes the others. */
+const deletedAtOnceMax = 128;
+
+/** True also for a token that began in the future: a wrong clock made it, and it would last too long. Clocks may differ by `skewMs` besides. */
+export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number, skewMs = 0): boolean {
+  return expiresMs < nowMs - skewMs || isInFuture(expiresMs - ttlMs, nowMs + skewMs);
+}
+
+export function listTokens(store: StoreReader, nowMs: number): TokenView[] {
+  return tokenRecords.list(store).map((token) => {
+    const { id, expiresMs, machinesLeft } = token;
+    return { id, expiresMs, expired: isExpired(token, nowMs), ...(machinesLeft === undefined ? {} : { machinesLeft }) };
+  });
+}
+
+/** Nobody can join with the token from now on. Throws NodeError 'InvalidToken' when there is none with this id. */
+export async function revokeToken(store: ClusterStore, id: string, signal?: AbortSignal): Promise<void> {
+  await store.barrier(signal);
+  const token = tokenRecords.at(id);
+  if (!token.get(store)) throw new NodeError('InvalidToken', `join token ${id} not found; see: kontiki token list`);
+  await store.write({ conditions: [], operations: [token.delete()] }, signal);
+}
+
+/** Returns how many were deleted. */
+export async function deleteExpiredTokens(store: ClusterStore, nowMs: number, signal: AbortSignal): Promise<number> {
+  const expired = tokenRecords.list(store).filter((token) => isExpired(token, nowMs, expiredKeptMs));
+  const operations = expired.slice(0, deletedAtOnceMax).map(({ id }) => tokenRecords.at(id).delete());
+  if (operations.length > 0) await store.write({ conditions: [], operations }, signal);
+  return operations.length;
+}

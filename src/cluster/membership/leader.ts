@@ -1,0 +1,149 @@
+/**
+ * Carries out the membership keeper's decisions while this peer leads, and deletes the records of removed machines and old
+ * tokens.
+ */
+
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import { type Clock, timeoutSignal } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import type { PeerThread } from '../../peer/peer-thread-handle.ts';
+import { memberIn, memberPrefix, nodeNameRecords } from '../../records/cluster-records.ts';
+import { setLogPlace } from '../../records/member-record.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { ClusterStore, Operation } from '../../store/types.ts';
+import { Reconciler, records } from '../part.ts';
+import { deleteExpiredTokens } from './join/tokens.ts';
+import { changeOf, nextMembershipStep } from './plan.ts';
+import { awayRecords } from './planned-restart.ts';
+import type { MembershipView, RecordedMember } from './view.ts';
+
+const roundMs = 250;
+/** While there is nothing to do: a changed record is looked at when it comes. */
+const calmRoundMs = 1_000;
+/** What has kept a step from being taken is looked at again after this time, even if nothing seems to have changed. */
+const calmMs = 2_000;
+const cleanUpMs = 60_000;
+const stepTimeoutMs = 10_000;
+
+const placeBefore = { called: 'none', none: 'called', dismissed: 'held' } as const;
+
+export interface MembershipTaskOptions {
+  store: ClusterStore;
+  peer: PeerThread;
+  nodeHealth: NodeHealth;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class MembershipTask {
+  readonly #options: MembershipTaskOptions;
+  readonly #tasks: Reconciler[];
+  /** When this leader first saw each machine called dead, on the monotonic clock. */
+  readonly #deadSince = new Map<string, number>();
+  /** What was known when there was nothing to do, and until when that counts. */
+  #calm = { facts: '', untilMs: 0 };
+
+  constructor(options: MembershipTaskOptions) {
+    const { clock, logger, store } = options;
+    this.#options = options;
+    this.#tasks = [
+      new Reconciler({
+        logger,
+        clock,
+        intervalMs: () => (clock.monotonicMs() < this.#calm.untilMs ? calmRoundMs : roundMs),
+        watch: [records(store.local, memberPrefix)],
+        reconcile: (signal) => this.#round(signal),
+        failure: 'membership change failed; retrying',
+      }),
+      new Reconciler({
+        logger,
+        clock,
+        intervalMs: cleanUpMs,
+        reconcile: async (signal) => {
+          const deleted = await deleteExpiredTokens(store, clock.wallMs(), signal);
+          if (deleted > 0) logger.info({ deleted }, 'deleted expired join tokens');
+        },
+        failure: 'failed to delete expired join tokens; retrying',
+      }),
+    ];
+  }
+
+  start(): void {
+    for (const task of this.#tasks) task.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#tasks.map((task) => task.stop()));
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const { peer, store, logger, nodeHealth, clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const recorded = recordedMembers(store, nodeHealth, this.#deadSince, nowMs);
+    const facts = JSON.stringify([peer.changes, ...recorded]);
+    if (facts === this.#calm.facts && nowMs < this.#calm.untilMs) return;
+    const status = await peer.call('status', null, signal);
+    if (status.role !== 'leader') return;
+    const view = { status, recorded };
+    const step = nextMembershipStep(view);
+    // Created only when there is a step to take: most rounds have none, and each timeout would end in an error that nobody
+    // handles.
+    const bounded = () => timeoutSignal(clock, stepTimeoutMs, signal);
+    if (step?.type === 'transfer') {
+      logger.info({ to: step.peer }, 'transferring leadership before this node stops being a voter');
+      return await peer.call('transferLeadership', step.peer, bounded());
+    }
+    if (step?.type === 'log') {
+      logger.info({ ...step }, "changing a node's role");
+      await setLogPlace(store, step.peer, [placeBefore[step.to]], step.to, bounded());
+      return;
+    }
+    if (step) {
+      logger.info({ ...step }, 'membership changes');
+      return await peer.changeMembership(step.type === 'exchange' ? changeOf(status.membership, step) : step, bounded());
+    }
+    await this.#deleteGone(status, view, bounded);
+    // Learners become voters as soon as they have caught up, of which nobody tells.
+    if (status.membership.learners.length === 0) this.#calm = { facts, untilMs: nowMs + calmMs };
+  }
+
+  /** Deletes a record only after its peer has left Raft: until then the others must stay connected to it. */
+  async #deleteGone({ membership }: ConsensusStatus, { recorded }: MembershipView, bounded: () => AbortSignal): Promise<void> {
+    const { store, logger } = this.#options;
+    const { voters, votersOutgoing, learners } = membership;
+    for (const record of store.list(memberPrefix).records) {
+      const { id, nodeName } = memberIn(record);
+      if (recorded.get(id)?.wanted !== 'gone' || [...voters, ...votersOutgoing, ...learners].includes(id)) continue;
+      const name = nodeNameRecords.at(nodeName);
+      const owner = name.read(store);
+      const conditions = [{ key: record.key, modRevision: record.modRevision }];
+      const operations: Operation[] = [{ type: 'delete', key: record.key }];
+      if (owner.value === id) {
+        conditions.push(owner.unchanged);
+        operations.push(name.delete(), awayRecords.at(nodeName).delete());
+      }
+      await store.write({ conditions, operations }, bounded());
+      logger.info({ peer: id, nodeName }, 'removed a node from the cluster');
+    }
+  }
+}
+
+/** The member records with the failure detector's verdicts. Updates `deadSince`. */
+export function recordedMembers(
+  store: Pick<ClusterStore, 'list'>,
+  nodeHealth: NodeHealth,
+  deadSince: Map<string, number>,
+  nowMs: number,
+): Map<string, RecordedMember> {
+  const recorded = new Map<string, RecordedMember>();
+  for (const { id, nodeName, wanted = 'auto', log = 'held' } of membersIn(store)) {
+    const dead = nodeHealth.get(nodeName)?.verdict === 'dead';
+    if (!dead) deadSince.delete(id);
+    else if (!deadSince.has(id)) deadSince.set(id, nowMs);
+    const deadForMs = dead ? nowMs - (deadSince.get(id) ?? nowMs) : undefined;
+    recorded.set(id, { wanted, deadForMs, log });
+  }
+  for (const id of deadSince.keys()) if (!recorded.has(id)) deadSince.delete(id);
+  return recorded;
+}

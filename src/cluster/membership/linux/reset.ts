@@ -1,0 +1,172 @@
+/**
+ * Removes what a machine's daemon has made: processes, mounts, cgroups, data; claims' volumes only when asked to. Works without the daemon,
+ * from what the kernel reports, so it also cleans up after a crash. A user's files and mounts beside Kontiki's stay.
+ */
+
+import { spawnSync } from 'node:child_process';
+import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
+import { isAgentError } from '../../../agent/errors.ts';
+import { childCgroups, processesIn, removeCgroup } from '../../../agent/host/cgroup-hierarchies.ts';
+import { thawPausedVolumes } from '../../../agent/volumes/local/disk-guard.ts';
+import { copiesFolder, storedVolumes, volumesFolder } from '../../../agent/volumes/local/stored-volumes.ts';
+import { type NodeConfig, pathsOf } from '../../../config/config.ts';
+import { foreignAgentNames } from '../../../data-dir/linux/agent-entries.ts';
+import { demandUnlocked } from '../../../data-dir/linux/lock.ts';
+import { foreignNames } from '../../../data-dir/linux/private-directory.ts';
+import { linuxFiles } from '../../../host/linux/index.ts';
+import { realFolder } from '../../../host/linux/real-path.ts';
+import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
+import { errorCode } from '../../../lib/errors.ts';
+import { createLogger } from '../../../lib/logger.ts';
+import { mountsAt } from '../../../lib/mount-table.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { destroy, type Removal, removeScratchSync } from '../../../lib/removal.ts';
+import { noteReset } from '../membership-file.ts';
+
+const cgroupMount = '/sys/fs/cgroup';
+const roundsMax = 100;
+const roundMs = 50;
+/** Everything that holds the data of volumes in the agent's directory has a name that starts like this. */
+const volumePrefix = 'volume';
+
+/**
+ * Can be repeated. The next agent finds the kept volumes, and `kontiki backup restore latest` still finds the backups. Throws NodeError
+ * 'AlreadyRunning' while the daemon, a restore or a recovery uses the data directory. `logger` defaults to standard error, because the node's
+ * own log is deleted too.
+ */
+export async function resetMachine(
+  config: NodeConfig,
+  volumes: 'keep' | 'delete' = 'keep',
+  logger: Removal['logger'] = createLogger('node', 'info'),
+): Promise<void> {
+  await clearMachine(config);
+  noteReset(linuxFiles, config);
+  const { agent } = pathsOf(config.dataDir);
+  if (volumes === 'delete') rmSync(config.placeFile, { force: true });
+  const command = volumes === 'delete' ? 'kontiki reset --delete-volumes' : 'kontiki reset';
+  const [ofAgent, ofNode] = directoriesOf(config);
+  const kept = volumes === 'delete' ? [] : volumeEntriesIn(ofAgent);
+  destroy(config.dataDir, { reason: { type: 'command', command }, logger }, () => {
+    removeFolder(ofAgent.path, [...ofAgent.foreign, ...kept]);
+    removeFolder(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign);
+  });
+}
+
+interface Directory {
+  path: string;
+  /** The entries that are a user's. They are neither deleted nor unmounted. */
+  foreign: string[];
+}
+
+/** The agent's directory may be a disk of its own, or a symlink to a directory on one. */
+function directoriesOf({ dataDir }: NodeConfig): [agent: Directory, node: Directory] {
+  const { agent } = pathsOf(dataDir);
+  const entry = lstatSync(agent, { throwIfNoEntry: false });
+  const isMounted = entry !== undefined && mountsAt(agent).some(({ point }) => point === agent);
+  const path = realFolder(agent);
+  const foreign = existsSync(dataDir) ? foreignNames(dataDir) : [];
+  return [
+    { path, foreign: isMounted || entry?.isSymbolicLink() ? foreignAgentNames(path) : [] },
+    { path: dataDir, foreign: isMounted ? [...foreign, basename(agent)] : foreign },
+  ];
+}
+
+/** What a reset keeps: none if there is no file in these directories. Files that `volumesOf` does not list count too, such as the trash. */
+function volumeEntriesIn({ path: agent, foreign }: Directory): string[] {
+  const isOfVolumes = (name: string) => name.startsWith(volumePrefix) && !foreign.includes(name);
+  const entries = existsSync(agent) ? readdirSync(agent).filter(isOfVolumes) : [];
+  // A link whose disk is not mounted may lead to volumes.
+  const hasFiles = (path: string) =>
+    !existsSync(path) ||
+    (statSync(path).isDirectory() &&
+      readdirSync(path, { recursive: true, withFileTypes: true }).some((one) => !one.isDirectory()));
+  return entries.some((name) => hasFiles(join(agent, name))) ? entries : [];
+}
+
+/** The volumes of claims on this machine's disk. */
+export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realFolder(pathsOf(dataDir).agent));
+
+/** Those of them that are replicas of a replicated volume. */
+export const replicasOf = (config: NodeConfig) =>
+  volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesFolder);
+
+/** The directory itself stays if anything in it is kept. */
+function removeFolder(folder: string, kept: readonly string[]): void {
+  if (!existsSync(folder)) return;
+  for (const name of readdirSync(folder)) if (!kept.includes(name)) removeScratchSync(join(folder, name));
+  if (kept.length > 0) return;
+  try {
+    rmdirSync(folder);
+  } catch (error) {
+    // A disk of its own stays mounted there.
+    if (errorCode(error) !== 'EBUSY') throw error;
+  }
+}
+
+/**
+ * Works like resetMachine, but the data stays: the daemon's next start finds the machine as after a reboot. Returns why another container runtime
+ * still has records of pods, whose processes have ended.
+ */
+export async function clearMachine(config: NodeConfig, clock: Clock = systemClock): Promise<Error[]> {
+  demandUnlocked(pathsOf(config.dataDir));
+  const roots = cgroupRoots(config.agent.cgroupRoot);
+  const leave = () =>
+    leaveRuntime(realFolder(pathsOf(config.dataDir).agent)).catch((error: unknown) => {
+      // What it runs ends below. Only its own records of that stay, in a runtime that is perhaps gone.
+      if (!isAgentError(error, 'RuntimeAway')) throw error;
+      return [];
+    });
+  const stuck = await leave();
+  await endContainers(config, clock);
+  // A runtime that could not end a pod may remove it now.
+  const left = stuck.length > 0 ? await leave() : [];
+  for (const directory of directoriesOf(config)) unmountBelow(directory);
+  for (const root of roots) await removeCgroup(root, clock);
+  return left;
+}
+
+/** The cgroup's folder in each controller's hierarchy (v1), or its only folder (v2). */
+function cgroupRoots(name: string): string[] {
+  const hierarchies = existsSync(`${cgroupMount}/cgroup.controllers`)
+    ? [cgroupMount]
+    : readdirSync(cgroupMount).map((controller) => `${cgroupMount}/${controller}`);
+  return hierarchies.map((hierarchy) => `${hierarchy}/${name}`).filter((folder) => existsSync(folder));
+}
+
+/** Kills everything that this node's agent runs. The agent must have exited. */
+export async function endContainers(config: NodeConfig, clock: Clock): Promise<void> {
+  const roots = cgroupRoots(config.agent.cgroupRoot);
+  for (let round = 0; round < roundsMax; round++) {
+    const pids = new Set((await Promise.all(roots.map(processesBelow))).flat());
+    if (pids.size === 0) return;
+    for (const pid of pids) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch (error) {
+        if (errorCode(error) !== 'ESRCH') throw error;
+      }
+    }
+    thawPausedVolumes(join(realFolder(pathsOf(config.dataDir).agent), volumesFolder));
+    await delay(clock, roundMs);
+  }
+  throw new NodeError('InvalidConfig', `failed to kill the processes under ${roots.join(', ')}`);
+}
+
+async function processesBelow(folder: string): Promise<number[]> {
+  const below = (await childCgroups(folder)).map((name) => processesBelow(join(folder, name)));
+  return [...(await processesIn(folder)), ...(await Promise.all(below)).flat()];
+}
+
+/** Unmounts the latest and deepest mounts first. */
+function unmountBelow({ path, foreign }: Directory): void {
+  if (!existsSync(path)) return;
+  const isOurs = (point: string) => point !== path && !foreign.some((name) => `${point}/`.startsWith(join(path, name, '/')));
+  for (let round = 0; round < roundsMax; round++) {
+    const mounts = mountsAt(path).filter(({ point }) => isOurs(point));
+    if (mounts.length === 0) return;
+    for (const { point } of mounts) spawnSync('umount', ['--lazy', point], { stdio: 'ignore' });
+  }
+  throw new NodeError('InvalidConfig', `failed to unmount everything under ${path}; see: grep ${path} /proc/self/mountinfo`);
+}

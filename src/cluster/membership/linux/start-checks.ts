@@ -1,0 +1,78 @@
+/**
+ * Checks what a start needs from the machine before anything is created or changed. Each problem is one line with the key, its
+ * value, and what the machine has instead.
+ */
+import { createServer, isIPv6 } from 'node:net';
+import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
+import { type NodeConfig, pathsOf } from '../../../config/config.ts';
+import { type Identity, removedMessage } from '../../../data-dir/identity.ts';
+import { readIfExists } from '../../../host/linux/durable-file.ts';
+import { ownAddresses, ownNetworks } from '../../../host/linux/network.ts';
+import { errorCode, errorMessage } from '../../../lib/errors.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { unreachable } from '../../../lib/unreachable-addresses.ts';
+import { rangeProblems } from '../cidrs.ts';
+
+/**
+ * Throws NodeError 'InvalidConfig' or 'Removed'. `identity` is undefined on a machine that was never started. The address ranges
+ * are checked here only for a machine that founds its cluster; a member checks them for one that joins.
+ */
+export async function checkStart(
+  config: NodeConfig,
+  identity: Identity | undefined,
+  joins: boolean,
+  { checksKernel = true } = {},
+): Promise<void> {
+  if (identity?.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
+  const { nodeName, nodeIp, peer, api, cluster } = config;
+  const problems: string[] = [];
+  // One from the configuration was checked with it, and a member has its name for ever.
+  if (!identity?.member && !new RegExp(schema.properties.nodeName.pattern).test(nodeName)) {
+    problems.push(
+      `the hostname ${nodeName} is not a valid node name: set nodeName, using only lowercase letters, digits, - and .`,
+    );
+  }
+  if (unreachable.check(nodeIp, isIPv6(nodeIp) ? 'ipv6' : 'ipv4') && !isKnownAs(config, identity)) {
+    problems.push(`nodeIp ${nodeIp} is not reachable from other nodes; ${present()}`);
+  } else {
+    problems.push(...(await listenProblems('nodeIp', nodeIp, 'peer.port', peer.port)));
+  }
+  if (!config.witness) problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)));
+  if (!identity?.member && !joins) problems.push(...rangeProblems(cluster, nodeIp, ownNetworks()));
+  // A member starts in any case: its vote and its data are needed, also while it cannot run pods.
+  if (checksKernel && !identity?.member && !config.witness && !identity?.witness) {
+    const { kernelFix, probeKernel } = await import('../../../agent/kernel-features.ts');
+    const { missing } = probeKernel(cluster.podCidr);
+    if (missing.length > 0) problems.push(`this kernel lacks features that pods need: ${missing.join(', ')}; ${kernelFix}`);
+  }
+  if (problems.length > 0) throw new NodeError('InvalidConfig', problems.join('; '), { problems });
+}
+
+/**
+ * Whether this machine is a member under this address already. Such a machine must still start: earlier versions allowed these
+ * addresses.
+ */
+function isKnownAs({ dataDir, nodeIp }: NodeConfig, identity: Identity | undefined): boolean {
+  return identity?.member === true && (readIfExists(pathsOf(dataDir).members) ?? '').includes(`/${nodeIp}/`);
+}
+
+const present = () => {
+  const addresses = ownAddresses();
+  return addresses.length > 0
+    ? `this host has ${addresses.join(', ')}`
+    : 'this host has only a loopback address: configure its network first';
+};
+
+/** Tries to listen, because only the kernel knows whether that is possible. */
+function listenProblems(hostKey: string, host: string, portKey: string, port: number): Promise<string[]> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', (error) => {
+      const code = errorCode(error);
+      if (code === 'EADDRNOTAVAIL') resolve([`${hostKey} ${host} is not a local IP address; ${present()}`]);
+      else if (code === 'EADDRINUSE') resolve([`${portKey} ${port} is in use by another process; find it with: ss -ltnp`]);
+      else resolve([`cannot listen on ${portKey} ${port} at ${host}: ${errorMessage(error)}`]);
+    });
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve([])));
+  });
+}

@@ -1,0 +1,107 @@
+/** Answers the questions of other peers, and of strangers, on a member that holds the state. */
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { holdsState, type MemberRecord, memberKey, memberRecords } from '../../records/cluster-records.ts';
+import type { AnswerTo } from '../../rpc/questions.ts';
+import { type AnswersQuestions, readQuestion } from '../../rpc/questions.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { isMember, type JoinService } from './join/join.ts';
+import { replaceMember } from './replace/replace-member.ts';
+import { membersOf } from './workers/cluster-routes.ts';
+
+export interface MemberQuestionsOptions {
+  id: string;
+  store: ClusterStore;
+  clock: Clock;
+  joinService: JoinService;
+  status: () => Promise<ConsensusStatus>;
+  loggedBy: (peer: string) => Promise<number | undefined>;
+  /** The one in use first; empty while this peer has none. */
+  clusterKeys: () => readonly Buffer[];
+}
+
+export class MemberQuestions implements AnswersQuestions {
+  readonly #options: MemberQuestionsOptions;
+
+  constructor(options: MemberQuestionsOptions) {
+    this.#options = options;
+  }
+
+  answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    return this.answerFor(this.#options.id, from, bytes);
+  }
+
+  async answerFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const { joinService } = this.#options;
+    const question = readQuestion(bytes);
+    switch (question?.type) {
+      case 'standing':
+        return Buffer.from(JSON.stringify(await this.#standing(from)));
+      case 'logged':
+        return Buffer.from(JSON.stringify(await this.#logged(from)));
+      case 'progress':
+        return Buffer.from(JSON.stringify(await this.#progress(from)));
+      case 'log-members':
+        return Buffer.from(JSON.stringify(await this.#logMembers(from)));
+      case 'cluster-key':
+        return Buffer.from(JSON.stringify(await this.#clusterKey(from)));
+      case 'holds':
+        return Buffer.from(JSON.stringify(await this.#holds(String(question.peer))));
+      case 'replace':
+        return Buffer.from(JSON.stringify(await this.#replace(from, question.member)));
+      default:
+        return await joinService.answer(id, from, bytes);
+    }
+  }
+
+  async #standing(from: string): Promise<AnswerTo<'standing'>> {
+    const { store } = this.#options;
+    await store.barrier();
+    return { type: 'standing', member: store.get(memberKey(from)) !== undefined };
+  }
+
+  async #logged(from: string): Promise<AnswerTo<'logged'>> {
+    const index = await this.#options.loggedBy(from);
+    return { type: 'logged', ...(index === undefined ? {} : { index }) };
+  }
+
+  async #clusterKey(from: string): Promise<AnswerTo<'cluster-key'>> {
+    const { store, clusterKeys } = this.#options;
+    await store.barrier();
+    const record = memberRecords.at(from).get(store);
+    const [key, ...others] = clusterKeys().map((each) => each.toString('base64'));
+    if (!key || !record || record.wanted === 'gone' || !holdsState(record)) return { type: 'cluster-key' };
+    return { type: 'cluster-key', key, others };
+  }
+
+  async #holds(peer: string): Promise<AnswerTo<'holds'>> {
+    const { store } = this.#options;
+    await store.barrier();
+    const found = memberRecords.at(peer).get(store);
+    return { type: 'holds', holds: found !== undefined && holdsState(found) };
+  }
+
+  /** A witness has no state in which it could look. */
+  async #logMembers(from: string): Promise<AnswerTo<'log-members'>> {
+    const { store } = this.#options;
+    await store.barrier();
+    if (!store.get(memberKey(from))) return { type: 'log-members' };
+    const members = membersOf(store).filter(({ log }) => log !== 'none');
+    return { type: 'log-members', members };
+  }
+
+  async #replace(from: string, member: unknown): Promise<AnswerTo<'replace'>> {
+    const { id } = (member ?? {}) as Partial<MemberRecord>;
+    if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
+      return { type: 'replace', outcome: 'malformed request' };
+    }
+    return { type: 'replace', outcome: await replaceMember(this.#options, from, { ...member, id }) };
+  }
+
+  async #progress(from: string): Promise<AnswerTo<'progress'>> {
+    const { store, status } = this.#options;
+    if (!store.get(memberKey(from))) return { type: 'progress' };
+    const { role, lastIndex, progress } = await status();
+    return role === 'leader' ? { type: 'progress', leader: { lastIndex, progress } } : { type: 'progress' };
+  }
+}

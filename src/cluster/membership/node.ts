@@ -1,0 +1,257 @@
+/**
+ * The place of a control-plane member in its cluster: it founds or joins one, takes part in consensus, answers what other peers
+ * ask, and notices when it is removed or should no longer hold the log.
+ */
+
+import { readClusterKeys } from '../../data-dir/cluster-key-file.ts';
+import { saveIdentity } from '../../data-dir/identity.ts';
+import { delay } from '../../lib/clock.ts';
+import { deferred } from '../../lib/deferred.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import { type MemberRecord, memberPrefix, type ProgramFacts } from '../../records/cluster-records.ts';
+import type { AskPeer } from '../../rpc/questions.ts';
+import type { DaemonContext } from '../context.ts';
+import { records } from '../part.ts';
+import type { Encryption } from '../state/encryption.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import { JoinService } from './join/join.ts';
+import { Inviter, Joiner } from './join/reverse-join.ts';
+import { DismissalWatch } from './leave/demotion-watch.ts';
+import { watchForRemoval } from './leave/removal-watch.ts';
+import { memberListPublisher } from './member-list.ts';
+import { MemberQuestions } from './member-questions.ts';
+import { multiaddrOf } from './multiaddr.ts';
+import { askConfirmed } from './replace/confirmed-index.ts';
+import { logDamage } from './replace/log-damage.ts';
+import { askForReplacement } from './replace/replacement.ts';
+import { ClusterRelay } from './workers/cluster-relay.ts';
+import { membersOf } from './workers/cluster-routes.ts';
+
+const retryMs = 500;
+
+/**
+ * A member of the cluster to go through. The token is needed only for the first start of a joining machine: later the file with it may be gone.
+ */
+export interface Joining {
+  address: string;
+  token?: string;
+  /** Read when there is no `token`; `-` is standard input. */
+  tokenFile?: string;
+}
+
+export interface OwnMembershipOptions extends DaemonContext {
+  state: StateReplica;
+  readToken: (file: string) => Promise<string>;
+  onRemoved: () => Promise<void>;
+  /** Called when this machine should no longer hold the log (see Forgotten). */
+  onDismissed: (index: number) => void;
+}
+
+export class OwnMembership {
+  readonly joinService: JoinService;
+  readonly inviter: Inviter;
+  readonly questions: MemberQuestions;
+  /** Asks whoever listens at an address. */
+  readonly ask: AskPeer;
+  readonly #options: OwnMembershipOptions;
+  readonly #joiner: Joiner;
+  readonly #encryption = deferred<Encryption>();
+  /** The members when this machine started, until its copy has caught up. */
+  #earlier: readonly Member[] = [];
+  readonly #closing = new AbortController();
+  readonly #watches: { stop(): Promise<void> }[] = [];
+
+  constructor(options: OwnMembershipOptions) {
+    const { identity, state, paths, host, clock, logger } = options;
+    this.#options = options;
+    this.ask = (address, request, peer) => state.peer.call('ask', { address, request, peer });
+    const decrypted = this.#encryption.promise.then(({ store }) => store);
+    this.joinService = new JoinService(decrypted, host);
+    const { signal } = this.#closing;
+    this.inviter = new Inviter({
+      ownId: identity.id,
+      store: decrypted,
+      ask: this.ask,
+      network: host.network,
+      clock,
+      logger,
+      signal,
+    });
+    this.#joiner = new Joiner(clock);
+    this.questions = new MemberQuestions({
+      id: identity.id,
+      store: state.cluster,
+      clock,
+      joinService: this.joinService,
+      status: () => state.status(),
+      loggedBy: (peer) => state.peer.call('loggedBy', peer),
+      clusterKeys: () => readClusterKeys(host.files, paths.clusterKey),
+    });
+    state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
+  }
+
+  /** This machine's record, as of this start. */
+  async ownRecord(program: ProgramFacts): Promise<MemberRecord> {
+    const { config, identity, state } = this.#options;
+    return {
+      id: identity.id,
+      nodeName: config.nodeName,
+      addresses: await state.peer.call('addresses', null),
+      apiAddress: config.nodeIp,
+      apiPort: config.api.port,
+      incarnation: identity.incarnation,
+      log: 'held',
+      ownKeysOnly: true,
+      followsKeys: true,
+      program,
+      knowsWitness: true,
+    };
+  }
+
+  /**
+   * Founds or joins a cluster, unless this machine is a member already, and starts consensus. Throws NodeError 'BecomesWorker'
+   * when enough machines hold the log. Resolves with 'replaced' when the log is damaged and the cluster has given this machine a
+   * new identity. Then everything must be closed, `finishReplacement` called, and the daemon started again.
+   */
+  async enter(self: MemberRecord, join: Joining | undefined): Promise<'entered' | 'replaced'> {
+    const { identity, state, host, logger, paths } = this.#options;
+    const hint = join && identity.member ? multiaddrOf(join.address) : undefined;
+    if (hint && !self.addresses.includes(hint)) state.peer.hintAddress(hint);
+    const members = await this.#becomeMember(self, join);
+    this.#earlier = members;
+    const damage = identity.replacement?.reason ?? (await this.#startConsensus(members));
+    if (damage !== undefined) {
+      await askForReplacement({ paths, identity, self, members, reason: damage, ask: this.ask, host, logger });
+      return 'replaced';
+    }
+    this.#watch(members);
+    return 'entered';
+  }
+
+  /**
+   * Passes changes of the member records on to the transport and to `members.json`. There must be a founded cluster. A copy that is catching
+   * up goes through the members of former times. To forget the others meanwhile could cut this machine off from the leader for good.
+   */
+  followMembers(): void {
+    const { state } = this.#options;
+    const publish = memberListPublisher({ ...this.#options, signal: this.#closing.signal }, (members) =>
+      state.peer.setMembers(members),
+    );
+    const update = () => {
+      const recorded = membersOf(state.local);
+      publish([...recorded, ...this.#earlier.filter(({ id }) => !recorded.some((member) => member.id === id))]);
+    };
+    // The watch ends with the store: the transport needs the members until consensus has stopped.
+    records(state.local, memberPrefix)(update);
+    update();
+    void this.#caughtUp().then(() => {
+      this.#earlier = [];
+      update();
+    });
+  }
+
+  /** Resolves when this machine's copy has all that the cluster had confirmed after this call, or when the daemon stops. */
+  async #caughtUp(): Promise<void> {
+    const { state, clock, logger } = this.#options;
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      try {
+        return await state.cluster.barrier(signal);
+      } catch (error) {
+        logger.debug({ error }, 'this node has not caught up with the cluster yet');
+      }
+      await delay(clock, retryMs, signal).catch(() => undefined);
+    }
+  }
+
+  /** Must be called when the state can be decrypted. From then on, machines can join through this one. */
+  opened(encryption: Encryption): void {
+    this.#encryption.resolve(encryption);
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort(new Error('the daemon is stopping'));
+    for (const watch of this.#watches.toReversed()) await watch.stop();
+  }
+
+  /** Returns the members to connect to. */
+  async #becomeMember(self: MemberRecord, join: Joining | undefined): Promise<Member[]> {
+    const { identity, paths, host } = this.#options;
+    const known = host.files.read(paths.members);
+    if (identity.member && known) return JSON.parse(known) as Member[];
+    let members: Member[] = [{ id: self.id, addresses: self.addresses, nodeName: self.nodeName }];
+    if (join && !identity.member) {
+      const { address, tokenFile } = join;
+      const token = join.token ?? (tokenFile === undefined ? undefined : await this.#options.readToken(tokenFile));
+      if (token === undefined) {
+        throw new NodeError(
+          'JoinRefused',
+          'this host is not a cluster member yet: also pass a join token, from: kontiki token create',
+        );
+      }
+      members = await this.#joiner.join({
+        address,
+        token,
+        self,
+        networks: host.network.subnets(),
+        ask: this.ask,
+        random: host.random,
+      });
+    } else if (!identity.member) {
+      identity.founder = true;
+    }
+    const worker = members.find(({ id }) => id === self.id)?.log === 'none';
+    host.files.write(paths.members, JSON.stringify(members));
+    identity.member = true;
+    if (worker) identity.client = true;
+    saveIdentity(host.files, paths, identity);
+    if (worker) throw new NodeError('BecomesWorker', 'the cluster has enough control-plane nodes; running as a worker node');
+    return members;
+  }
+
+  /** Resolves when this peer takes part in consensus, or with the reason why its log is unusable under this identity. */
+  async #startConsensus(members: Member[]): Promise<string | undefined> {
+    const { identity, paths, state, host, clock } = this.#options;
+    try {
+      const expectsLog = identity.logged === true;
+      const confirmed = expectsLog ? await askConfirmed(identity.id, members, this.ask, clock) : undefined;
+      await state.peer.call('start', { members, bootstrap: identity.founder, expectsLog, confirmed });
+    } catch (error) {
+      const damage = logDamage(error);
+      if (damage === undefined) throw error;
+      return damage;
+    }
+    if (!identity.logged) {
+      identity.logged = true;
+      saveIdentity(host.files, paths, identity);
+    }
+    return undefined;
+  }
+
+  /** `members` are those to ask while this machine has no state yet. */
+  #watch(members: Member[]): void {
+    const { identity, paths, state, onRemoved, onDismissed, host, logger } = this.#options;
+    const clock = host.alignedClock;
+    const removal = watchForRemoval({
+      peer: state.peer,
+      onRemoved,
+      clock,
+      logger,
+      members: () => {
+        const now = membersOf(state.local);
+        return now.length > 0 ? now : members;
+      },
+    });
+    const dismissal = new DismissalWatch({
+      id: identity.id,
+      status: () => state.lastStatus,
+      relay: new ClusterRelay({ host: this.#options.host, paths }),
+      onDismissed,
+      clock,
+      logger: logger.child({ part: 'place' }),
+    });
+    dismissal.start();
+    this.#watches.push(removal, dismissal);
+  }
+}

@@ -1,0 +1,154 @@
+/** What administrators order: another set of all keys, also because a machine was lost, with what it knew. */
+
+import { isTrusted } from '../../api/access/certificates/records.ts';
+import type { Api } from '../../api/types.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { authorityId } from '../../machinery/access/credentials.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import { referencesOf } from '../../machinery/pods/pod-references.ts';
+import * as r from '../../machinery/resources.ts';
+import { isWitness, type MemberRecord } from '../../records/cluster-records.ts';
+import { authorityOf } from '../../records/pki.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { TakenBack } from '../../rpc/messages/pki.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import type { MemberAdministration } from '../membership/administration.ts';
+import { type LostMachine, rotationRecord } from './record.ts';
+
+/** How long an order waits for the new keys. The leader goes on in any case. */
+const timeoutMs = 25_000;
+const pollMs = 200;
+/** Made anew by the cluster itself. */
+const ownSecretTypes = ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token'];
+
+export interface KeyOrdersOptions {
+  /** Shows values decrypted. */
+  store: ClusterStore;
+  administration: MemberAdministration;
+  api: Pick<Api, 'client' | 'certificates'>;
+  nodeHealth: NodeHealth;
+  clock: Clock;
+}
+
+export class KeyOrders {
+  readonly #options: KeyOrdersOptions;
+
+  constructor(options: KeyOrdersOptions) {
+    this.#options = options;
+  }
+
+  /** Replaces all keys. Returns false when that takes longer. Throws NodeError 'MemberRefused' while a machine cannot follow. */
+  async replaceAll(signal: AbortSignal): Promise<boolean> {
+    const { store, clock } = this.#options;
+    await store.barrier(signal);
+    this.#demandFollowers();
+    const { value: current, unchanged } = rotationRecord.read(store);
+    // Otherwise the leader would begin again, with nothing gained.
+    if (!current || current.step === 'tokens') {
+      const operations = [rotationRecord.put({ begunMs: clock.wallMs(), step: 'cluster-key' })];
+      await store.write({ conditions: [unchanged], operations }, signal);
+    }
+    return this.#replaced(signal);
+  }
+
+  /**
+   * Removes a machine and replaces all keys that it had. `sinceMs`: when it was lost (wall time); left out: when it was last heard. Throws
+   * NodeError 'NoSuchMember' or 'MemberRefused'.
+   */
+  async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<TakenBack> {
+    const { store, administration, clock } = this.#options;
+    await store.barrier(signal);
+    this.#demandFollowers(name);
+    const member = this.#members().find(({ nodeName }) => nodeName === name);
+    if (!member && sinceMs === undefined) {
+      const names = this.#members().map(({ nodeName }) => nodeName);
+      const why = `member ${name} not found; members: ${names.join(', ')}`;
+      throw new NodeError('NoSuchMember', `${why}. If it was already removed, specify when it was lost: --since TIME`);
+    }
+    const lost: LostMachine = {
+      nodeName: name,
+      ...(member ? { peer: member.id } : {}),
+      sinceMs: Math.min(sinceMs ?? (await this.#lastHeardMs(name)), this.#lostBeforeMs()),
+    };
+    const known = await this.#knownTo(lost, member);
+    const operations = [rotationRecord.put({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
+    let message = `${name} was already removed`;
+    if (member) message = await administration.remove(name, true, signal, { also: operations, abandonReplicas: true });
+    else await store.write({ conditions: [], operations }, signal);
+    return { message, isReplaced: await this.#replaced(signal), ...known };
+  }
+
+  /** A machine of an earlier release would keep certificates of the former authority, and refuse those of the new one. */
+  #demandFollowers(except?: string): void {
+    const behind = this.#members().filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
+    if (behind.length === 0) return;
+    const names = behind.map(({ nodeName }) => nodeName).join(', ');
+    const what = `cannot rotate keys while ${names} run${behind.length === 1 ? 's' : ''} an older release, or never started`;
+    const meanwhile =
+      except === undefined ? '' : `. To remove the node immediately: kontiki member remove ${except}; then upgrade and`;
+    const again = except === undefined ? '' : ` run: kontiki member remove ${except} --stolen --since TIME`;
+    throw new NodeError('MemberRefused', `${what}: upgrade or start them first, see kontiki upgrade status${meanwhile}${again}`);
+  }
+
+  /** Whether the leader has replaced the keys within the patience of an order. */
+  async #replaced(signal: AbortSignal): Promise<boolean> {
+    const { store, clock } = this.#options;
+    const untilMs = clock.monotonicMs() + timeoutMs;
+    const isUnderWay = () => ['cluster-key', 'authority'].includes(rotationRecord.get(store)?.step ?? '');
+    while (isUnderWay() && clock.monotonicMs() < untilMs) await delay(clock, pollMs, signal);
+    return !isUnderWay();
+  }
+
+  /** The time since which the present keys may be known because of another machine. */
+  #lostBeforeMs(): number {
+    const { step, lost } = rotationRecord.get(this.#options.store) ?? {};
+    return step === 'tokens' ? Number.POSITIVE_INFINITY : (lost?.sinceMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  async #lastHeardMs(name: string): Promise<number> {
+    const { nodeHealth, api, clock } = this.#options;
+    const heard = nodeHealth.get(name);
+    if (heard) return heard.verdict === 'alive' ? clock.wallMs() : heard.lastHeartbeatMs;
+    // This machine has started since.
+    const { items } = await api.client().list(r.nodes, { fieldSelector: `metadata.name=${name}` });
+    const ready = items[0]?.status?.conditions?.find(({ type }) => type === 'Ready');
+    const times = [ready?.lastHeartbeatTime, ready?.lastTransitionTime].map((time) => Date.parse(time ?? ''));
+    return Math.min(clock.wallMs(), ...times.filter((time) => !Number.isNaN(time)));
+  }
+
+  /** What the machine knew that no command takes back, and whose certificates end. */
+  async #knownTo(
+    { nodeName, sinceMs }: LostMachine,
+    member: MemberRecord | undefined,
+  ): Promise<Omit<TakenBack, 'message' | 'isReplaced'>> {
+    const { api, store } = this.#options;
+    const client = api.client();
+    const { log = 'held' } = member ?? {};
+    const heldState = member === undefined || log === 'held' || log === 'dismissed';
+    const { items } = await client.list(r.secrets);
+    const all = items.filter(({ type = '' }) => !ownSecretTypes.includes(type)).map(({ metadata }) => pathOf(metadata));
+    const used = new Set<string>();
+    if (!heldState) {
+      const pods = await client.list(r.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+      for (const { metadata, spec } of pods.items) {
+        for (const name of spec ? referencesOf(spec).secrets : []) used.add(pathOf({ ...metadata, name }));
+      }
+      for (const { metadata, spec } of (await client.list(r.ingresses)).items) {
+        for (const { secretName: name } of spec?.tls ?? []) if (name) used.add(pathOf({ ...metadata, name }));
+      }
+    }
+    const authority = authorityId(authorityOf(store).cert);
+    const ended = api.certificates
+      .live()
+      .filter((one) => one.machine === nodeName || (one.authority === authority && !isTrusted(one, sinceMs)))
+      .map(({ name }) => name);
+    return { ended: [...new Set(ended)].sort(), heldState, secrets: all.filter((path) => heldState || used.has(path)).sort() };
+  }
+
+  #members(): MemberRecord[] {
+    return membersIn(this.#options.store);
+  }
+}
+
+const pathOf = ({ namespace, name }: { namespace?: string | undefined; name: string }) => `${namespace}/${name}`;

@@ -1,0 +1,78 @@
+/**
+ * Tells the parts of this machine when the cluster's authority, or the key that signs service account tokens, was replaced. All of them share
+ * one record of the authority, which changes in place.
+ */
+import { signingKeyIds, signingKeysKey } from '../../api/access/tokens/signing-keys.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Credentials } from '../../machinery/access/credentials.ts';
+import { type AuthorityRecord, authorityKey } from '../../records/cluster-records.ts';
+import { authorityOf, shownAuthorities } from '../../records/pki.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { Reconciler, records } from '../part.ts';
+import { adoptAuthority } from './ca-renewal.ts';
+
+const resyncMs = 60_000;
+/** The values may need a cluster key that this machine is just getting. */
+const retryMs = 200;
+
+export interface PresentKeysOptions {
+  /** Shows values decrypted. */
+  store: ClusterStore;
+  authority: AuthorityRecord;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class PresentKeys {
+  readonly #options: PresentKeysOptions;
+  readonly #task: Reconciler;
+  readonly #listeners = new Set<() => void>();
+  #credentials: Credentials;
+  #isBehind = false;
+
+  constructor(options: PresentKeysOptions) {
+    const { authority, clock, logger } = options;
+    this.#options = options;
+    this.#credentials = { rootCertificate: shownAuthorities(authority) };
+    this.#task = new Reconciler({
+      logger,
+      clock,
+      intervalMs: () => (this.#isBehind ? retryMs : resyncMs),
+      watch: [records(options.store.local, authorityKey, signingKeysKey)],
+      reconcile: () => this.#reconcile(),
+      failure: "failed to read the cluster's current keys; retrying",
+    });
+  }
+
+  get credentials(): Credentials {
+    return this.#credentials;
+  }
+
+  /** Calls `listener` after each change. Returns the function that stops it. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.#task.stop();
+  }
+
+  #reconcile(): void {
+    const { store, authority } = this.#options;
+    this.#isBehind = true;
+    const present = authorityOf(store.local);
+    const signing = store.local.get(signingKeysKey);
+    this.#isBehind = false;
+    const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
+    const isNews = adoptAuthority(authority, present) || tokenKey !== this.#credentials.tokenKey;
+    if (!isNews) return;
+    this.#credentials = { rootCertificate: shownAuthorities(authority), ...(tokenKey === undefined ? {} : { tokenKey }) };
+    for (const listener of this.#listeners) listener();
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * Replaces all keys of the cluster, step by step, while this peer leads. Each step is one transaction, so the next leader goes on wherever this
+ * one ends. Also forgets former authorities that nobody uses any more.
+ */
+
+import { isTrusted } from '../../api/access/certificates/records.ts';
+import { pagePrefix } from '../../api/access/tokens/page-sessions.ts';
+import { signingKeyIds, signingKeysKey, withNewestOnly, withNewSigningKey } from '../../api/access/tokens/signing-keys.ts';
+import type { Api } from '../../api/types.ts';
+import { type ClusterKeyFile, newClusterKey } from '../../data-dir/cluster-key-file.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { authorityId } from '../../machinery/access/credentials.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import { authorityRecord, type MemberRecord, memberKey, tokenPrefix } from '../../records/cluster-records.ts';
+import { authorityOf, type PkiHost, replaceAuthority } from '../../records/pki.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import { decodeKeys, encodeKeys, encryptionKeysKey, namedBySecret, rewrapped, unwrapKeys } from '../../store/index.ts';
+import type { ClusterStore, Condition, Operation } from '../../store/types.ts';
+import { Reconciler } from '../part.ts';
+import type { Encryption } from '../state/encryption.ts';
+import { nextKeyStep } from './plan.ts';
+import { formerUsers, tokensBehind } from './progress.ts';
+import { type RotationRecord, rotationRecord, storedKeyRecords } from './record.ts';
+
+const roundMs = 500;
+/** While nobody has ordered a replacement. */
+const calmRoundMs = 1_000;
+/** Clients read the file with their token again after a minute at the latest. */
+const rereadMs = 75_000;
+/** Machines that do not tell by then that their pods have new tokens are not waited for: most are off. */
+const tokensMsMax = 10 * 60_000;
+const formerLookMs = 60_000;
+/** Each makes handshakes longer. The clients of older ones must get the new certificate. */
+const formerMax = 4;
+/** The limit leaves room for what a transaction changes besides. */
+const deletedAtOnceMax = 200;
+/** Machines and people come in with what is below these. The last are Secrets of Kubernetes' own kind of join tokens. */
+const entryPrefixes = [tokenPrefix, pagePrefix, '/registry/core/secrets/kube-system/bootstrap-token-'];
+
+export interface RotationTaskOptions {
+  encryption: Encryption;
+  /** The store, without encryption. */
+  store: ClusterStore;
+  keys: ClusterKeyFile;
+  api: Pick<Api, 'client' | 'certificates'>;
+  nodeHealth: NodeHealth;
+  ownId: string;
+  /** For keys and certificates. */
+  host: PkiHost;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class RotationTask {
+  readonly #options: RotationTaskOptions;
+  readonly #task: Reconciler;
+  /** The time since which this leader has seen what it waits for, on the monotonic clock. */
+  #seen = { what: '', sinceMs: 0 };
+  #formerAtMs = 0;
+
+  constructor(options: RotationTaskOptions) {
+    const { clock, logger } = options;
+    this.#options = options;
+    this.#task = new Reconciler({
+      logger,
+      clock,
+      intervalMs: () => (rotationRecord.get(options.store) ? roundMs : calmRoundMs),
+      reconcile: (signal) => this.round(signal),
+      failure: 'key rotation step failed; retrying',
+    });
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#task.stop();
+  }
+
+  /** Takes at most one step. */
+  async round(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#options;
+    const { value: record, unchanged } = rotationRecord.read(store);
+    if (!record) {
+      if (clock.monotonicMs() < this.#formerAtMs) return;
+      await this.#forgetFormer(signal);
+      this.#formerAtMs = clock.monotonicMs() + formerLookMs;
+      return;
+    }
+    const conditions = [unchanged];
+    if (record.lost?.peer !== undefined && store.get(memberKey(record.lost.peer))) return;
+    if (record.step === 'cluster-key') await this.#replaceClusterKey(record, conditions, signal);
+    else if (record.step === 'authority') await this.#replaceAuthority(record, conditions, signal);
+    else await this.#endOldTokens(conditions, signal);
+  }
+
+  async #replaceClusterKey(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
+    const { store, keys, nodeHealth, ownId, encryption, host, logger } = this.#options;
+    const stored = storedKeyRecords.byId(store);
+    const holders = this.#members()
+      .filter(({ log = 'held' }) => log === 'held')
+      .map(({ id, nodeName }) => ({
+        isAlive: id === ownId || nodeHealth.get(nodeName)?.verdict === 'alive',
+        stored: stored.get(id),
+      }));
+    const { clusterKey: name } = record;
+    const key = name === undefined ? undefined : keys.find(name);
+    const step = nextKeyStep(name, holders, { waitedMs: this.#waitedMs(`key ${name}`), isHere: key !== undefined });
+    if (step === 'make') {
+      const next = newClusterKey(host.random);
+      keys.add([next]);
+      const operations = [rotationRecord.put({ ...record, clusterKey: namedBySecret(next).id })];
+      await store.write({ conditions, operations }, signal);
+    } else if (step === 'use' && key) {
+      const present = store.get(encryptionKeysKey);
+      if (!present) return;
+      const value = encodeKeys(rewrapped(unwrapKeys(encryption.clusterKeys, decodeKeys(present.value)), key));
+      const { clusterKey: _named, ...rest } = record;
+      const { ok } = await store.write(
+        {
+          conditions: [...conditions, { key: encryptionKeysKey, modRevision: present.modRevision }],
+          operations: [
+            { type: 'put', key: encryptionKeysKey, value },
+            rotationRecord.put({ ...rest, step: 'authority' }),
+            ...[...stored.keys()].map((id) => storedKeyRecords.at(id).delete()),
+          ],
+        },
+        signal,
+      );
+      if (ok) logger.info({ clusterKey: name }, 'rotated the cluster key; re-encrypting all encrypted values');
+    }
+  }
+
+  async #replaceAuthority(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
+    const { encryption, api, host, logger } = this.#options;
+    const { store } = encryption;
+    const { lost } = record;
+    const { value: authority, unchanged } = authorityRecord.read(store);
+    const signing = store.get(signingKeysKey);
+    if (!authority) return;
+    if (lost) {
+      await api.certificates.revokeIssuedOn(lost.nodeName, signal);
+      const doubtful = api.certificates.live(authorityId(authority.cert)).filter((one) => !isTrusted(one, lost.sinceMs));
+      if (doubtful.length > 0)
+        await api.certificates.revoke(
+          doubtful.map(({ id }) => id),
+          signal,
+        );
+    }
+    const next = await replaceAuthority(authority, host, lost?.sinceMs);
+    const former = next.former?.slice(0, formerMax) ?? [];
+    const entries = await this.#lastEntries(signal);
+    const { ok } = await store.write(
+      {
+        conditions: [...conditions, unchanged, { key: signingKeysKey, modRevision: signing?.modRevision ?? 0 }],
+        operations: [
+          authorityRecord.put({ ...next, former }),
+          { type: 'put', key: signingKeysKey, value: withNewSigningKey(signing?.value) },
+          rotationRecord.put({ ...record, step: 'tokens' }),
+          ...entries,
+        ],
+      },
+      signal,
+    );
+    if (ok) logger.info({}, 'rotated the CA; join tokens and dashboard sessions are revoked');
+  }
+
+  /** Deletes what lets machines and people in, up to what fits into one transaction, and returns the deletion of that. */
+  async #lastEntries(signal: AbortSignal): Promise<Operation[]> {
+    const { store } = this.#options;
+    for (;;) {
+      const found = entryPrefixes.flatMap((prefix) => store.list(prefix, { limit: deletedAtOnceMax + 1 }).records);
+      const operations = found.slice(0, deletedAtOnceMax).map(({ key }): Operation => ({ type: 'delete', key }));
+      if (found.length <= deletedAtOnceMax) return operations;
+      await store.write({ conditions: [], operations }, signal);
+    }
+  }
+
+  async #endOldTokens(conditions: Condition[], signal: AbortSignal): Promise<void> {
+    const { encryption, api, logger } = this.#options;
+    const { store } = encryption;
+    const signing = store.get(signingKeysKey);
+    const { value: present, unchanged } = authorityRecord.read(store);
+    if (!signing || !present) return;
+    const [key = ''] = signingKeyIds(signing.value);
+    const names = this.#members().map(({ nodeName }) => nodeName);
+    const behind = await tokensBehind(api.client(), names, key);
+    const waitedMs = this.#waitedMs(`tokens of ${key}, ${behind.length > 0 ? 'which some lack' : 'which all have'}`);
+    if (waitedMs < (behind.length > 0 ? tokensMsMax : rereadMs)) return;
+    const former = present.former?.map((each) => ({ ...each, retired: true as const })) ?? [];
+    const { ok } = await store.write(
+      {
+        conditions: [...conditions, { key: signingKeysKey, modRevision: signing.modRevision }, unchanged],
+        operations: [
+          { type: 'put', key: signingKeysKey, value: withNewestOnly(signing.value) },
+          authorityRecord.put({ ...present, former }),
+          rotationRecord.delete(),
+        ],
+      },
+      signal,
+    );
+    if (!ok) return;
+    if (behind.length > 0)
+      logger.warn({ behind }, 'old service account tokens are now rejected, although some pods may not have new ones');
+    else logger.info({}, 'all pods have new service account tokens; old ones are now rejected');
+  }
+
+  /** The oldest first: the clients of each need the bridges of all later ones. */
+  async #forgetFormer(signal: AbortSignal): Promise<void> {
+    const { encryption, api, clock, logger } = this.#options;
+    const { store } = encryption;
+    const { unchanged } = authorityRecord.read(store);
+    const { former = [], ...authority } = authorityOf(store);
+    if (former.length === 0) return;
+    const users = await formerUsers(former, api, clock.wallMs());
+    const isUsed = users.map(({ certificates, pods }) => certificates.length + pods.length > 0);
+    const kept = former.slice(0, isUsed.lastIndexOf(true) + 1);
+    if (kept.length === former.length) return;
+    const operations = [authorityRecord.put({ ...authority, ...(kept.length > 0 ? { former: kept } : {}) })];
+    const { ok } = await store.write({ conditions: [unchanged], operations }, signal);
+    if (ok) logger.info({ forgotten: former.length - kept.length }, 'removed the previous CA, which is no longer in use');
+  }
+
+  #members(): MemberRecord[] {
+    return membersIn(this.#options.store);
+  }
+
+  #waitedMs(what: string): number {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#seen.what !== what) this.#seen = { what, sinceMs: nowMs };
+    return nowMs - this.#seen.sinceMs;
+  }
+}

@@ -1,0 +1,57 @@
+/** How far a replacement of all keys is, as `kontiki status` tells it. */
+import type { Api } from '../../api/types.ts';
+import { signingKeyOf, tokenKeyAnnotation } from '../../machinery/client/account-tokens.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { nodes, pods, secrets } from '../../machinery/resources.ts';
+import type { FormerAuthority } from '../../records/cluster-records.ts';
+import { authorityOf } from '../../records/pki.ts';
+import type { RotationProgress } from '../../rpc/messages/pki.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { type Users, usersOf } from './former-cas.ts';
+import { rotationRecord } from './record.ts';
+
+/** Names that are told. */
+const namedMax = 10;
+
+/** Undefined when all have the present keys. */
+export async function rotationProgress(
+  store: ClusterStore,
+  api: Pick<Api, 'client' | 'certificates'>,
+  nowMs: number,
+): Promise<RotationProgress | undefined> {
+  const rotation = rotationRecord.get(store);
+  const { former = [] } = authorityOf(store);
+  if (!rotation && former.length === 0) return undefined;
+  const users = await formerUsers(former, api, nowMs);
+  const told = (kind: keyof Users) => {
+    const names = [...new Set(users.flatMap((each) => each[kind]))].sort();
+    return { count: names.length, names: names.slice(0, namedMax) };
+  };
+  return { ...(rotation ? { step: rotation.step } : {}), certificates: told('certificates'), pods: told('pods') };
+}
+
+export async function formerUsers(
+  former: readonly FormerAuthority[],
+  api: Pick<Api, 'client' | 'certificates'>,
+  nowMs: number,
+): Promise<Users[]> {
+  if (former.length === 0) return [];
+  const { items } = await api.client().list(pods, { resourceVersion: '0' });
+  const live = api.certificates.live();
+  return former.map((each) => usersOf(each, { live, pods: items, nowMs }));
+}
+
+/** The machines and Secrets with service account tokens that another key has signed. */
+export async function tokensBehind(client: Client, machines: readonly string[], key: string): Promise<string[]> {
+  const told = new Map(
+    (await client.list(nodes)).items.map(({ metadata }) => [metadata.name, metadata.annotations?.[tokenKeyAnnotation]]),
+  );
+  const filled = await client.list(secrets, { fieldSelector: 'type=kubernetes.io/service-account-token' });
+  const old = filled.items.filter(
+    ({ data }) => data?.token && signingKeyOf(Buffer.from(data.token, 'base64').toString()) !== key,
+  );
+  return [
+    ...machines.filter((name) => told.get(name) !== key),
+    ...old.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
+  ];
+}

@@ -1,0 +1,65 @@
+/** The leader puts into ClusterSettings what its file says and the object lacks, once: from then on the object counts. */
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { EventRecorder } from '../../machinery/client/events.ts';
+import { clusterSettings } from '../../machinery/resources.ts';
+import { backupOfFiles, settingsName } from '../../machinery/settings/cluster-settings.ts';
+import { isReason } from '../../machinery/status.ts';
+import type { ClusterSettings } from '../../machinery/types.ts';
+import type { ClusterPart } from '../../rpc/messages/settings.ts';
+import type { FollowedSettings } from './node.ts';
+import { backupMark, missingSections } from './plan.ts';
+
+export interface TakeOver {
+  client: Client;
+  nodeName: string;
+  /** This machine's configuration. */
+  file: ClusterPart;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** Does so again when somebody has deleted the object. Rejects when the signal aborts, or like takeOverSettings. */
+export async function keepSettings(takeOver: TakeOver, settings: Pick<FollowedSettings, 'missing'>, signal: AbortSignal) {
+  for (;;) {
+    await takeOverSettings(takeOver, signal);
+    await settings.missing(signal);
+  }
+}
+
+/** Takes settings over, and makes the object, so that `kubectl edit` finds it. StatusError 409 when somebody writes at the same time: try again. */
+export async function takeOverSettings({ client, nodeName, file, clock, logger }: TakeOver, signal: AbortSignal): Promise<void> {
+  const present = await client.get(clusterSettings, settingsName, { signal }).catch((error: unknown) => {
+    if (isReason(error, 'NotFound')) return undefined;
+    throw error;
+  });
+  const spec = missingSections(file, present?.spec);
+  if (present && Object.keys(spec).length === 0) return;
+  const marked = spec.backup && { annotations: { [backupOfFiles]: backupMark(file) } };
+  const write = (spec: ClusterSettings['spec']) => {
+    if (!present) return client.create(clusterSettings, { metadata: { name: settingsName, ...marked }, spec }, { signal });
+    const metadata = { resourceVersion: present.metadata.resourceVersion, ...marked };
+    return client.patch(clusterSettings, settingsName, 'merge', { metadata, spec }, { signal });
+  };
+  const events = new EventRecorder({ client, component: 'kontiki', host: nodeName, clock, logger, signal });
+  let written: ClusterSettings;
+  try {
+    written = await write(spec);
+  } catch (error) {
+    // The network has something against the address that the machines would share. Everything else was checked with the file.
+    if (!spec.api || !isReason(error, 'Invalid')) throw error;
+    delete (spec as Partial<Record<string, object>>).api;
+    written = await write(spec);
+    const message = `api.sharedAddress in the configuration of ${nodeName} is ignored: ${error.message}`;
+    logger.error({}, message);
+    events.record(written, 'Warning', 'SettingRefused', message);
+    await events.flush();
+  }
+  const sections = Object.keys(spec);
+  if (sections.length === 0) return;
+  const message = `Imported cluster settings from the configuration file of ${nodeName}: ${sections.join(', ')}. They now apply to all nodes. To change them: kubectl edit clustersettings`;
+  logger.info({ sections }, message);
+  events.record(written, 'Normal', 'SettingsTakenOver', message);
+  await events.flush();
+}

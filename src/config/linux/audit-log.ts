@@ -1,0 +1,169 @@
+/**
+ * The audit log file: one line of JSON for each event, written in the background. A full file is renamed to the current time; old
+ * and surplus files are deleted. When the disk is too slow or fails, events are lost and counted.
+ */
+
+import { mkdirSync, readdirSync } from 'node:fs';
+import { appendFile, rename, stat } from 'node:fs/promises';
+import { basename, dirname, extname, join } from 'node:path';
+import type { AuditEvent, AuditSink } from '../../api/audit/audit.ts';
+import { BoundedQueue } from '../../lib/bounded-queue.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { ignoring } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { removeData } from '../../lib/removal.ts';
+import { SettledClock } from '../../lib/settled-clock.ts';
+import { apiMetrics } from '../../machinery/metrics/declarations.ts';
+import { daemonMeters } from '../../machinery/metrics/meters.ts';
+
+/**
+ * Audit events that wait for the disk. Further ones are lost and counted in `kontiki_audit_events_lost_total`. As much may be in the
+ * middle of being written.
+ */
+const waitingMax = 10_000;
+const waitingBytesMax = 32 * 1024 * 1024;
+const dayMs = 86_400_000;
+/** How many files can be rotated within one millisecond. */
+const sameTimeMax = 1_000;
+
+const lostTotal = apiMetrics.kontiki_audit_events_lost_total;
+daemonMeters.count(lostTotal, {}, 0);
+
+export interface AuditLogOptions {
+  file: string;
+  maxSizeMiB: number;
+  /** How many rotated files are kept; 0 keeps all. */
+  maxBackups: number;
+  /** 0 keeps them forever. */
+  maxAgeDays: number;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class AuditLog implements AuditSink {
+  readonly #options: AuditLogOptions;
+  readonly #settled: SettledClock;
+  readonly #waiting = new BoundedQueue<string>(waitingMax);
+  #waitingBytes = 0;
+  #writing: Promise<void> | undefined;
+  /** The file's size; undefined until it was looked at. */
+  #size: number | undefined;
+  #lost = 0;
+
+  /** Throws the system's error when the folder cannot be created. */
+  constructor(options: AuditLogOptions) {
+    this.#options = options;
+    this.#settled = new SettledClock(options.clock);
+    mkdirSync(dirname(options.file), { recursive: true, mode: 0o700 });
+  }
+
+  /** How many events were lost. */
+  get lost(): number {
+    return this.#lost;
+  }
+
+  record(event: AuditEvent): void {
+    const line = `${JSON.stringify(event)}\n`;
+    if (this.#waitingBytes + line.length > waitingBytesMax || !this.#waiting.push(line)) {
+      this.#lose(1);
+      return;
+    }
+    this.#waitingBytes += line.length;
+    this.#writing ??= this.#write();
+  }
+
+  /** Resolves when every recorded event is in the file, or lost. */
+  async flush(): Promise<void> {
+    while (this.#writing) await this.#writing;
+  }
+
+  async #write(): Promise<void> {
+    // Events of one turn of the event loop are written together.
+    await Promise.resolve();
+    while (this.#waiting.size > 0) {
+      const lines = this.#waiting.drain();
+      this.#waitingBytes = 0;
+      try {
+        await this.#append(lines);
+      } catch (error) {
+        this.#size = undefined;
+        this.#options.logger.error({ error, events: lines.length }, 'failed to write audit events; they are lost');
+        this.#lose(lines.length);
+      }
+    }
+    // Cleared in the same turn as the last look at the queue, so that the next event starts a new write.
+    this.#writing = undefined;
+  }
+
+  async #append(lines: string[]): Promise<void> {
+    const { file, maxSizeMiB } = this.#options;
+    const most = maxSizeMiB * 1024 * 1024;
+    this.#size ??= await sizeOf(file);
+    let batch: string[] = [];
+    let bytes = 0;
+    const put = async () => {
+      if (batch.length === 0) return;
+      await appendFile(file, batch.join(''), { mode: 0o600 });
+      this.#size = (this.#size ?? 0) + bytes;
+      [batch, bytes] = [[], 0];
+    };
+    for (const line of lines) {
+      const length = Buffer.byteLength(line);
+      if ((this.#size ?? 0) + bytes > 0 && (this.#size ?? 0) + bytes + length > most) {
+        await put();
+        await this.#setAside();
+      }
+      batch.push(line);
+      bytes += length;
+    }
+    await put();
+  }
+
+  async #setAside(): Promise<void> {
+    const { file, maxBackups, maxAgeDays, clock, logger } = this.#options;
+    const [folder, extension] = [dirname(file), extname(file)];
+    const stem = `${basename(file, extension)}-`;
+    let stampMs = clock.wallMs();
+    const nameOf = () => `${stem}${nameOfTime(stampMs)}${extension}`;
+    // Files of this moment have names up to here.
+    const latest = `${stem}${nameOfTime(stampMs + sameTimeMax - 1)}${extension}`;
+    // The directory may hold other logs whose names begin alike.
+    const isRotated = (name: string) =>
+      name.startsWith(stem) && name.endsWith(extension) && timeName.test(name.slice(stem.length, name.length - extension.length));
+    const others = () => byAge(readdirSync(folder).filter(isRotated), latest);
+    const last = others().findLast((name) => name <= latest) ?? '';
+    // Names must sort by age, even when several files are rotated at once.
+    for (let step = 0; nameOf() <= last && step < sameTimeMax; step++) stampMs++;
+    await rename(file, join(folder, nameOf()));
+    this.#size = 0;
+    const sinceMs = Math.max(0, this.#settled.wallMs() - maxAgeDays * dayMs);
+    const backups = others();
+    const tooMany = maxBackups > 0 ? backups.slice(0, -maxBackups) : [];
+    const tooOld = maxAgeDays > 0 ? backups.filter((name) => name.slice(stem.length) < nameOfTime(sinceMs)) : [];
+    for (const name of new Set([...tooMany, ...tooOld])) {
+      const setting = tooMany.includes(name) ? 'audit.maxBackups' : 'audit.maxAgeDays';
+      await removeData(join(folder, name), { reason: { type: 'retention', setting }, logger });
+    }
+  }
+
+  #lose(count: number): void {
+    if (this.#lost === 0) this.#options.logger.warn({}, 'audit events are being lost: see kontiki_audit_events_lost_total');
+    this.#lost += count;
+    daemonMeters.count(lostTotal, {}, count);
+  }
+}
+
+/**
+ * Oldest first. What has a later name than `latest` was set aside while the clock was ahead: before everything that was named since. Otherwise each
+ * new file would be deleted at once in their favour.
+ */
+function byAge(names: string[], latest: string): string[] {
+  const sorted = names.sort();
+  const ahead = sorted.filter((name) => name > latest);
+  return [...ahead, ...sorted.slice(0, sorted.length - ahead.length)];
+}
+
+const timeName = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/;
+const nameOfTime = (ms: number) => new Date(ms).toISOString().slice(0, -1).replaceAll(':', '-');
+
+const sizeOf = async (file: string): Promise<number> => (await stat(file).catch(ignoring('ENOENT')))?.size ?? 0;

@@ -1,0 +1,121 @@
+/** Measures the disk of the data directory, and keeps its reserve file. */
+import { spawnSync } from 'node:child_process';
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { giveUpOldLogs } from '../../agent/pod-facts/linux/log-rotation.ts';
+import { volumesFolder } from '../../agent/volumes/local/stored-volumes.ts';
+import { yieldTrashSync } from '../../agent/volumes/local/trash-files.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { lowBytesMin, lowBytesOf } from '../../lib/low-disk.ts';
+import { removeDataSync } from '../../lib/removal.ts';
+import { type DiskFigures, type DiskSpace, type DiskState, planDisk, recoveredFactor } from '../disk-space.ts';
+
+export class LinuxDiskSpace implements DiskSpace {
+  readonly #dataDir: string;
+  readonly #logger: Logger;
+  readonly #reserve: string;
+  #state: DiskState;
+
+  /**
+   * Checks the disk once, so that a daemon on a full disk can use the reserve from the start. Creates the folder if necessary.
+   */
+  constructor(dataDir: string, logger: Logger) {
+    this.#dataDir = dataDir;
+    this.#logger = logger;
+    mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+    this.#reserve = `${dataDir}/reserve`;
+    const figures = this.#measure();
+    const lowBytes = lowBytesOf(figures.totalBytes);
+    this.#state = { ...figures, lowBytes, low: false, reserveBytes: this.#reserveBytes() };
+    this.look();
+    // Even the reserve did not help, or something has filled it: without room the start would fail each time, and nobody would clean up.
+    if (this.#state.freeBytes < lowBytesMin) this.#giveUpLogs();
+  }
+
+  /** The history of the state goes first. */
+  #giveUpLogs(): void {
+    removeDataSync(join(this.#dataDir, 'past'), { reason: { type: 'disk-pressure' }, logger: this.#logger });
+    const freedBytes = giveUpOldLogs(join(this.#dataDir, 'agent'));
+    if (freedBytes === 0) return;
+    this.#logger.warn({ freedBytes }, 'the disk is full: deleted old container logs so that the daemon can start');
+    this.look();
+  }
+
+  get state(): DiskState {
+    return this.#state;
+  }
+
+  look(): void {
+    const before = this.#state;
+    let figures = this.#measure();
+    if (this.#yieldTrash(figures)) figures = this.#measure();
+    const plan = planDisk(figures, before.low, before.reserveBytes);
+    let reserveBytes = before.reserveBytes;
+    if (plan.reserveBytes !== reserveBytes) {
+      reserveBytes = this.#keep(plan.reserveBytes);
+      figures = this.#measure();
+    }
+    this.#state = { ...figures, lowBytes: lowBytesOf(figures.totalBytes), low: plan.low, reserveBytes };
+    if (plan.low === before.low) return;
+    if (plan.low) this.#logger.error({ ...this.#state }, 'free disk space is low');
+    else this.#logger.info({ ...this.#state }, 'free disk space has recovered');
+  }
+
+  /** The agent does this much earlier, if it runs. Returns whether anything was erased. */
+  #yieldTrash({ totalBytes, freeBytes }: DiskFigures): boolean {
+    const missing = lowBytesOf(totalBytes) * recoveredFactor - freeBytes;
+    if (missing <= 0) return false;
+    const volumes = join(this.#dataDir, 'agent', volumesFolder);
+    try {
+      // The agent's directory may be on a disk of its own.
+      if (statSync(volumes, { throwIfNoEntry: false })?.dev !== statSync(this.#dataDir).dev) return false;
+      return yieldTrashSync(volumes, missing, this.#logger);
+    } catch (error) {
+      this.#logger.warn({ error }, 'failed to free disk space from the volume trash');
+      return false;
+    }
+  }
+
+  #measure(): DiskFigures {
+    const { bsize, blocks, bavail } = statfsSync(this.#dataDir);
+    return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
+  }
+
+  #reserveBytes(): number {
+    return existsSync(this.#reserve) ? statSync(this.#reserve).size : 0;
+  }
+
+  /** Makes the reserve `bytes` long, or removes it when the disk cannot hold it. Returns its length. */
+  #keep(bytes: number): number {
+    if (bytes === 0) {
+      rmSync(this.#reserve, { force: true });
+      return 0;
+    }
+    try {
+      const handle = openSync(this.#reserve, 'w', 0o600);
+      try {
+        if (!allocate(this.#reserve, bytes)) writeZeros(handle, bytes);
+      } finally {
+        closeSync(handle);
+      }
+      return bytes;
+    } catch (error) {
+      rmSync(this.#reserve, { force: true });
+      this.#logger.warn({ error: errorMessage(error), bytes }, 'failed to reserve disk space');
+      return 0;
+    }
+  }
+}
+
+/** Takes hardly any time. False where the file system cannot do it, or has no room. */
+function allocate(file: string, bytes: number): boolean {
+  return spawnSync('fallocate', ['--length', String(bytes), file], { stdio: 'ignore' }).status === 0;
+}
+
+/** Writes zeros instead of truncating the file to this length, because only written blocks are really reserved. */
+function writeZeros(handle: number, bytes: number): void {
+  const zeros = Buffer.alloc(2 ** 20);
+  for (let written = 0; written < bytes; ) written += writeSync(handle, zeros, 0, Math.min(zeros.length, bytes - written));
+  fsyncSync(handle);
+}

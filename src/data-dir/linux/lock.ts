@@ -1,0 +1,90 @@
+/**
+ * Only one process at a time may work on a data folder: the daemon, or a command that replaces the daemon's files. The lock is
+ * flock(2) on the folder `run`; the kernel releases it when the process ends, however it ends. The file with the process id only
+ * serves error messages.
+ */
+import { spawnSync } from 'node:child_process';
+import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
+import type { NodePaths } from '../../config/config.ts';
+import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
+import { errorCode } from '../../lib/errors.ts';
+import { NodeError } from '../../lib/node-error.ts';
+
+/** Commands that take the lock, as they appear in a process's arguments. */
+const holders = ['up', 'restore', 'recover'];
+
+/** Open handles of the folders that this process has locked. */
+const locked = new Map<string, number>();
+
+/** Does nothing when this process holds the lock already. Throws NodeError 'AlreadyRunning'. */
+export function takeLock(paths: NodePaths): void {
+  if (locked.has(paths.run)) return;
+  demandUnlocked(paths);
+  mkdirSync(paths.run, { recursive: true, mode: 0o700 });
+  const folder = openSync(paths.run, 'r');
+  try {
+    lockOpen(folder);
+  } catch (error) {
+    closeSync(folder);
+    throw error;
+  }
+  locked.set(paths.run, folder);
+  writeDurably(paths.lock, String(process.pid));
+}
+
+/** The process id of the daemon that works here. */
+export function runningDaemon(paths: Pick<NodePaths, 'lock' | 'run'>): number | undefined {
+  const pid = Number(readIfExists(paths.lock) ?? 0);
+  return pid > 0 && commandOf(pid, paths.run) === 'up' ? pid : undefined;
+}
+
+export function demandUnlocked(paths: NodePaths): void {
+  const pid = Number(readIfExists(paths.lock) ?? 0);
+  const command = pid > 0 && pid !== process.pid ? commandOf(pid, paths.run) : undefined;
+  if (command) {
+    throw new NodeError(
+      'AlreadyRunning',
+      `kontiki ${command} is already running on this host (PID ${pid}); stop it first: kill ${pid}${command === 'up' ? ', or, for the service: systemctl stop kontiki' : ''}`,
+    );
+  }
+}
+
+export function releaseLock(paths: NodePaths): void {
+  rmSync(paths.lock, { force: true });
+  const folder = locked.get(paths.run);
+  if (folder === undefined) return;
+  locked.delete(paths.run);
+  closeSync(folder);
+}
+
+/** The lock belongs to the open file, which flock(1) inherits: it stays when that command has ended. */
+export function lockOpen(folder: number): void {
+  const { status, stderr, error } = spawnSync('flock', ['--nonblock', '3'], { stdio: ['ignore', 'ignore', 'pipe', folder] });
+  if (error) throw error;
+  if (status === 1)
+    throw new NodeError('AlreadyRunning', 'another kontiki process is starting on this host: try again in a moment');
+  if (status !== 0) throw new NodeError('InvalidConfig', `failed to lock the data directory: ${stderr}`);
+}
+
+/**
+ * Undefined when the process is gone, or when another program has its id now, as after a power failure. That may be a command with such a word
+ * too, but only who has the lock keeps the folder open.
+ */
+function commandOf(pid: number, run: string): string | undefined {
+  try {
+    const words = (readIfExists(`/proc/${pid}/cmdline`) ?? '').split('\0');
+    const command = holders.find((holder) => words.includes(holder));
+    return command && hasOpen(pid, run) ? command : undefined;
+  } catch (error) {
+    if (['ESRCH', 'ENOENT'].includes(errorCode(error) ?? '')) return undefined;
+    throw error;
+  }
+}
+
+function hasOpen(pid: number, folder: string): boolean {
+  const { dev, ino } = statSync(folder);
+  return readdirSync(`/proc/${pid}/fd`).some((handle) => {
+    const open = statSync(`/proc/${pid}/fd/${handle}`, { throwIfNoEntry: false });
+    return open?.dev === dev && open.ino === ino;
+  });
+}

@@ -1,0 +1,48 @@
+/** How a cluster that was founded with one address family gets the second. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { rangeProblems, withSecondFamily } from '../../../../src/cluster/membership/cidrs.ts';
+import { parseConfig } from '../../../../src/config/linux/load.ts';
+
+const settings = {
+  clusterId: 'c',
+  podCidr: '10.42.0.0/16',
+  serviceCidr: '10.43.0.0/16',
+  nodePorts: { from: 30_000, to: 32_767 },
+};
+
+test('only a second family is added, never anything changed', () => {
+  const add = (podCidr: string, serviceCidr = '10.43.0.0/16') => withSecondFamily(settings, { podCidr, serviceCidr });
+  assert.is(add('10.42.0.0/16'), undefined);
+  assert.is(add('10.44.0.0/16,fd42::/56'), undefined, 'another first range');
+  assert.equal(add('10.42.0.0/16,fd42::/56', '10.43.0.0/16,fd43::/112'), {
+    ...settings,
+    podCidr: '10.42.0.0/16,fd42::/56',
+    serviceCidr: '10.43.0.0/16,fd43::/112',
+  });
+  const wide = { ...settings, podCidr: '10.42.0.0/16,fd42::/56' };
+  const narrow = { podCidr: '10.42.0.0/16', serviceCidr: '10.43.0.0/16' };
+  assert.is(withSecondFamily(wide, narrow), undefined, 'a machine with the old configuration');
+});
+
+test('the ranges of a cluster are one of each family at most, and what they overlap is told with the numbers', () => {
+  const problem = (podCidr: string) => {
+    try {
+      parseConfig(JSON.stringify({ cluster: { podCidr } }), 'x');
+      return '';
+    } catch (error) {
+      return (error as Error).message;
+    }
+  };
+  assert.is(problem('10.42.0.0/16,fd42::/56'), '');
+  assert.is(problem('fd42::/56'), '');
+  assert.match(problem('10.42.0.0/16,10.44.0.0/16'), /one IPv4 and one IPv6 CIDR/);
+  assert.match(problem('fd42::/80'), /\/48 to \/64/);
+  const ranges = { podCidr: '10.42.0.0/16,fd42::/56', serviceCidr: '10.43.0.0/16,fd42::/112' };
+  assert.equal(rangeProblems(ranges, '10.0.0.1', [{ device: 'eth1', range: '10.42.7.9/24' }]), [
+    'cluster.podCidr fd42::/56 overlaps cluster.serviceCidr fd42::/112',
+    "cluster.podCidr 10.42.0.0/16 overlaps this host's subnet 10.42.7.9/24 (eth1)",
+  ]);
+});
+
+test.run();

@@ -1,0 +1,133 @@
+/** When a machine without data founds a cluster, returns to its own, or ends with what to type. */
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { demandDisk, foundOrReturn } from '../../../../../src/cluster/membership/join/bootstrap-check.ts';
+import { diskOf, noteReset, noteWriter, readNote, returnBy } from '../../../../../src/cluster/membership/membership-file.ts';
+import { pathsOf } from '../../../../../src/config/config.ts';
+import { parseConfig } from '../../../../../src/config/linux/load.ts';
+import { type Identity, readIdentity, saveIdentity } from '../../../../../src/data-dir/identity.ts';
+import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+
+const test = suite('founding check');
+const server = createServer((socket) => socket.destroy());
+let root = '';
+test.before(() => new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve)));
+test.after(() => void server.close());
+test.before.each(() => {
+  root = mkdtempSync(join(tmpdir(), 'ktk-founding-'));
+});
+test.after.each(() => rmSync(root, { recursive: true }));
+
+const identity: Identity = { id: 'me', privateKey: 'a2V5', incarnation: 3, nodeName: 'one', member: true, founder: true };
+const memberAt = (id: string, port: number) => ({ id, nodeName: id, addresses: [`/ip4/127.0.0.1/tcp/${port}`] });
+/** Nothing listens on port 1. */
+const self = memberAt('me', 1);
+const living = () => memberAt('two', (server.address() as AddressInfo).port);
+
+/** A machine that was a member with these others. */
+function machineWith(...others: ReturnType<typeof memberAt>[]) {
+  const config = parseConfig(JSON.stringify({ nodeName: 'one', dataDir: join(root, 'data') }), 'test');
+  mkdirSync(config.dataDir);
+  saveIdentity(linuxFiles, pathsOf(config.dataDir), identity);
+  writeFileSync(pathsOf(config.dataDir).members, JSON.stringify([self, ...others]));
+  noteWriter({ host: linuxHost(), clock: linuxHost().clock, config, identity, logger: silentLogger })([self, ...others]);
+  return config;
+}
+const refusal = (work: Promise<unknown>) =>
+  work.then(
+    () => '',
+    (error: Error) => error.message,
+  );
+
+test('a first machine founds its cluster; one that was alone when its data were lost says so and asks', async () => {
+  const config = machineWith();
+  assert.is(await foundOrReturn(linuxHost(), config, undefined), 'found');
+  assert.match(
+    await refusal(foundOrReturn(linuxHost(), config, readNote(linuxFiles, config))),
+    /was one, the only node of its cluster.*restore FILE; .*--new-cluster/,
+  );
+});
+
+test('a member whose data folder was wiped returns as who it was, with a log that counts as lost', async () => {
+  const config = machineWith(memberAt('two', 1));
+  rmSync(config.dataDir, { recursive: true });
+  const note = readNote(linuxFiles, config);
+  assert.is(await foundOrReturn(linuxHost(), config, note), 'return');
+  mkdirSync(config.dataDir);
+  returnBy(linuxFiles, note, config.dataDir);
+  assert.equal(readIdentity(linuxFiles, pathsOf(config.dataDir)), { ...identity, founder: false, logged: true });
+  const renamed = await refusal(foundOrReturn(linuxHost(), { ...config, nodeName: 'copy' }, note));
+  assert.match(renamed, /is node one, not copy, in a cluster with two; to rejoin, set nodeName: one; .*--new-cluster/);
+});
+
+test('after a reset a machine founds no cluster while a member of the former one answers, and has no key any more', async () => {
+  const config = machineWith(living(), memberAt('three', 1));
+  noteReset(linuxFiles, config);
+  rmSync(config.dataDir, { recursive: true });
+  noteReset(linuxFiles, config);
+  const note = readNote(linuxFiles, config);
+  assert.is(note?.identity, undefined);
+  assert.match(
+    await refusal(foundOrReturn(linuxHost(), config, note)),
+    /two is still reachable; to rejoin: kontiki up --join 127\.0\.0\.1:\d+ --token-file/,
+  );
+});
+
+test('after a reset of all machines, of one that was alone, and of one that was removed, the next start founds a cluster', async () => {
+  const last = machineWith(memberAt('two', 1));
+  noteReset(linuxFiles, last);
+  assert.is(await foundOrReturn(linuxHost(), last, readNote(linuxFiles, last)), 'found');
+  saveIdentity(linuxFiles, pathsOf(last.dataDir), { ...identity, removed: true });
+  noteReset(linuxFiles, last);
+  assert.not.ok(existsSync(last.noteFile));
+  rmSync(last.dataDir, { recursive: true });
+  const lone = machineWith();
+  noteReset(linuxFiles, lone);
+  assert.not.ok(existsSync(lone.noteFile));
+});
+
+test('a service that is to join a cluster keeps a daemon that is started by hand from founding one', async () => {
+  const config = machineWith();
+  assert.match(
+    await refusal(foundOrReturn(linuxHost(), config, undefined, 'KONTIKI_OPTIONS="--join 10.0.0.1:7420 --token kontiki.x"')),
+    /systemctl start kontiki/,
+  );
+  assert.is(await foundOrReturn(linuxHost(), config, undefined, '# KONTIKI_OPTIONS="--join 10.0.0.1:7420"'), 'found');
+});
+
+test('a machine does not start without the disk that its data folder was on, unless its own data are there', () => {
+  const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
+  const mounted = table('/', '/mnt', '/mnt/big\\040disk');
+  assert.is(diskOf('/mnt/big disk/kontiki', mounted), '/mnt/big disk');
+  assert.is(diskOf('/mnt/big', mounted), '/mnt');
+  const config = machineWith(memberAt('two', 1));
+  const note = { ...readNote(linuxFiles, config)!, disk: '/mnt/big disk' };
+  demandDisk(linuxFiles, config, note, undefined, mounted);
+  demandDisk(linuxFiles, config, note, identity, table('/'));
+  assert.throws(() => demandDisk(linuxFiles, config, note, undefined, table('/')), /nothing is mounted at \/mnt\/big disk/);
+  assert.throws(() => demandDisk(linuxFiles, config, note, { ...identity, id: 'other' }, table('/')), /nothing is mounted/);
+});
+
+test('a machine does not start without the disk of its agent, until that is moved or given up', () => {
+  const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
+  const config = machineWith();
+  const disk = join(root, 'disk');
+  const note = { ...readNote(linuxFiles, config)!, agentDisk: disk };
+  const { agent } = pathsOf(config.dataDir);
+  symlinkSync(join(disk, 'agent'), agent);
+  demandDisk(linuxFiles, config, note, identity, table('/', disk));
+  assert.throws(
+    () => demandDisk(linuxFiles, config, note, identity, table('/')),
+    /images and volumes of one .* nothing is mounted at .*disk, /,
+  );
+  demandDisk(linuxFiles, config, undefined, identity, table('/'));
+  rmSync(agent);
+  demandDisk(linuxFiles, config, note, identity, table('/'));
+});
+
+test.run();

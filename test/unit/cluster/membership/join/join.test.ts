@@ -1,0 +1,291 @@
+import { randomBytes } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { JoinService, joinCluster } from '../../../../../src/cluster/membership/join/join.ts';
+import { listTokens, revokeToken } from '../../../../../src/cluster/membership/join/tokens.ts';
+import { multiaddrOf } from '../../../../../src/cluster/membership/multiaddr.ts';
+import { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
+import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
+import type { Network } from '../../../../../src/host/interfaces.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
+import { decodeJson } from '../../../../../src/lib/bytes.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { deferred } from '../../../../../src/lib/deferred.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { systemRandom } from '../../../../../src/lib/random.ts';
+import {
+  authorityKey,
+  encodeRecord,
+  type MemberRecord,
+  memberKey,
+  settingsKey,
+  tokenPrefix,
+} from '../../../../../src/records/cluster-records.ts';
+import { authorityOf } from '../../../../../src/records/pki.ts';
+import { encodeKeys, encryptedBy, encryptionKeysKey, firstKeys, Store } from '../../../../../src/store/index.ts';
+import type { ClusterStore } from '../../../../../src/store/types.ts';
+
+const member = (id: string, nodeName: string): MemberRecord => ({
+  id,
+  nodeName,
+  addresses: [`/ip4/10.0.0.1/tcp/7420`],
+  apiAddress: '10.0.0.1',
+  apiPort: 6443,
+});
+
+/** A cluster of one whose log is an array. */
+async function cluster() {
+  const store = await Store.open();
+  let index = 0;
+  const replicated: ConsensusStore = new ConsensusStore({
+    store,
+    consensus: {
+      propose: async (data) => {
+        index += 1;
+        replicated.apply([{ index, term: 1, kind: 'normal', data }]);
+        return { index };
+      },
+      readIndex: async () => index,
+    },
+    requestPrefix: 'test',
+    clock: systemClock,
+    random: systemRandom,
+    immediate: linuxHost().immediate,
+  });
+  const put = (key: string, value: Uint8Array) => replicated.write({ conditions: [], operations: [{ type: 'put', key, value }] });
+  await put(authorityKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
+  await put(memberKey('founder'), encodeRecord(member('founder', 'machine-1')));
+  return { store: replicated, service: new JoinService(replicated, linuxHost()) };
+}
+
+const join = (service: JoinService, token: string, newcomer: MemberRecord, answeredBy = 'founder', networks: Network[] = []) =>
+  joinCluster({
+    random: systemRandom,
+    networks,
+    address: '10.0.0.1:7420',
+    token,
+    self: newcomer,
+    ask: async (_address, request) => ({ from: answeredBy, answer: await service.answer('founder', newcomer.id, request) }),
+  });
+
+async function refusal(attempt: Promise<unknown>): Promise<string> {
+  try {
+    await attempt;
+  } catch (error) {
+    return (error as Error).message;
+  }
+  throw new Error('it was not refused');
+}
+
+test('a machine with a good token learns the members and is recorded', async () => {
+  const { store, service } = await cluster();
+  const members = await join(service, await service.issueToken(60_000), member('newcomer', 'machine-2'));
+  assert.equal(members.map((one) => one.id).sort(), ['founder', 'newcomer']);
+  assert.ok(store.get(memberKey('newcomer')));
+});
+
+test('what lets a machine in, and the key of the authority, are encrypted, also where they were in the clear before', async () => {
+  const { store, service } = await cluster();
+  const before = await service.issueToken(60_000);
+  const clusterKey = randomBytes(32);
+  const keys = encodeKeys(firstKeys(clusterKey));
+  await store.write({ conditions: [], operations: [{ type: 'put', key: encryptionKeysKey, value: keys }] });
+  const encryption = new Encryption({ store, clusterKeys: () => clusterKey, resources: [], logger: silentLogger });
+  const opening = deferred<ClusterStore>();
+  const encrypted = new JoinService(opening.promise, linuxHost());
+  const waiting = join(encrypted, before, member('newcomer', 'machine-2'));
+  opening.resolve(encryption.store);
+  assert.is((await waiting).length, 2, 'a newcomer that asks early is answered when the store is open');
+  await encrypted.issueToken(60_000);
+  const raw = () => store.list('/kontiki/').records.filter(({ key }) => key === authorityKey || key.startsWith(tokenPrefix));
+  assert.is(raw().filter(({ value }) => encryptedBy(value) !== undefined).length, 1, 'the token that was made since');
+
+  const stop = new AbortController();
+  const rewriting = encryption.keepRewriting(stop.signal).catch(() => undefined);
+  while (raw().some(({ value }) => encryptedBy(value) === undefined)) await setImmediate();
+  stop.abort();
+  await rewriting;
+  assert.is(authorityOf(encryption.store).key, 'the key');
+  assert.is(listTokens(encryption.store, 0).length, 2);
+  assert.is((await join(encrypted, before, member('third', 'machine-3'))).length, 3, 'a token from before is still good');
+  encryption.close();
+});
+
+test('a witness is admitted once, and only where all know what it is', async () => {
+  const { store, service } = await cluster();
+  const token = await service.issueToken(60_000);
+  const witness = (id: string): MemberRecord => ({ ...member(id, id), log: 'witness', knowsWitness: true });
+  assert.match(await refusal(join(service, token, witness('w'))), /machine-1: a witness requires release .* on all nodes/);
+  const founder = { ...member('founder', 'machine-1'), knowsWitness: true as const };
+  await store.write({ conditions: [], operations: [{ type: 'put', key: memberKey('founder'), value: encodeRecord(founder) }] });
+  const recorded = (id: string) => decodeJson<MemberRecord>(store.get(memberKey(id))!.value);
+  const members = await join(service, token, witness('w'));
+  assert.is(members.find(({ id }) => id === 'w')?.log, 'witness');
+  assert.equal([recorded('w').log, recorded('w').knowsWitness], ['witness', true]);
+  assert.is((await join(service, token, witness('w'))).length, 2, 'it may not have heard the answer');
+  assert.match(await refusal(join(service, token, witness('v'))), /has a witness, w, and needs only one.*member remove w/);
+
+  assert.match(await refusal(join(service, token, member('old', 'old'))), /older release without witness support/);
+  for (const id of ['two', 'three']) await join(service, token, { ...member(id, id), knowsWitness: true });
+  assert.equal([recorded('two').log, recorded('three').log], ['held', 'held'], 'it takes the place of no machine');
+});
+
+test('a witness asks a member of an earlier release for nothing', async () => {
+  const asked: string[] = [];
+  const ask = async (_address: string, request: Uint8Array) => {
+    asked.push(JSON.parse(Buffer.from(request).toString()).type);
+    return { from: 'founder', answer: Buffer.from('{"type":"hello"}') };
+  };
+  const self: MemberRecord = { ...member('w', 'w'), log: 'witness' };
+  const { service } = await cluster();
+  const joining = joinCluster({
+    random: systemRandom,
+    address: '10.0.0.1:7420',
+    token: await service.issueToken(60_000),
+    self,
+    ask,
+  });
+  assert.match(await refusal(joining), /upgrade them first/);
+  assert.equal(asked, ['hello']);
+});
+
+test('joining again with the same identity is harmless', async () => {
+  const { service } = await cluster();
+  const token = await service.issueToken(60_000);
+  await join(service, token, member('newcomer', 'machine-2'));
+  assert.is((await join(service, token, member('newcomer', 'machine-2'))).length, 2);
+});
+
+test('a token for one machine admits one, even if two ask at once, and the same one as often as it asks', async () => {
+  const { store, service } = await cluster();
+  const token = await service.issueToken(60_000, 1);
+  const left = () => listTokens(store, 0)[0]?.machinesLeft;
+  const newcomers = ['two', 'three'].map((name) => member(name, name));
+  const outcomes = await Promise.allSettled(newcomers.map((one) => join(service, token, one)));
+  const [admitted, refused] = ['fulfilled', 'rejected'].map((status) =>
+    newcomers.filter((_, index) => outcomes[index]?.status === status),
+  );
+  assert.equal([admitted?.length, refused?.length, left()], [1, 1, 0]);
+  const [lucky, late] = [admitted?.[0], refused?.[0]] as [MemberRecord, MemberRecord];
+  assert.is(store.get(memberKey(late.id)), undefined);
+  assert.match(await refusal(join(service, token, late)), /kontiki member add.*kontiki token create --nodes N/);
+  assert.is((await join(service, token, lucky)).length, 2, 'it may not have heard the answer');
+  await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey(lucky.id) }] });
+  assert.match(await refusal(join(service, token, lucky)), /has no uses left/, 'removed, it is a newcomer');
+});
+
+test('a token for several machines counts them, and one without their number, as earlier releases made, admits any', async () => {
+  const { store, service } = await cluster();
+  const counted = await service.issueToken(60_000, 3);
+  await join(service, counted, member('two', 'two'));
+  assert.is(listTokens(store, 0)[0]?.machinesLeft, 2);
+  const any = await service.issueToken(60_000);
+  await Promise.all(['three', 'four', 'five'].map((name) => join(service, any, member(name, name))));
+  assert.is(listTokens(store, 0).find(({ id }) => any.includes(id))?.machinesLeft, undefined);
+});
+
+test('who joins by a token for workers is one from the start, and stays one', async () => {
+  const { store, service } = await cluster();
+  await join(service, await service.issueToken(60_000, 2, true), member('two', 'two'));
+  const { log, wanted } = decodeJson<MemberRecord>(store.get(memberKey('two'))!.value);
+  assert.equal([log, wanted], ['none', 'client']);
+  await join(service, await service.issueToken(60_000), member('three', 'three'));
+  assert.is(decodeJson<MemberRecord>(store.get(memberKey('three'))!.value).log, 'held');
+});
+
+test('a token that is revoked while a machine joins admits nobody', async () => {
+  const { store, service } = await cluster();
+  const token = await service.issueToken(60_000, 2);
+  const [joining] = await Promise.all([
+    refusal(join(service, token, member('two', 'two'))),
+    revokeToken(store, listTokens(store, 0)[0]?.id ?? ''),
+  ]);
+  assert.match(joining, /token is invalid/);
+  assert.is(store.get(memberKey('two')), undefined);
+});
+
+test('a wrong secret, an expired token and a malformed one are refused and say what to do', async () => {
+  const { store, service } = await cluster();
+  const token = await service.issueToken(60_000);
+  const wrong = token.slice(0, -4) + (token.endsWith('0000') ? '1111' : '0000');
+  assert.match(await refusal(join(service, wrong, member('newcomer', 'machine-2'))), /token is invalid.*kontiki token create/);
+  assert.match(
+    await refusal(join(service, await service.issueToken(-1), member('n', 'machine-2'))),
+    /expired.*kontiki token create/,
+  );
+  assert.match(await refusal(join(service, 'secret', member('n', 'machine-2'))), /malformed join token/);
+  assert.is(store.get(memberKey('newcomer')), undefined);
+});
+
+test('a name that is taken is refused', async () => {
+  const { service } = await cluster();
+  const message = await refusal(join(service, await service.issueToken(60_000), member('newcomer', 'machine-1')));
+  assert.match(message, /node named machine-1 is already a member/);
+});
+
+test('a machine within the ranges of pods and services is refused, unless the cluster lives like that already', async () => {
+  const { store, service } = await cluster();
+  const settings = { clusterId: 'c', podCidr: '10.42.0.0/16', serviceCidr: '10.43.0.0/16', nodePorts: { from: 1, to: 2 } };
+  const put = (podCidr: string) =>
+    store.write({
+      conditions: [],
+      operations: [{ type: 'put', key: settingsKey, value: encodeRecord({ ...settings, podCidr }) }],
+    });
+  const newcomer = { ...member('newcomer', 'machine-2'), apiAddress: '10.42.7.7' };
+  await put('10.42.0.0/16');
+  const refused = await refusal(join(service, await service.issueToken(60_000), newcomer));
+  assert.match(refused, /cluster\.podCidr 10\.42\.0\.0\/16 contains this node's nodeIp 10\.42\.7\.7/);
+  const nearby = member('newcomer', 'machine-2');
+  const token = await service.issueToken(60_000);
+  const overlapping = await refusal(join(service, token, nearby, 'founder', [{ device: 'docker0', range: '10.43.8.1/20' }]));
+  assert.match(overlapping, "cluster.serviceCidr 10.43.0.0/16 overlaps this host's subnet 10.43.8.1/20 (docker0)");
+  const unreadable = await refusal(join(service, token, nearby, 'founder', [{ device: 'eth0', range: '10.43.8.1/99' }]));
+  assert.match(unreadable, 'malformed request');
+  assert.is(store.get(memberKey('newcomer')), undefined);
+  await put('10.0.0.0/8');
+  assert.is((await join(service, await service.issueToken(60_000), newcomer)).length, 2);
+});
+
+test('whoever asks the port of the API is told where peers listen', async () => {
+  const { service } = await cluster();
+  const ask = () => Promise.reject(new Error('read ECONNRESET'));
+  const asked = { token: await service.issueToken(60_000), self: member('newcomer', 'machine-2'), ask };
+  assert.match(
+    await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:6443' })),
+    /6443 is the API server port; use the peer port: 7420/,
+  );
+  assert.match(
+    await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:7420' })),
+    /10\.0\.0\.1:7420: read ECONNRESET/,
+  );
+});
+
+test('an address may come from a file with line ends of Windows, as the token may', () => {
+  assert.is(multiaddrOf('10.0.0.1:7420\r'), '/ip4/10.0.0.1/tcp/7420');
+});
+
+test('a proof made for one member is worthless to another', async () => {
+  const { service } = await cluster();
+  const message = await refusal(join(service, await service.issueToken(60_000), member('newcomer', 'machine-2'), 'impostor'));
+  assert.match(message, /token is invalid/);
+});
+
+test('a member of another cluster is found out by the newcomer', async () => {
+  const { service } = await cluster();
+  const token = (await service.issueToken(60_000)).replace(/^kontiki\.[0-9a-f]{32}/, `kontiki.${'0'.repeat(32)}`);
+  assert.match(
+    await refusal(join(service, token, member('newcomer', 'machine-2'))),
+    /not a member of the cluster that issued this token/,
+  );
+});
+
+test('requests that are no requests are refused', async () => {
+  const { service } = await cluster();
+  for (const text of ['', '{', '{"type":"join"}', '{"type":"join","member":{"nodeName":"A B"}}']) {
+    const answer = JSON.parse(Buffer.from(await service.answer('founder', 'x', Buffer.from(text))).toString());
+    assert.is(answer.type, 'refused');
+  }
+});
+
+test.run();

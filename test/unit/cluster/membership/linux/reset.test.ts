@@ -1,0 +1,247 @@
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { VolumeClaims } from '../../../../../src/agent/volumes/local/stored-volumes.ts';
+import { resetText } from '../../../../../src/cli/machines/reset-command.ts';
+import { resetMachine, volumesOf } from '../../../../../src/cluster/membership/linux/reset.ts';
+import { pathsOf } from '../../../../../src/config/config.ts';
+import { parseConfig } from '../../../../../src/config/linux/load.ts';
+import { agentOptions } from '../../../../../src/daemon/agent/agent-options.ts';
+import { linuxHost } from '../../../../../src/host/linux/index.ts';
+import { asRoot } from '../../../../support/as-root.ts';
+import { parseLog } from '../../../../support/log-lines.ts';
+
+for (const command of ['up', 'restore', 'recover']) {
+  test(`a machine on which kontiki ${command} works is not reset, and is once that has ended`, async () => {
+    const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+    const config = parseConfig(`{dataDir: ${dataDir}, agent: {cgroupRoot: kontiki-reset-test-${process.pid}}}`, 'test');
+    const { run, lock } = pathsOf(dataDir);
+    mkdirSync(run);
+    // Whoever has the lock keeps the folder open.
+    const folder = openSync(run, 'r');
+    const holder = spawn('sh', ['-c', 'echo on; read line', 'kontiki', command], { stdio: ['pipe', 'pipe', 'ignore', folder] });
+    closeSync(folder);
+    try {
+      await once(holder.stdout!, 'data');
+      writeFileSync(lock, String(holder.pid));
+      const refusal = await resetMachine(config).catch((error: Error) => error.message);
+      assert.is(
+        refusal,
+        `kontiki ${command} is already running on this host (PID ${holder.pid}); stop it first: kill ${holder.pid}${command === 'up' ? ', or, for the service: systemctl stop kontiki' : ''}`,
+      );
+      assert.ok(existsSync(lock));
+      const ended = once(holder, 'exit');
+      holder.stdin!.end('\n');
+      await ended;
+      await resetMachine(config);
+      assert.not.ok(existsSync(dataDir));
+    } finally {
+      holder.kill('SIGKILL');
+      rmSync(dataDir, { recursive: true, force: true });
+    }
+  });
+}
+
+const configOf = (dataDir: string) =>
+  parseConfig(JSON.stringify({ dataDir, agent: { cgroupRoot: `kontiki-reset-test-${process.pid}` } }), 'test');
+
+asRoot(test)('what is mounted below the data folder stays, also when that is written with a slash at its end', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, volume, theirs] = ['data', 'data/run/volume', 'theirs'].map((name) => join(folder, name)) as [
+    string,
+    string,
+    string,
+  ];
+  for (const path of [volume, theirs]) mkdirSync(path, { recursive: true });
+  writeFileSync(join(theirs, 'file'), '');
+  execFileSync('mount', ['--bind', theirs, volume]);
+  try {
+    await resetMachine(configOf(`${dataDir}/`));
+    assert.equal([existsSync(dataDir), readdirSync(theirs)], [false, ['file']]);
+  } finally {
+    // Where the reset has left it.
+    spawnSync('umount', [volume]);
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+asRoot(test)(
+  "the agent's folder may be a link: it works at the real place, and a reset removes that, but not what is mounted there",
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+    const [agent, volume, theirs] = ['disk/agent', 'disk/agent/pods/volume', 'theirs'].map((name) => join(folder, name)) as [
+      string,
+      string,
+      string,
+    ];
+    for (const path of [join(folder, 'data'), volume, theirs]) mkdirSync(path, { recursive: true });
+    symlinkSync(agent, join(folder, 'data/agent'));
+    writeFileSync(join(theirs, 'file'), '');
+    const config = configOf(join(folder, 'data'));
+    assert.is(agentOptions(config, pathsOf(config.dataDir), linuxHost()).dataDir, agent);
+    execFileSync('mount', ['--bind', theirs, volume]);
+    try {
+      await resetMachine(config);
+      assert.equal([existsSync(agent), readdirSync(theirs)], [false, ['file']]);
+    } finally {
+      // Where the reset has left it.
+      spawnSync('umount', [volume]);
+      rmSync(folder, { recursive: true, force: true });
+    }
+  },
+);
+
+test('a reset keeps the volumes of claims and says whose they are; only when asked it deletes them', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, agent] = [join(folder, 'data'), join(folder, 'disk/agent')];
+  for (const path of [dataDir, ...['volumes', 'volume-copies', 'images'].map((name) => join(agent, name))])
+    mkdirSync(path, { recursive: true });
+  symlinkSync(agent, join(dataDir, 'agent'));
+  writeFileSync(join(dataDir, 'identity.json'), '{}');
+  const claims = new VolumeClaims(agent);
+  claims.note('pvc-1', 'shop/db');
+  for (const name of ['pvc-1.ext4', 'pvc-2.raw', 'pvc-3.ext4.new']) writeFileSync(join(agent, 'volumes', name), 'x'.repeat(2048));
+  for (const name of ['pvc-4.ext4', 'pvc-4.ext4.json']) writeFileSync(join(agent, 'volume-copies', name), 'x'.repeat(2048));
+  writeFileSync(join(agent, 'volumes', 'pvc-4.ext4'), '');
+  const config = configOf(dataDir);
+  try {
+    await resetMachine(config);
+    const kept = ['volume-claims.json', 'volume-copies', 'volumes'];
+    assert.equal([readdirSync(dataDir), readdirSync(agent).sort()], [['agent'], kept]);
+    const found = volumesOf(config);
+    assert.equal(
+      found.map(({ handle, claim, bytes }) => [handle, claim, bytes]),
+      [
+        ['pvc-1', 'shop/db', 2048],
+        ['pvc-2.raw', undefined, 2048],
+        ['pvc-4', undefined, 2048],
+      ],
+    );
+    const told = resetText({ nodeName: 'one', dataDir }, found, true);
+    assert.match(told, /DELETED.*\n.*\none +shop\/db +2Ki +pvc-1\n/);
+    await resetMachine(config, 'delete');
+    assert.equal([existsSync(dataDir), existsSync(agent)], [false, false]);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+test('a reset keeps files of volumes that it cannot list', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const aside = join(dataDir, 'agent/volumes/.aside');
+  mkdirSync(aside, { recursive: true });
+  writeFileSync(join(aside, 'pvc-1.ext4'), 'x');
+  try {
+    await resetMachine(configOf(dataDir));
+    assert.equal(readdirSync(aside), ['pvc-1.ext4']);
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
+test("a reset leaves a user's files in the data directory", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  for (const name of ['raft', 'backups']) mkdirSync(join(dataDir, name));
+  writeFileSync(join(dataDir, 'state.snapshot'), 'x');
+  try {
+    await resetMachine(configOf(dataDir), 'delete');
+    assert.equal(readdirSync(dataDir).sort(), ['backups', 'state.snapshot']);
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
+test("a reset leaves a user's files in the target of a symlinked agent directory", async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, disk] = [join(folder, 'data'), join(folder, 'disk')];
+  const theirs = ['images.tar', 'photos', 'volume-backups'];
+  for (const path of [dataDir, ...['images', 'volumes', 'volumes.held', ...theirs].map((name) => join(disk, name))])
+    mkdirSync(path, { recursive: true });
+  writeFileSync(join(disk, 'dns.json.new'), '');
+  symlinkSync(disk, join(dataDir, 'agent'));
+  try {
+    await resetMachine(configOf(dataDir), 'delete');
+    assert.equal([existsSync(dataDir), readdirSync(disk).sort()], [false, theirs]);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+asRoot(test)("a reset leaves a user's mounts in the data directory and beside the agent's files", async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const mounts = ['data/my backups', 'disk/media/films'].map((name) => join(folder, name));
+  for (const path of mounts) mkdirSync(path, { recursive: true });
+  symlinkSync(join(folder, 'disk'), join(folder, 'data/agent'));
+  try {
+    for (const path of mounts) {
+      execFileSync('mount', ['-t', 'tmpfs', 'test', path]);
+      writeFileSync(join(path, 'file'), '');
+    }
+    await resetMachine(configOf(join(folder, 'data')));
+    for (const path of mounts) assert.ok(existsSync(join(path, 'file')), path);
+  } finally {
+    for (const path of mounts) spawnSync('umount', [path]);
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+asRoot(test)("a disk that is mounted as the agent's directory stays mounted, and loses only Kontiki's files", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const agent = join(dataDir, 'agent');
+  mkdirSync(agent);
+  execFileSync('mount', ['-t', 'tmpfs', 'test', agent]);
+  try {
+    for (const name of ['images', 'photos']) mkdirSync(join(agent, name));
+    await resetMachine(configOf(dataDir));
+    assert.equal(readdirSync(agent), ['photos']);
+  } finally {
+    spawnSync('umount', [agent]);
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+});
+
+asRoot(test)('a data folder that is a disk of its own is emptied and stays', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  execFileSync('mount', ['-t', 'tmpfs', 'test', dataDir]);
+  try {
+    mkdirSync(join(dataDir, 'raft'));
+    await resetMachine(configOf(dataDir));
+    assert.equal(readdirSync(dataDir), []);
+  } finally {
+    execFileSync('umount', [dataDir]);
+    rmSync(dataDir, { recursive: true });
+  }
+});
+
+test('a reset logs what it removes and why, on standard error, since the log of the node is removed too', () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const source = (path: string) => JSON.stringify(import.meta.resolve(`../../../../../src/${path}`));
+  const config = `{dataDir: ${dataDir}, agent: {cgroupRoot: kontiki-reset-test-${process.pid}}}`;
+  const program = `
+    const { parseConfig } = await import(${source('config/linux/load.ts')});
+    const { resetMachine } = await import(${source('cluster/membership/linux/reset.ts')});
+    await resetMachine(parseConfig(${JSON.stringify(config)}, 'test'));`;
+  const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  assert.equal(
+    parseLog(stderr).map(({ code, target, reason }) => ({ code, target, reason })),
+    [{ code: 'DataRemoved', target: dataDir, reason: { type: 'command', command: 'kontiki reset' } }],
+    stderr,
+  );
+  assert.not.ok(existsSync(dataDir));
+});
+
+test.run();

@@ -1,0 +1,111 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { HealthTable } from '../../../../src/cluster/membership/health-table.ts';
+import { type Away, announceAway, awayMs, awayOf } from '../../../../src/cluster/membership/planned-restart.ts';
+import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { storeOfOne } from '../state/store-of-one.ts';
+
+const view = (verdict: NodeHealthView['verdict']): NodeHealthView => ({
+  nodeName: 'a',
+  verdict,
+  agentReady: true,
+  lastHeartbeatMs: 0,
+});
+
+test('a machine that said it would be away is not called dead, and is once its time is over', () => {
+  let away: Away | undefined = { untilMs: 30_000, incarnation: 4 };
+  const table = new HealthTable(() => away);
+  const heard: string[] = [];
+  table.onChange(({ verdict }) => heard.push(verdict));
+  table.update([view('alive')]);
+  table.update([view('dead')]);
+  assert.is(table.get('a')?.verdict, 'suspect');
+  away = undefined;
+  table.update([view('dead')]);
+  assert.is(table.get('a')?.verdict, 'dead');
+  assert.equal(heard, ['alive', 'suspect', 'dead']);
+});
+
+test('a machine that starts again is expected until its new daemon is heard, and dies like any other from then on', async () => {
+  const clock = new ManualClock();
+  const store = (await storeOfOne()).store;
+  const table = new HealthTable((nodeName) => awayOf(store, nodeName, clock));
+  const verdictOn = (incarnation: number) => {
+    table.update([{ ...view('dead'), incarnation }]);
+    return table.get('a')?.verdict;
+  };
+  await announceAway(store, { nodeName: 'a', incarnation: 4 }, clock, new AbortController().signal);
+  // Whatever the new daemon writes: its first heartbeat may come later.
+  assert.is(verdictOn(4), 'suspect');
+  assert.is(verdictOn(5), 'dead');
+  assert.is(verdictOn(4), 'suspect');
+  await clock.advance(awayMs);
+  assert.is(verdictOn(4), 'dead');
+});
+
+test('a machine whose clock is an hour ahead is not expected for longer than others', async () => {
+  const clock = new ManualClock();
+  const ahead = new ManualClock(clock.startMs + 3_600_000);
+  const { store } = await storeOfOne();
+  await announceAway(store, { nodeName: 'a', incarnation: 4 }, ahead, new AbortController().signal);
+  assert.ok(awayOf(store, 'a', clock));
+  await clock.advance(awayMs);
+  assert.is(awayOf(store, 'a', clock), undefined);
+});
+
+test('a machine whose clock is an hour behind is expected as others are, but not because of an earlier restart', async () => {
+  const clock = new ManualClock();
+  const behind = new ManualClock(clock.startMs - 3_600_000);
+  const { store } = await storeOfOne();
+  const table = new HealthTable((nodeName, heard) => awayOf(store, nodeName, clock, heard));
+  const after = (verdict: NodeHealthView['verdict'], incarnation: number) => {
+    table.update([{ ...view(verdict), incarnation }]);
+    return table.get('a')?.verdict;
+  };
+  const announce = (incarnation: number) =>
+    announceAway(store, { nodeName: 'a', incarnation }, behind, new AbortController().signal);
+  await announce(3);
+  assert.equal([after('alive', 4), after('dead', 4)], ['alive', 'dead']);
+  await announce(4);
+  assert.equal([after('alive', 4), after('dead', 4)], ['alive', 'suspect']);
+  await clock.advance(awayMs);
+  assert.is(after('dead', 4), 'dead');
+});
+
+test('a machine that restarts says itself when its API answers, and one that dies is lost to the API', () => {
+  let away: Away | undefined;
+  const table = new HealthTable(() => away);
+  const after = (verdict: NodeHealthView['verdict'], incarnation: number, agentReady = true) => {
+    table.update([{ ...view(verdict), incarnation, agentReady }]);
+    return table.apiState('a');
+  };
+  assert.is(table.apiState('a'), undefined, 'nobody has been heard yet');
+  assert.equal([after('alive', 4), after('suspect', 4), after('dead', 4)], [undefined, undefined, 'lost']);
+  assert.is(after('alive', 4, false), 'restarts', 'a slow start');
+  away = { untilMs: 30_000, incarnation: 4 };
+  assert.equal([after('alive', 4), after('dead', 4), after('alive', 5)], ['restarts', 'restarts', 'restarts']);
+  assert.is(after('dead', 5), 'lost');
+});
+
+test('while a machine restarts it does not count as fenced, and its agent not as silent', () => {
+  const table = new HealthTable(() => ({ untilMs: 30_000, incarnation: 4 }));
+  table.update([{ ...view('dead'), incarnation: 4, agentReady: false, fenced: true, fencedAtMs: 5 }]);
+  assert.equal(table.get('a'), { ...view('suspect'), incarnation: 4 }, 'its containers run on');
+  table.update([{ ...view('alive'), incarnation: 5, agentReady: false }]);
+  assert.is(table.get('a')?.agentReady, true, 'the agent starts after the daemon');
+});
+
+test('listeners hear of a change once, and no more after they have stopped', () => {
+  const table = new HealthTable(() => undefined);
+  let changes = 0;
+  const stop = table.onChange(() => changes++);
+  table.update([view('alive')]);
+  table.update([view('alive')]);
+  assert.is(changes, 1);
+  stop();
+  table.update([view('dead')]);
+  assert.is(changes, 1);
+});
+
+test.run();

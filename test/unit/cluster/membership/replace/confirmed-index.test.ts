@@ -1,0 +1,26 @@
+/** What a starting machine learns from the others about its own log. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { askConfirmed } from '../../../../../src/cluster/membership/replace/confirmed-index.ts';
+import type { AskPeer } from '../../../../../src/rpc/questions.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+
+const members = ['own', 'two', 'three'].map((id) => ({ id, nodeName: id, addresses: [id] }));
+const says = (from: string, answer: object) => ({ from, answer: Buffer.from(JSON.stringify(answer)) });
+
+test('whoever has heard it is believed, under his own key only', async () => {
+  const ask: AskPeer = async (address) =>
+    address === 'two' ? says('stranger', { type: 'logged', index: 99 }) : says(address, { type: 'logged', index: 7 });
+  assert.is(await askConfirmed('own', members, ask, new ManualClock()), 7);
+});
+
+test('a start waits neither for those who do not know nor for those who are silent', async () => {
+  const former: AskPeer = async (address) => says(address, { type: 'join', refused: 'what?' });
+  assert.is(await askConfirmed('own', members, former, new ManualClock()), undefined);
+  const clock = new ManualClock();
+  const silent = askConfirmed('own', members, () => new Promise(() => {}), clock);
+  await clock.advance(5_000);
+  assert.is(await silent, undefined);
+});
+
+test.run();
