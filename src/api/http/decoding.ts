@@ -70,6 +70,8 @@ export function decodePatch(body: Buffer, type: PatchType, options: Strictness):
   const prefix = type === 'strategic' ? '' : 'error decoding patch: ';
   if (complaint !== undefined) throw badRequest(`${prefix}${complaint}`);
   const list = type === 'json';
+  // Go writes a patch without operations as null.
+  if (list && parsed === null) return [];
   if (list ? !Array.isArray(parsed) : !isObject(parsed)) {
     const goType = list ? '[]handlers.jsonPatchOp' : 'map[string]interface {}';
     throw badRequest(`${prefix}json: cannot unmarshal ${typeName(parsed)} into Go value of type ${goType}`);

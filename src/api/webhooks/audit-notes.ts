@@ -17,7 +17,7 @@ export function noteMutation(notes: AdmissionNotes, at: HookPlace, { configurati
   notes.add(`${prefixes.mutating}/${nameOf(at)}`, JSON.stringify({ configuration, webhook: webhook.name, mutated }));
 }
 
-/** Records the patch, unless it is empty. */
+/** Records a patch that was applied. */
 export function notePatch(
   notes: AdmissionNotes,
   at: HookPlace,
@@ -25,7 +25,6 @@ export function notePatch(
   { patch = '', patchType }: ReviewResponse,
 ): void {
   const operations = JSON.parse(Buffer.from(patch, 'base64').toString('utf8')) as unknown[];
-  if (operations.length === 0) return;
   const text = JSON.stringify({ configuration, webhook: webhook.name, patch: operations, patchType });
   notes.add(`patch.${domain}/${nameOf(at)}`, text, { ofBody: true });
 }

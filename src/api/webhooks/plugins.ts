@@ -96,8 +96,10 @@ async function askInOrder(
     let mutated = false;
     try {
       const response = await caller.ask(hook, question, at);
-      mutated = response?.patch ? await applyAnswer(hook, request, question, response) : false;
-      if (response?.patch) notePatch(request.notes, at, hook, response);
+      if (response && hasOperations(response)) {
+        mutated = await applyAnswer(hook, request, question, response);
+        notePatch(request.notes, at, hook, response);
+      }
     } finally {
       noteMutation(request.notes, at, hook, mutated);
     }
@@ -108,6 +110,11 @@ async function askInOrder(
     if (hook.webhook.reinvocationPolicy === 'IfNeeded') invoked.add(hook.id);
   }
   return { invoked, again, changed };
+}
+
+/** An empty patch changes nothing, so it is also valid for a DELETE. Knative's webhooks write it as `null`, as Go does with a nil slice. */
+function hasOperations({ patch }: ReviewResponse): boolean {
+  return Boolean(patch) && !/^\s*(null|\[\s*\])\s*$/.test(Buffer.from(patch ?? '', 'base64').toString('utf8'));
 }
 
 /** Replaces the object by the patched one. False when nothing changed. Rejects with StatusError 500 when the patch does not apply. */

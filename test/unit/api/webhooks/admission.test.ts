@@ -215,6 +215,25 @@ test('a patch that does not apply is an error, and so is one of a webhook that o
   assert.match((await failureOf(create('a'))).message, /validating webhook may not return response\.patch$/);
 });
 
+for (const empty of ['null', '[]']) {
+  test(`the patch ${empty} changes nothing, from a webhook or a client, and is valid for a deletion`, async () => {
+    const server = await serve(() => patchOf(JSON.parse(empty)));
+    const rules = [{ operations: ['*'], apiGroups: [''], apiVersions: ['v1'], resources: ['configmaps'] }];
+    await client().create(mutatingConfigurations, configuration('m', hook(server, 'm.example.com', { rules })));
+    const made = await create('a', { k: '1' });
+    assert.equal((made as ConfigMap).data, { k: '1' });
+    const headers = { 'content-type': 'application/json-patch+json' };
+    const patched = await world.request('/api/v1/namespaces/default/configmaps/a', { method: 'PATCH', headers, body: empty });
+    assert.is(patched.code, 200, patched.text);
+    assert.is(patched.json<ConfigMap>().metadata.resourceVersion, made.metadata.resourceVersion);
+    await client().delete(configMaps, 'a', { namespace });
+    assert.equal(
+      server.asked().map(({ operation }) => operation),
+      ['CREATE', 'UPDATE', 'DELETE'],
+    );
+  });
+}
+
 test('what a patch adds beyond the schema does not stay, and the result is validated', async () => {
   const server = await serve((request) =>
     patchOf([{ op: 'add', path: request.name === 'bad' ? '/metadata/labels' : '/nonsense', value: { 'a b': 'c' } }]),
