@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { kinds } from '../src/api/kinds/index.ts';
-import { HistoryReconciler } from '../src/cluster/history/keeper.ts';
+import { HistoryReconciler } from '../src/cluster/history/node.ts';
 import type { ConsensusStatus } from '../src/consensus/types.ts';
 import { eventExpiry } from '../src/daemon/leader/event-expiry.ts';
 import { Archive } from '../src/history/archive.ts';

@@ -33,7 +33,7 @@ export async function buildProgram(out: string): Promise<string[]> {
       ...late,
       // Not one of the programs above: compiled code takes memory.
       witness: 'src/daemon/witness/start.ts',
-      backup: 'src/cluster/backup/backup-process.ts',
+      backup: 'src/cluster/backup/linux/backup-process.ts',
       'volume-backup': 'src/agent/volumes/local/backup-process.ts',
       unpack: 'src/agent/images/layers/unpack-process.ts',
       main: 'src/cli/main.ts',

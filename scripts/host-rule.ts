@@ -17,6 +17,12 @@ const directories: string[] = [
   'cluster/settings/',
   'cluster/state/',
   'config/',
+  'cluster/alerts/',
+  'cluster/backup/',
+  'cluster/gitops/',
+  'cluster/history/',
+  'cluster/upgrade/',
+  'cluster/vip/',
   'gossip/',
   'peer/',
   'records/',
@@ -25,7 +31,7 @@ const directories: string[] = [
 const systemModules =
   /^node:(fs|fs\/promises|net|dgram|dns|dns\/promises|child_process|worker_threads|os|timers|timers\/promises|v8)$/;
 /** What those modules export without touching the system. */
-const pureImports = /^import \{(\s*(type \w+|constants|isIP|isIPv4|isIPv6|BlockList),?)+\s*\}/;
+const pureImports = /^import \{(\s*(type \w+|constants|destroy|isIP|isIPv4|isIPv6|BlockList),?)+\s*\}/;
 const systemNames = new RegExp(
   [
     /AbortSignal\.timeout|Date\.now|new Date\(\)|performance\.now|(?<![.\w])set(Timeout|Interval)\(/,
@@ -52,7 +58,9 @@ export function systemUses(file: string, text: string, read: (file: string) => s
   const uses: string[] = [];
   for (const [statement, specifier = ''] of importsOf(text)) {
     const target = specifier.startsWith('.') ? join(dirname(file), specifier) : undefined;
-    const isSystem = target ? isLinux(target) || isSystemLibrary(target, read) : importsSystem(statement, specifier);
+    const isSystem = target
+      ? isLinux(target) || (isSystemLibrary(target, read) && !pureImports.test(statement))
+      : importsSystem(statement, specifier);
     if (isSystem) uses.push(specifier);
   }
   for (const line of text.split('\n')) {

@@ -29,7 +29,7 @@ export const edges: Record<string, string> = {
   'src/doctor/firewall.ts': 'the languages of nftables and iptables',
   'src/cluster/pki/certificate-requests.ts': "Kubernetes' names for what a certificate may be used for",
   'src/cluster/gitops/tools.ts': 'kustomize',
-  'src/cluster/gitops/programs/sandbox.ts': "Go's runtime",
+  'src/cluster/gitops/linux/sandbox.ts': "Go's runtime",
 };
 
 const search = '(?:includes|startsWith|endsWith|match|matchAll|split|replace|replaceAll|search|indexOf|lastIndexOf)';

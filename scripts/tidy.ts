@@ -25,7 +25,7 @@ const rooms: Record<string, string[]> = {
   protocols: ['lib', 'machinery'],
   routing: ['lib', 'machinery'],
   cel: ['lib', 'machinery'],
-  api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store', 'backup', 'history'],
+  api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store', 'history'],
   scheduler: ['lib', 'machinery', 'cel'],
   controllers: ['lib', 'machinery', 'protocols', 'routing'],
   agent: ['lib', 'backup', 'host', 'machinery', 'protocols', 'routing'],

@@ -1,7 +1,6 @@
 /** Composes the API endpoint of a peer from the registry, the internal clients and the listeners. */
 
 import { serviceUnavailable } from '../machinery/status.ts';
-import { backupKeyPath } from '../machinery/volumes/backups.ts';
 import { Authenticator } from './access/authentication.ts';
 import { ExpiryNotices } from './access/certificates/expiry.ts';
 import { CertificateGuard } from './access/certificates/guard.ts';
@@ -22,7 +21,6 @@ import { typeWarnings } from './admission-policy/type-checking.ts';
 import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.ts';
 import { Aggregator } from './aggregation/aggregator.ts';
 import { Audit } from './audit/audit.ts';
-import { currentBackupKey } from './backup-key.ts';
 import { bootstrapCluster } from './bootstrap.ts';
 import { InternalRequests } from './clients/internal-requests.ts';
 import { LocalClient } from './clients/local-client.ts';
@@ -198,11 +196,7 @@ export function createApi(options: ApiOptions): Api {
     closing: closing.signal,
     flowControl,
     own: joinedPaths([
-      new Map<string, OwnPath>([
-        [usagePath, { get: usage }],
-        [backupKeyPath, { get: (_user, _query, signal) => currentBackupKey(store, signal) }],
-        ...(explain ? [[explainPath, whyPath(explain)] as const] : []),
-      ]),
+      new Map<string, OwnPath>([[usagePath, { get: usage }], ...(explain ? [[explainPath, whyPath(explain)] as const] : [])]),
       history && historyRoutes(history),
       restorations?.own,
       options.own,

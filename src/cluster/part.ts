@@ -53,8 +53,8 @@ export interface ReconcilerOptions {
   intervalMs: number | (() => number);
   watch?: readonly Source[];
   reconcile: (signal: AbortSignal) => Promise<void> | void;
-  /** Logged as a warning when `reconcile` throws. */
-  failure: string;
+  /** The warning to log when `reconcile` throws, or a function that logs the error. */
+  failure: string | ((error: unknown) => void);
 }
 
 /** A level-triggered controller with a single key. It runs at start, when a source fires, and periodically. Runs never overlap. */
@@ -63,7 +63,8 @@ export class Reconciler extends RepeatingTask {
   #unwatch: (() => void)[] | undefined;
 
   constructor({ clock, logger, intervalMs, watch = [], reconcile, failure }: ReconcilerOptions) {
-    super({ clock, intervalMs, run: reconcile, onError: (error) => logger.warn({ error }, failure) });
+    const onError = typeof failure === 'string' ? (error: unknown) => logger.warn({ error }, failure) : failure;
+    super({ clock, intervalMs, run: reconcile, onError });
     this.#sources = watch;
   }
 

@@ -2,8 +2,8 @@
 import { createApi } from '../api/index.ts';
 import { kinds } from '../api/kinds/index.ts';
 import type { Api, ApiOptions } from '../api/types.ts';
-import type { SnapshotSource } from '../cluster/backup/recovery/backup.ts';
-import type { HistoryReconciler } from '../cluster/history/keeper.ts';
+import type { SnapshotSource } from '../cluster/backup/index.ts';
+import type { HistoryReconciler } from '../cluster/history/index.ts';
 import type { OpenedCluster } from '../cluster/membership/bootstrap.ts';
 import type { HealthTable } from '../cluster/membership/health-table.ts';
 import type { OwnMembership } from '../cluster/membership/node.ts';
@@ -55,13 +55,13 @@ interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPa
   membership: OwnMembership;
   journal: DecisionJournal;
   snapshots: SnapshotSource;
-  past: HistoryReconciler | undefined;
+  history: HistoryReconciler | undefined;
   checkAddress: ApiOptions['addressTrouble'];
   later: { people: People; routes: ControlPlaneHandlers };
 }
 
 export async function apiPart(node: Node & ApiNeeds) {
-  const { config, paths, identity, state, health, disk, shared, audit, past, later, host, clock, logger } = node;
+  const { config, paths, identity, state, health, disk, shared, audit, history, later, host, clock, logger } = node;
   const { settings, encryption, authority } = node.opened;
   const { local: store } = state;
   const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
@@ -104,7 +104,7 @@ export async function apiPart(node: Node & ApiNeeds) {
       routes: () => later.routes,
     }),
     parts: node.parts,
-    history: past && historySource(past.reader, encryption.clusterKeys),
+    history: history && historySource(history.reader, encryption.clusterKeys),
     clock,
     random: host.random,
     logger: logger.child({ part: 'api' }),

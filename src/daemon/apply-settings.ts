@@ -2,8 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
 import type { Api } from '../api/types.ts';
-import type { HistoryReconciler } from '../cluster/history/keeper.ts';
-import { historySettings } from '../cluster/history/open.ts';
+import { type HistoryReconciler, historySettings } from '../cluster/history/index.ts';
 import type { FollowedSettings } from '../cluster/settings/node.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { openIdSettings } from '../config/open-id.ts';
@@ -27,16 +26,16 @@ export function applySettingsPart(node: {
   /** Already has the current provider. */
   api: Pick<Api, 'signInWith'>;
   agent: Pick<AgentHandle, 'balanceAt'>;
-  past: Pick<HistoryReconciler, 'limit'> | undefined;
+  history: Pick<HistoryReconciler, 'limit'> | undefined;
   host: { files: Files };
   logger: Logger;
 }): void {
-  const { shared: settings, encryption, api, agent, past, logger } = node;
+  const { shared: settings, encryption, api, agent, history, logger } = node;
   let { openId } = settings.now;
   const apply = () => {
     const { now } = settings;
     encryption.encrypt(now.encryption.resources);
-    past?.limit(historySettings(now.history));
+    history?.limit(historySettings(now.history));
     agent.balanceAt(now.loadBalancer.addresses);
     // A provider that stays keeps its keys.
     if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(node.host.files, now, telling(logger)));

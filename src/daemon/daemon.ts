@@ -4,7 +4,7 @@
  */
 
 import { existsSync, rmSync } from 'node:fs';
-import { finishStaging, isStaged } from '../cluster/backup/recovery/staging.ts';
+import { finishStaging, isStaged } from '../cluster/backup/recovery/linux/staging.ts';
 import { announceDemotion } from '../cluster/membership/api-service.ts';
 import { checkFamilies, demandDisk, foundOrReturn } from '../cluster/membership/join/bootstrap-check.ts';
 import { checkStart } from '../cluster/membership/linux/start-checks.ts';

@@ -1,8 +1,15 @@
 /** What a daemon needs from outside, beyond the Host. linux/platform.ts is the real one; a simulation passes its own. */
+
 import type { Duplex } from 'node:stream';
 import type { AgentOptions } from '../agent/agent-options.ts';
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
+import type { AlertsPlatform } from '../cluster/alerts/index.ts';
+import type { BackupPlatform } from '../cluster/backup/index.ts';
+import type { GitopsPlatform } from '../cluster/gitops/index.ts';
+import type { HistoryPlatform } from '../cluster/history/index.ts';
+import type { UpgradePlatform } from '../cluster/upgrade/index.ts';
+import type { VipPlatform } from '../cluster/vip/index.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { openAudit } from '../config/linux/audit.ts';
 import type { Host, Listener } from '../host/host.ts';
@@ -13,7 +20,14 @@ import type { ProgramFacts } from '../records/cluster-records.ts';
 import type { ControllerRunner } from './leader/controller-protocol.ts';
 import type { StateNeeds } from './state-parts.ts';
 
-export interface Platform extends Pick<StateNeeds, 'openStore'> {
+export interface Platform
+  extends Pick<StateNeeds, 'openStore'>,
+    AlertsPlatform,
+    BackupPlatform,
+    GitopsPlatform,
+    HistoryPlatform,
+    UpgradePlatform,
+    VipPlatform {
   host: Host;
   /** Starts loading a peer, which waits for its options. */
   loadPeer(): PeerRunner;

@@ -1,5 +1,10 @@
 /** What runs on a node, by role. The witness' list is in witness/role.ts, so that its bundle loads none of this. */
+
 import type { Api } from '../api/types.ts';
+import { alertsPart } from '../cluster/alerts/index.ts';
+import { backupPart, snapshotsPart, workerBackupPart } from '../cluster/backup/index.ts';
+import { gitopsPart } from '../cluster/gitops/index.ts';
+import { closeHistoryPart, historyPart, openHistoryPart } from '../cluster/history/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import { membershipCallsPart } from '../cluster/membership/calls.ts';
 import type { Joining } from '../cluster/membership/node.ts';
@@ -10,32 +15,18 @@ import { issuerPart, keyRotationPart, workerKeysPart } from '../cluster/pki/part
 import type { People } from '../cluster/pki/users/users.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/part.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
+import { startUpgradePart, upgradePart, workerUpgradePart } from '../cluster/upgrade/index.ts';
+import { vipCheckPart, vipPart } from '../cluster/vip/index.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { apiPart, auditPart, servePart } from './api-parts.ts';
 import { applySettingsPart } from './apply-settings.ts';
-import { featureCallsPart } from './control/control-routes.ts';
 import { statusCallsPart } from './control/machine-routes.ts';
-import {
-  alertsPart,
-  backupPart,
-  closeHistoryPart,
-  gitopsPart,
-  historyPart,
-  openHistoryPart,
-  snapshotsPart,
-  startUpgradePart,
-  upgradePart,
-  vipCheckPart,
-  vipPart,
-  workerBackupPart,
-  workerUpgradePart,
-} from './feature-parts.ts';
 import { leadershipPart } from './leader/leadership.ts';
 import type { Platform } from './platform.ts';
 import { agentPart, heapPart, loadAgentPart, loadPeerPart, progressPart } from './process-parts.ts';
 import { Role } from './role.ts';
-import { rpcPart, workerRpcPart } from './rpc-parts.ts';
+import { remotePart, rpcPart, workerRpcPart } from './rpc-parts.ts';
 import { diskPressurePart, journalPart, replicaPart, stateCheckPart, storePart } from './state-parts.ts';
 import { whyPart } from './why-part.ts';
 import { agentApiPart, apiProxyPart } from './worker-api.ts';
@@ -61,6 +52,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(loadPeerPart)
   .add(loadAgentPart)
   .add(storePart)
+  .add(remotePart)
   .add(openHistoryPart)
   .add(replicaPart)
   .add(closeHistoryPart)
@@ -91,7 +83,6 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(alertsPart)
   .add(pkiCallsPart)
   .add(membershipCallsPart)
-  .add(featureCallsPart)
   .add(statusCallsPart)
   .add(rpcPart)
   .add(startUpgradePart)
@@ -111,6 +102,7 @@ export const worker = new Role<
   .add(workerKeysPart)
   .add(workerSettingsPart)
   .add(workerBackupPart)
+  .add(remotePart)
   .add(workerUpgradePart)
   .add(feedPart)
   .add(workerRpcPart)

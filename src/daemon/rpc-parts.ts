@@ -1,6 +1,7 @@
 /** The parts that serve a node's RPCs. */
 
 import type { Api } from '../api/types.ts';
+import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import type { KnownMembers } from '../cluster/membership/workers/known-members.ts';
 import type { PartContext } from '../cluster/part.ts';
 import { ControlServer } from '../rpc/control-server.ts';
@@ -8,6 +9,9 @@ import type { ControlPlaneHandlers, Handlers } from '../rpc/table.ts';
 import type { StoreReader } from '../store/types.ts';
 import { listenForPeers } from './control/member-door.ts';
 import { type WorkerRoutesOptions, workerRoutes } from './control/worker-routes.ts';
+
+/** Provides RPC clients for control-plane nodes: for one peer, or for any. */
+export const remotePart = (node: PartContext) => ({ remote: (peer?: string) => new ClusterRelay(node, peer) });
 
 /** Serves the control socket and the calls of other nodes. It does not compile unless the earlier parts handle every call of the table. */
 export async function rpcPart(node: PartContext & { handlers: ControlPlaneHandlers; local: StoreReader; api: Api }) {

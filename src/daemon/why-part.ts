@@ -1,8 +1,7 @@
 /** Connects `kontiki why` and its what-if questions (src/why) to this node. */
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
-import { alertBook } from '../cluster/alerts/book.ts';
-import { machineTroubles } from '../cluster/alerts/slow-network.ts';
+import { alertsIn, machineTroubles } from '../cluster/alerts/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import type { PartContext } from '../cluster/part.ts';
 import type { FollowedSettings } from '../cluster/settings/node.ts';
@@ -56,7 +55,7 @@ export function whyPart({ local, shared, journal, later, host, clock, logger }: 
       askAgent: (asked) => later.api.askAgent(asked),
       usage: (query, signal) => later.api.usage(query, signal),
       failures: () => failures.look(),
-      machineTroubles: () => machineTroubles(alertBook(local)),
+      machineTroubles: () => machineTroubles(alertsIn(local)),
       namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
       clock,
     }),

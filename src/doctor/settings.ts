@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { receiverIo } from '../cluster/alerts/linux/index.ts';
 import { withSecrets } from '../cluster/alerts/receivers.ts';
 import { openIdSettings } from '../config/open-id.ts';
 import { linuxFiles } from '../host/linux/index.ts';
@@ -29,7 +30,9 @@ export async function examineNamedFiles({ alerts, openId }: SettingsReport['now'
   const tell = (about: string, effect: string) => (error: unknown) =>
     findings.push(warning(about, `${effect}: ${errorMessage(error)}`, cure));
   for (const receiver of alerts?.receivers ?? [])
-    await withSecrets(receiver).catch(tell('alerts', 'a receiver gets no notifications while this node is the leader'));
+    await withSecrets(receiver, receiverIo).catch(
+      tell('alerts', 'a receiver gets no notifications while this node is the leader'),
+    );
   if (openId) openIdSettings(linuxFiles, { openId }, tell('sign-in', 'OIDC login through this node fails'));
   return findings;
 }

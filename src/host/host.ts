@@ -34,6 +34,8 @@ export interface HostNetwork {
   devices(): Devices;
   /** The interface of the default route. */
   defaultDevice(family: Family): string | undefined;
+  /** The IP addresses at which other hosts can reach this one. */
+  addresses(): string[];
   /** The directly connected subnets. */
   subnets(): Network[];
   /** This host's IP address of the other family, if it has one. */

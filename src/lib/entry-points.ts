@@ -16,7 +16,7 @@ const sources = {
   'control-loops': '../daemon/linux/controller-thread.ts',
   agent: '../agent/main.ts',
   witness: '../daemon/witness/start.ts',
-  backup: '../cluster/backup/backup-process.ts',
+  backup: '../cluster/backup/linux/backup-process.ts',
 };
 
 export function entryFile(name: keyof typeof sources): string {

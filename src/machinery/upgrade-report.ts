@@ -6,7 +6,7 @@ export const upgradePath = '/kontiki/upgrade';
 
 export interface UpgradeTrouble {
   machine: string;
-  /** See UpgradeRecord. */
+  /** A node reports the first three. The leader finds the others. */
   what: 'refused' | 'returned' | 'stuck' | 'late' | 'unready' | 'pods';
   detail?: string;
 }

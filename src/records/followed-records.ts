@@ -1,11 +1,16 @@
-import type { StoreReader, Watch } from '../store/types.ts';
+import type { StoreEvent, StoreReader, Watch } from '../store/types.ts';
 
 /** Calls `onChange` after each change of these records, and when the whole state was replaced. Returns the function that stops it. */
-export function followRecords(store: StoreReader, keys: readonly string[], onChange: () => void): () => void {
+export function followRecords(
+  store: StoreReader,
+  keys: readonly string[],
+  onChange: () => void,
+  filter?: (event: StoreEvent) => boolean,
+): () => void {
   const watches = new Map<string, Watch>();
   const follow = (key: string) => {
     const watch = store.watch(key, store.revision, {
-      onEvents: onChange,
+      onEvents: filter ? (events) => events.some(filter) && onChange() : onChange,
       onEnd: (reason) => {
         if (reason !== 'restored') return;
         follow(key);

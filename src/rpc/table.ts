@@ -11,11 +11,10 @@ import type { UpgradeReport } from '../machinery/upgrade-report.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { LogPlace, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
 import type { CertificateQuestion } from '../records/node-certificate.ts';
-import type { UpgradeOrder } from '../records/upgrade-record.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
-import type { AlertBook } from './messages/alerts.ts';
-import type { BackupNews, BackupRecordRequest, BackupStatus, LastBackup } from './messages/backup.ts';
+import type { AlertRecord } from './messages/alerts.ts';
+import type { BackupRecordRequest, BackupState, BackupStatus, LastBackup } from './messages/backup.ts';
 import type { PruneReport, PruneResult } from './messages/gitops.ts';
 import type {
   ClusterFacts,
@@ -30,7 +29,7 @@ import type {
 import type { AccessRequest, AdminKubeconfig, RotationStep, SignedCertificate, TakenBack } from './messages/pki.ts';
 import type { SettingsReport } from './messages/settings.ts';
 import type { DaemonStatus } from './messages/status.ts';
-import type { OrderedUpgrade, Part } from './messages/upgrade.ts';
+import type { OrderedUpgrade, UpgradeOrder, UploadChunk } from './messages/upgrade.ts';
 
 /** The node that makes a call, as the transport has authenticated it. */
 export type CallingNode = Pick<MemberRecord, 'id' | 'nodeName' | 'log' | 'ownKeysOnly'>;
@@ -151,7 +150,7 @@ export const calls = {
   // Upgrade
   'GET /upgrade': call<undefined, Upgrade>(everyone),
   'POST /upgrade': call<{ files: string[] }, OrderedUpgrade>(admins),
-  'POST /upgrade/part': call<Part, { has: number }>(admins, 2 * 1024 * 1024),
+  'POST /upgrade/part': call<UploadChunk, { has: number }>(admins, 2 * 1024 * 1024),
   'POST /upgrade/change': call<{ undo?: boolean; paused?: boolean }, Upgrade>(admins),
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
 
@@ -164,7 +163,7 @@ export const calls = {
     worker: (request) => request?.encrypted === true && request,
   }),
   'GET /cluster/backups': call<undefined, BackupStatus>(allNodes),
-  'POST /cluster/backups': call<BackupRecordRequest, { answer?: BackupNews | boolean }>({ ...controlPlane, worker: ownBackups }),
+  'POST /cluster/backups': call<BackupRecordRequest, { answer?: BackupState | boolean }>({ ...controlPlane, worker: ownBackups }),
   /** With the target's credentials, if that node has a volume to back up. */
   'POST /cluster/backup-settings': call<{ nodeName?: string } | undefined, { backup?: NodeConfig['backup'] }>({
     ...controlPlane,
@@ -176,7 +175,7 @@ export const calls = {
   'POST /past/file': call<{ name: string }, ByteStream>(controlPlane),
 
   // Alerts
-  'GET /alerts': call<undefined, AlertBook>(everyone),
+  'GET /alerts': call<undefined, AlertRecord>(everyone),
 
   // GitOps
   'GET /manifests/prune': call<undefined, PruneReport>(admins),

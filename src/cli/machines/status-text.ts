@@ -5,7 +5,7 @@ import { addressTroubleText } from '../../machinery/settings/address-trouble.ts'
 import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { counted } from '../../machinery/words.ts';
 import type { RotationProgress } from '../../rpc/messages/pki.ts';
-import type { DaemonStatus, SharedAddressStatus } from '../../rpc/messages/status.ts';
+import type { DaemonStatus, VipStatus } from '../../rpc/messages/status.ts';
 import type { MachineFailure } from '../../why/explanation.ts';
 import { alertLines } from '../monitoring/alerts-command.ts';
 import { backupLines } from '../recovery/backup-text.ts';
@@ -79,7 +79,7 @@ export function statusText(status: MachineStatus): string {
   return `${lines.join('\n')}\n`;
 }
 
-function sharedAddressLine({ address, machine, trouble }: SharedAddressStatus): string {
+function sharedAddressLine({ address, machine, trouble }: VipStatus): string {
   if (trouble) return `the virtual IP (api.sharedAddress) is down: ${address} ${addressTroubleText(trouble)}`;
   return `virtual IP ${address} is ${machine ? `on ${machine}` : 'unassigned: there is no leader'}`;
 }

@@ -1,6 +1,6 @@
 /** `kontiki alerts`: what is wrong with the cluster and needs somebody, and who was told. */
 import type { Command } from 'commander';
-import type { Alert, AlertBook } from '../../rpc/messages/alerts.ts';
+import type { Alert, AlertRecord } from '../../rpc/messages/alerts.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
@@ -19,7 +19,7 @@ export function addAlertsCommand(program: Command): void {
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 const isOver = ({ endedMs }: Alert) => endedMs !== undefined;
 
-export function alertsText(book: AlertBook): string {
+export function alertsText(book: AlertRecord): string {
   const present = book.alerts.filter((alert) => !isOver(alert)).sort((a, b) => a.sinceMs - b.sinceMs);
   const over = book.alerts.filter(isOver).sort((a, b) => a.sinceMs - b.sinceMs);
   const lines = [
@@ -31,7 +31,7 @@ export function alertsText(book: AlertBook): string {
   return `${lines.join('\n')}\n`;
 }
 
-function receiverLines({ receivers, by }: AlertBook): string[] {
+function receiverLines({ receivers, by }: AlertRecord): string[] {
   if (by === '') return ['the leader has not evaluated the alert rules yet'];
   if (receivers.length === 0) return ['no receivers are configured: add alerts.receivers with kubectl edit clustersettings'];
   const problems = receivers.flatMap(({ problem }) => (problem === undefined ? [] : [`NOT SENT: ${problem}`]));
@@ -39,7 +39,7 @@ function receiverLines({ receivers, by }: AlertBook): string[] {
 }
 
 /** The alerts' lines for `kontiki status`. */
-export function alertLines(book: AlertBook): string[] {
+export function alertLines(book: AlertRecord): string[] {
   const present = book.alerts.filter((alert) => !isOver(alert));
   const problems = book.receivers.filter(({ problem }) => problem !== undefined).map(({ name }) => name);
   const unsent = problems.length > 0 ? `; NOT SENT to ${problems.join(', ')}` : '';

@@ -1,6 +1,5 @@
 /** What `kontiki recover -o json` tells of the folders and of what would follow. Pure. */
-import type { Inspected } from '../../cluster/backup/recovery/inspection.ts';
-import type { RecoveryPlan } from '../../cluster/backup/recovery/recovery-plan.ts';
+import type { Inspected, RecoveryPlan } from '../../cluster/backup/recovery/recovery-plan.ts';
 
 export const foldersShown = (inspected: readonly Inspected[]) =>
   inspected.map(({ folder, nodeName, peer, problem, found }) => ({

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
-import { bytesOf } from '../../cluster/backup/recovery/backup.ts';
+import { bytesOf } from '../../cluster/backup/recovery/linux/snapshot-files.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { CliError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';

@@ -1,8 +1,8 @@
 /** The output of backup and recovery. Pure. */
-import type { EncryptedSnapshot, VerifiedSnapshot } from '../../cluster/backup/recovery/backup.ts';
-import type { Inspected } from '../../cluster/backup/recovery/inspection.ts';
-import type { LonePeer } from '../../cluster/backup/recovery/lone-peer.ts';
-import type { RecoveryPlan, UncertainEntry } from '../../cluster/backup/recovery/recovery-plan.ts';
+
+import type { LonePeer } from '../../cluster/backup/recovery/linux/lone-peer.ts';
+import type { EncryptedSnapshot, VerifiedSnapshot } from '../../cluster/backup/recovery/linux/snapshot-files.ts';
+import type { Inspected, RecoveryPlan, UncertainEntry } from '../../cluster/backup/recovery/recovery-plan.ts';
 import { textTable } from '../terminal/output.ts';
 
 /** Longer lists are cut, but their length is always shown. */

@@ -4,7 +4,7 @@ import type { ShownSetting } from '../../cluster/settings/report.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
 import { copiesOf } from '../../machinery/volumes/copies.ts';
-import type { AlertBook } from '../../rpc/messages/alerts.ts';
+import type { AlertRecord } from '../../rpc/messages/alerts.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import { pick, stringsIn } from './allow-list.ts';
 import { redacted } from './scrubber.ts';
@@ -67,7 +67,7 @@ export const statusSummary = (status: unknown): unknown =>
 export const membersSummary = (members: unknown): unknown =>
   pick(members, '{name,id,role,witness,verdict,wanted,addresses,apiPort,lag,incarnation,version}');
 
-export function alertsSummary({ alerts, receivers, by }: AlertBook): unknown {
+export function alertsSummary({ alerts, receivers, by }: AlertRecord): unknown {
   return {
     alerts: alerts.map(({ name, about, cause, cure, sinceMs, endedMs }) => {
       const text = name.startsWith('Manifest') ? {} : { cause, cure };

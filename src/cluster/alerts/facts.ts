@@ -13,11 +13,11 @@ import { copiesOf } from '../../machinery/volumes/copies.ts';
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { backupReport } from '../backup/report.ts';
+import { backupReport } from '../backup/index.ts';
 import { fillingUp } from './filling-up.ts';
 import { ioFaults } from './io-fault-rules.ts';
-import type { Look } from './ledger.ts';
 import { failingManifests } from './manifest-rules.ts';
+import type { Look } from './plan.ts';
 import { brokenPodNetworks, nodePrefix } from './pod-network-rules.ts';
 import {
   endingAccess,

@@ -1,15 +1,18 @@
 /** The receivers in the settings, their secrets from files, and how they are reached. */
-import { readFile, stat } from 'node:fs/promises';
 import { unescape as decoded } from 'node:querystring';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
-import { isToldOneByOne, messageOf, type Receiver } from './messages.ts';
-import { postMessage } from './post.ts';
+import { isToldOneByOne, type Message, messageOf, type Receiver } from './messages.ts';
 
-const readableByAll = 0o004;
 const telegram = 'https://api.telegram.org';
+
+/** Both reject with NodeError 'AlertNotSent'. */
+export interface ReceiverIo {
+  post(message: Message, signal: AbortSignal): Promise<void>;
+  readSecret(file: string): Promise<string>;
+}
 
 export interface NamedReceiver {
   /** The type and the server, without secrets. Equal on all machines with the same configuration. */
@@ -22,17 +25,17 @@ export interface NamedReceiver {
   send(news: readonly Alert[], signal: AbortSignal): Promise<void>;
 }
 
-export function receiversOf(configured: readonly ReceiverConfig[], post: typeof postMessage = postMessage): NamedReceiver[] {
+export function receiversOf(configured: readonly ReceiverConfig[], io: ReceiverIo): NamedReceiver[] {
   const names = configured.map(({ type, url, urlFile }) => `${type} ${url ? new URL(url).host : (urlFile ?? telegram.slice(8))}`);
   return configured.map((config, index) => {
     const name = names.indexOf(names[index]!) === index ? names[index]! : `${names[index]} (${index + 1})`;
     return {
       name,
       oneByOne: isToldOneByOne(config.type),
-      check: () => withSecrets(config),
+      check: () => withSecrets(config, io),
       async send(news, signal) {
-        const receiver = await withSecrets(config);
-        await post(messageOf(receiver, news), signal).catch((error: unknown) => {
+        const receiver = await withSecrets(config, io);
+        await io.post(messageOf(receiver, news), signal).catch((error: unknown) => {
           throw new NodeError('AlertNotSent', `${name}: ${withoutSecrets(errorMessage(error), receiver)}`);
         });
       },
@@ -40,23 +43,13 @@ export function receiversOf(configured: readonly ReceiverConfig[], post: typeof 
   });
 }
 
-export async function withSecrets({ type, url, urlFile, token, tokenFile, chat }: ReceiverConfig): Promise<Receiver> {
-  const place = urlFile ? await secretIn(urlFile) : (url ?? telegram);
+export async function withSecrets(
+  { type, url, urlFile, token, tokenFile, chat }: ReceiverConfig,
+  io: ReceiverIo,
+): Promise<Receiver> {
+  const place = urlFile ? await io.readSecret(urlFile) : (url ?? telegram);
   if (!URL.canParse(place)) throw new NodeError('AlertNotSent', `${urlFile} must contain only a URL`);
-  return { type, url: place, token: tokenFile ? await secretIn(tokenFile) : token, chat };
-}
-
-/** Read each time, so that a new one counts without a restart. Editors add a mark at its start, or a new line. */
-async function secretIn(file: string): Promise<string> {
-  try {
-    if ((await stat(file)).mode & readableByAll) {
-      throw new NodeError('AlertNotSent', `the secret in ${file} is world-readable: chmod 600 ${file}`);
-    }
-    return (await readFile(file, 'utf8')).replace(/^\uFEFF/, '').trim();
-  } catch (error) {
-    if (error instanceof NodeError) throw error;
-    throw new NodeError('AlertNotSent', `failed to read a secret: ${errorMessage(error)}`);
-  }
+  return { type, url: place, token: tokenFile ? await io.readSecret(tokenFile) : token, chat };
 }
 
 /** The address may be a secret too, and both errors and servers repeat what they were asked. */

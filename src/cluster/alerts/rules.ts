@@ -9,7 +9,7 @@ import type { Deployment } from '../../machinery/types.ts';
 import type { Trouble } from '../../rpc/messages/alerts.ts';
 import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
-import { isKeyMissing } from '../backup/plan.ts';
+import { isKeyMissing } from '../backup/index.ts';
 import { type Filling, fillingText } from './filling-up.ts';
 
 const minute = 60_000;

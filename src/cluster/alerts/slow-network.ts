@@ -1,7 +1,7 @@
 /** Says which machine, or which connection, makes the network bad, and whose disk is slow. Pure. */
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { slowMs } from '../../peer/leader-transfer/slow-disk.ts';
-import type { AlertBook, Trouble } from '../../rpc/messages/alerts.ts';
+import type { AlertRecord, Trouble } from '../../rpc/messages/alerts.ts';
 import type { MachineTrouble } from '../../why/explanation.ts';
 
 /** Less is often a backup or an update. */
@@ -99,7 +99,7 @@ export function slowDisks(machines: readonly Pick<NodeHealthView, 'nodeName' | '
 }
 
 /** The present alerts of both kinds, with the machines that they are about. */
-export function machineTroubles({ alerts }: Pick<AlertBook, 'alerts'>): MachineTrouble[] {
+export function machineTroubles({ alerts }: Pick<AlertRecord, 'alerts'>): MachineTrouble[] {
   return alerts.flatMap(({ id, cause, cure, endedMs }) => {
     const [kind = '', ...machines] = id.split('/');
     if (endedMs !== undefined || ![networkId, disksId].includes(kind)) return [];

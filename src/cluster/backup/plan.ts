@@ -3,7 +3,7 @@ import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { backedUpMs, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import type { BackupNews, BackupStatus, LastBackup, Maker, OverdueVolume } from '../../rpc/messages/backup.ts';
+import type { BackupState, BackupStatus, LastBackup, Maker, OverdueVolume } from '../../rpc/messages/backup.ts';
 
 const patienceMsMax = 3_600_000;
 
@@ -11,7 +11,7 @@ export function dueInMs(last: LastBackup | undefined, everyMs: number, nowMs: nu
   return last ? periodLeftMs(last.savedMs, everyMs, nowMs) : 0;
 }
 
-export function backupStatus({ makers, last, key }: BackupNews, nowMs: number): BackupStatus {
+export function backupStatus({ makers, last, key }: BackupState, nowMs: number): BackupStatus {
   const told = { makers, ...(last ? { last } : {}), ...(key ? { key } : {}) };
   if (makers.length === 0) return { ...told, isOverdue: false };
   const everyMs = Math.min(...makers.map((maker) => maker.everyMs));

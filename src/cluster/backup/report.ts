@@ -7,13 +7,13 @@ import { clusterSettings, persistentVolumes } from '../../machinery/resources.ts
 import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
 import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { backupNews } from './book.ts';
 import { backupStatus, overdueVolumes } from './plan.ts';
+import { backupStateIn } from './record.ts';
 import { backupSettings } from './settings.ts';
 
 /** Makes the report on a machine that holds the state. Without a quorum it tells what this machine knows. */
 export async function backupReport(store: StoreReader, client: Client, clock: Clock): Promise<BackupStatus> {
-  const news = backupNews(store);
+  const news = backupStateIn(store);
   const stored = { resourceVersion: '0' };
   const [{ items }, settings] = await Promise.all([client.list(persistentVolumes, stored), client.list(clusterSettings, stored)]);
   const { backup } = checkSettings(settings.items[0]?.spec ?? {}).value as Pick<NodeConfig, 'backup'>;

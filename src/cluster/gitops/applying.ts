@@ -63,7 +63,7 @@ export interface Cluster {
   clock: Clock;
 }
 
-export interface Wishes {
+export interface ApplyOptions {
   /** Which source has an object, by `keyOf`. */
   owners: ReadonlyMap<string, string>;
   lineages: Lineages;
@@ -93,10 +93,10 @@ const placeOf = ({ file, line }: Pick<Manifest, 'file' | 'line'>) => `${file}:${
 
 export class SourceWork {
   readonly #cluster: Cluster;
-  readonly #wishes: Wishes;
+  readonly #wishes: ApplyOptions;
   readonly #signal: AbortSignal;
 
-  constructor(cluster: Cluster, wishes: Wishes, signal: AbortSignal) {
+  constructor(cluster: Cluster, wishes: ApplyOptions, signal: AbortSignal) {
     this.#cluster = cluster;
     this.#wishes = wishes;
     this.#signal = signal;

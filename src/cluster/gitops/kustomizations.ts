@@ -1,8 +1,7 @@
 /** Makes each kustomization in a node's manifests directory one source, together with the files that it uses. */
-import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryParse } from '../../lib/json.ts';
-import type { FoundFile, Look } from './folder.ts';
+import type { DirectoryFs, DirectoryScan, FoundFile } from './directory.ts';
 import type { Files } from './manifests/files.ts';
 import { inputsOf, kustomizationNames } from './manifests/kustomization.ts';
 
@@ -11,16 +10,16 @@ export const directoryOf = (name: string): string => name.slice(0, Math.max(0, n
 const isIn = (name: string, other: string) => directoryOf(other) === '' || name.startsWith(`${directoryOf(other)}/`);
 
 /** Whether a kustomization is gone while the manifests beside it are not, as after a typo in its name. */
-export const hasLeftFiles = (name: string, { files }: Look): boolean =>
+export const hasLeftFiles = (name: string, { files }: DirectoryScan): boolean =>
   isKustomization(name) && files.keys().some((other) => isIn(other, name));
 
 /** Returns the inputs of each kustomization that is built by itself: it is neither below another one nor the base of one. */
-export function findKustomizations(root: string, look: Look, bytesMax: number): Map<string, string[]> {
+export function findKustomizations(fs: DirectoryFs, root: string, look: DirectoryScan, bytesMax: number): Map<string, string[]> {
   const files: Files = {
     list: (path) => look.folders.get(path)?.entries.values().toArray(),
     read(path) {
       const found = look.files.get(path) ?? look.ignored.get(path);
-      return found?.stamp && found.bytes <= bytesMax ? readFileSync(join(root, path)) : undefined;
+      return found?.stamp && found.bytes <= bytesMax ? fs.readFileSync(join(root, path)) : undefined;
     },
     gap: (path) => (look.files.has(path) || look.ignored.has(path) ? { why: 'is not read', mayBeDirectory: false } : undefined),
   };
@@ -32,7 +31,7 @@ export function findKustomizations(root: string, look: Look, bytesMax: number): 
 }
 
 /** Replaces the files of the kustomizations in `look` by one entry for each. */
-export function joinKustomizations(look: Look, kustomizations: ReadonlyMap<string, readonly string[]>): void {
+export function joinKustomizations(look: DirectoryScan, kustomizations: ReadonlyMap<string, readonly string[]>): void {
   const all = new Map([...look.ignored, ...look.files]);
   const used = new Set([...kustomizations.values()].flat());
   const owners = [...look.files.keys()].filter(isKustomization);

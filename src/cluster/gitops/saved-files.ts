@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
+import { json, RecordSet } from '../../records/record.ts';
 import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { Operation, StoreReader, StoreRecord } from '../../store/types.ts';
 
@@ -36,20 +37,23 @@ const sourceBytesMax = 32 << 20;
 export const sourceOf = ({ content }: Pick<SavedFile, 'content'>): Buffer =>
   gunzipSync(Buffer.from(content, 'base64'), { maxOutputLength: sourceBytesMax });
 
-const keyOf = ({ nodeName, name }: Pick<SavedFile, 'nodeName' | 'name'>) => `${filesPrefix}${nodeName}/${name}`;
+/** The files are read every few seconds, so each record is decoded once. */
+const decoded = new WeakMap<StoreRecord, SavedFile>();
+const codec = json<SavedFile>();
 
-/** The files of all machines, or of one. */
-export function savedFiles(store: StoreReader, nodeName?: string): SavedFile[] {
-  return store.list(nodeName === undefined ? filesPrefix : `${filesPrefix}${nodeName}/`).records.map(decode);
+function decode(record: StoreRecord): SavedFile {
+  const file = decoded.get(record) ?? codec.decode(record);
+  decoded.set(record, file);
+  return file;
 }
 
-export const saving = (file: SavedFile): Operation => ({
-  type: 'put',
-  key: keyOf(file),
-  value: Buffer.from(JSON.stringify(file)),
-});
+const filesOn = (nodeName?: string) =>
+  new RecordSet(nodeName === undefined ? filesPrefix : `${filesPrefix}${nodeName}/`, { ...codec, decode });
 
-export const forgetting = (file: SavedFile): Operation => ({ type: 'delete', key: keyOf(file) });
+/** The files of all nodes, or of one. */
+export const savedFiles = (store: StoreReader, nodeName?: string): SavedFile[] => filesOn(nodeName).list(store);
+export const saving = (file: SavedFile): Operation => filesOn(file.nodeName).at(file.name).put(file);
+export const forgetting = (file: SavedFile): Operation => filesOn(file.nodeName).at(file.name).delete();
 
 /** What a node's files alone do not show. The record is missing while there is nothing to report. */
 export interface SavedDirectory {
@@ -62,21 +66,12 @@ export interface SavedDirectory {
   renamed: string[];
 }
 
-export const savedDirectories = (store: StoreReader): SavedDirectory[] =>
-  store.list(directoriesPrefix).records.map(({ value }) => JSON.parse(Buffer.from(value).toString()) as SavedDirectory);
+const directories = new RecordSet<SavedDirectory>(directoriesPrefix);
+
+export const savedDirectories = (store: StoreReader): SavedDirectory[] => directories.list(store);
 
 export function savingDirectory(directory: SavedDirectory): Operation {
   const { nodeName, isChanging, problems, renamed } = directory;
-  const key = directoriesPrefix + nodeName;
-  const isNeeded = isChanging || problems.length + renamed.length > 0;
-  return isNeeded ? { type: 'put', key, value: Buffer.from(JSON.stringify(directory)) } : { type: 'delete', key };
-}
-
-/** They are looked at every few seconds. */
-const decoded = new WeakMap<StoreRecord, SavedFile>();
-
-function decode(record: StoreRecord): SavedFile {
-  const file = decoded.get(record) ?? (JSON.parse(Buffer.from(record.value).toString()) as SavedFile);
-  decoded.set(record, file);
-  return file;
+  const record = directories.at(nodeName);
+  return isChanging || problems.length + renamed.length > 0 ? record.put(directory) : record.delete();
 }

@@ -5,16 +5,20 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { secrets } from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
+import type { Sandbox } from './linux/sandbox.ts';
 import { sopsSecret } from './manifests/sops.ts';
 import type { Tools } from './manifests/source-tree.ts';
-import { kustomizeCommand } from './programs/find-program.ts';
-import type { Sandbox } from './programs/sandbox.ts';
 
 /** A build that takes longer fails, and is retried. */
 const buildMsMax = 120_000;
 const root = '/source/';
 
-export const toolsOf = (sandbox: Sandbox, client: Pick<Client, 'get'>, signal: AbortSignal): Tools => ({
+export interface Programs {
+  sandbox: Sandbox;
+  kustomizeCommand(directory: string, usesHelm: boolean): string[];
+}
+
+export const toolsOf = ({ sandbox, kustomizeCommand }: Programs, client: Pick<Client, 'get'>, signal: AbortSignal): Tools => ({
   async kustomize({ directory, files, usesHelm }) {
     const job = {
       commands: [kustomizeCommand(root + directory, usesHelm)],

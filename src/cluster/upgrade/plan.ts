@@ -1,10 +1,11 @@
 /** Decides what comes next in an upgrade. Pure. */
 import type { Pod } from '../../machinery/types.ts';
+import type { UpgradeTrouble } from '../../machinery/upgrade-report.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
-import type { Trouble, UpgradeRecord } from '../../records/upgrade-record.ts';
+import type { UpgradeRecord } from './record.ts';
 
 /** A machine as the leader sees it now. */
-export interface SeenMachine {
+export interface UpgradeNode {
   id: string;
   name: string;
   leads: boolean;
@@ -19,7 +20,7 @@ export interface SeenMachine {
 export type Step =
   | { do: 'wait' | 'end' }
   | { do: 'begin' | 'accept' | 'pass'; peer: string }
-  | { do: 'go back'; trouble: Trouble };
+  | { do: 'go back'; trouble: UpgradeTrouble };
 
 const minute = 60_000;
 /** How long a machine may be in each state of its turn. It may have to fetch the file over a slow line. */
@@ -39,14 +40,14 @@ export function isAble({ files }: Pick<UpgradeRecord, 'files'>, program: Program
  * Machines that hold the state come first, since they must understand what workers ask. Among them the leader is the last: so leadership moves
  * once, to a machine that is done.
  */
-const rank = ({ leads, inControlPlane }: SeenMachine) => (leads ? 1 : inControlPlane ? 0 : 2);
-export const inOrder = <Machine extends SeenMachine>(machines: readonly Machine[]): Machine[] =>
+const rank = ({ leads, inControlPlane }: UpgradeNode) => (leads ? 1 : inControlPlane ? 0 : 2);
+export const inOrder = <Machine extends UpgradeNode>(machines: readonly Machine[]): Machine[] =>
   machines.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 
 /** `worse`: pods of the machine whose turn it is that are not as they were. `waitedMs`: how long it has been in this phase. */
 export function nextStep(
   order: UpgradeRecord,
-  machines: readonly SeenMachine[],
+  machines: readonly UpgradeNode[],
   worse: readonly string[],
   waitedMs: (phase: Phase) => number,
 ): Step {
@@ -73,7 +74,7 @@ export function nextStep(
   return next ? { do: 'begin', peer: next.id } : { do: 'wait' };
 }
 
-function stepOf(order: UpgradeRecord, machine: SeenMachine, worse: readonly string[], waitedMs: (phase: Phase) => number): Step {
+function stepOf(order: UpgradeRecord, machine: UpgradeNode, worse: readonly string[], waitedMs: (phase: Phase) => number): Step {
   const { id: peer, name, isReady, program } = machine;
   const forward = order.to === 'new';
   const phase =

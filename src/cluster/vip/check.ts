@@ -1,31 +1,31 @@
-/** Whether the machines can share an address: asked before anything follows it, so a wrong one changes nothing. */
-
-import { ownAddresses, ownNetworks } from '../../host/linux/network.ts';
+/** Validates a virtual IP before the settings accept it. */
+import type { HostNetwork } from '../../host/host.ts';
 import { canonical, familyOf } from '../../lib/addresses.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
-import type { Wire } from './wire.ts';
+import type { Assigner } from './linux/assigner.ts';
 
 export interface CheckedNetwork {
   nodeName: string;
-  members: () => readonly Pick<MemberRecord, 'nodeName' | 'apiAddress'>[];
-  wire: Pick<Wire, 'linkTo' | 'answererOf'>;
+  members: readonly Pick<MemberRecord, 'nodeName' | 'apiAddress'>[];
+  network: HostNetwork;
+  assigner: Assigner;
 }
 
-/** Undefined: nothing speaks against it. */
-export async function troubleOf(
+/** Undefined if the address is usable. */
+export async function vipProblem(
   address: string,
-  { nodeName, members, wire }: CheckedNetwork,
+  { nodeName, members, network, assigner }: CheckedNetwork,
 ): Promise<AddressTrouble | undefined> {
   const ip = canonical(address);
-  const owner = members().find(({ apiAddress }) => canonical(apiAddress) === ip)?.nodeName;
-  const machine = owner ?? (ownAddresses().map(canonical).includes(ip) ? nodeName : undefined);
+  const owner = members.find(({ apiAddress }) => canonical(apiAddress) === ip)?.nodeName;
+  const machine = owner ?? (network.addresses().map(canonical).includes(ip) ? nodeName : undefined);
   if (machine !== undefined) return { type: 'own', machine };
-  const link = await wire.linkTo(ip);
+  const link = await assigner.linkTo(ip);
   if (!link) {
-    const ranges = ownNetworks().map(({ range }) => range);
+    const ranges = network.subnets().map(({ range }) => range);
     return { type: 'elsewhere', machine: nodeName, networks: ranges.filter((range) => familyOf(range) === familyOf(ip)) };
   }
-  const by = await wire.answererOf(ip, link);
+  const by = await assigner.answererOf(ip, link);
   return by === undefined ? undefined : { type: 'taken', by };
 }

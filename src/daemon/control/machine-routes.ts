@@ -1,17 +1,17 @@
 /** The RPCs that report on a control-plane node and explain its cluster. */
+
 import type { Api, Explain } from '../../api/types.ts';
-import { alertBook } from '../../cluster/alerts/book.ts';
-import { fillingText, fillingUp } from '../../cluster/alerts/filling-up.ts';
-import { backupReport } from '../../cluster/backup/report.ts';
-import { manifestStatus } from '../../cluster/gitops/report.ts';
+import { alertsIn, fillingText, fillingUp } from '../../cluster/alerts/index.ts';
+import { backupReport } from '../../cluster/backup/index.ts';
+import { manifestStatus } from '../../cluster/gitops/index.ts';
 import type { OpenedCluster } from '../../cluster/membership/bootstrap.ts';
 import { rangeProblems } from '../../cluster/membership/cidrs.ts';
 import type { PartContext } from '../../cluster/part.ts';
 import { rotationProgress } from '../../cluster/pki/progress.ts';
 import type { FollowedSettings } from '../../cluster/settings/node.ts';
 import type { StateReplica } from '../../cluster/state/state-replica.ts';
-import { upgradeReport } from '../../cluster/upgrade/orders.ts';
-import { sharedAddressStatus } from '../../cluster/vip/status.ts';
+import { upgradeReport } from '../../cluster/upgrade/index.ts';
+import { vipStatus } from '../../cluster/vip/index.ts';
 import type { DiskSpace } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
@@ -54,10 +54,10 @@ export function statusCallsPart(node: PartContext & Needs) {
       setAside: setAsideKeys(local, clock).map(({ loop, key, untilMs }) => ({ loop, key, untilMs })),
       backups: await backupReport(local, api.client(), clock),
       fillingUp: (await fillingUp(api.client(), clock)).map(fillingText),
-      alerts: alertBook(local),
+      alerts: alertsIn(local),
       manifests: manifestStatus(encryption.store.local),
       upgrade: upgradeReport(local),
-      sharedAddress: sharedAddressStatus(state, shared, node.addressTrouble()),
+      sharedAddress: vipStatus(state, shared, node.addressTrouble()),
       consensus: await state.status(),
     }),
     'POST /why': (query, signal) => explain({ query: new URLSearchParams(query), client: api.client(), signal }),

@@ -1,13 +1,14 @@
 /** The API's paths below /kontiki. RBAC decides who may use each: see docs/user/dashboard.md. */
-import { setBackupKey } from '../../api/backup-key.ts';
+
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
-import type { SnapshotSource } from '../../cluster/backup/recovery/backup.ts';
+import type { SnapshotSource } from '../../cluster/backup/index.ts';
+import { backupKeyRoute } from '../../cluster/backup/index.ts';
 import { joinOffer } from '../../cluster/membership/calls.ts';
 import type { JoinService } from '../../cluster/membership/join/join.ts';
 import { accessHandlers } from '../../cluster/pki/calls.ts';
 import type { People } from '../../cluster/pki/users/users.ts';
-import { upgradeReport } from '../../cluster/upgrade/orders.ts';
+import { upgradeReport } from '../../cluster/upgrade/index.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
@@ -51,7 +52,7 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
   };
   const own = new Map<string, OwnPath>([
     ['/kontiki/snapshot', { post: snapshot }],
-    [backupKeyPath, { post: (body, signal) => setBackupKey(store, body, clock.wallMs(), signal) }],
+    [backupKeyPath, backupKeyRoute(store, clock)],
     ['/kontiki/join-token', { post: () => joinOffer(config, joinService) }],
     // This is for commands on workers and elsewhere: see src/cli/client/cluster-call.ts.
     ['/kontiki/control', { post: (body, signal) => administered(routes(), body, signal) }],

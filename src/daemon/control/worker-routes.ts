@@ -1,8 +1,7 @@
 /** The control socket's calls on a worker. `workerRoot` in src/rpc/table.ts says which it serves, relays or refuses. */
 
-import type { BackupKeeper } from '../../cluster/backup/keeper.ts';
-import { backupSettings } from '../../cluster/backup/settings.ts';
-import { lookAt } from '../../cluster/gitops/folder.ts';
+import { type BackupScheduler, backupSettings } from '../../cluster/backup/index.ts';
+import { type GitopsPlatform, scanDirectory } from '../../cluster/gitops/index.ts';
 import { rangeProblems } from '../../cluster/membership/cidrs.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
 import { workerReport } from '../../cluster/settings/plan.ts';
@@ -36,7 +35,8 @@ export interface WorkerRoutesOptions {
   settings: () => SettingsRecord | undefined;
   /** The latest ClusterSettings; undefined likewise. */
   shared: () => SettingsNews | undefined;
-  backups: BackupKeeper;
+  backups: BackupScheduler;
+  gitops: GitopsPlatform['gitops'];
 }
 
 export function workerRoutes({
@@ -50,6 +50,7 @@ export function workerRoutes({
   members,
   settings,
   shared,
+  gitops,
   backups,
 }: WorkerRoutesOptions): Partial<Handlers> {
   const nameOf = (id: string | undefined) => members().find((member) => member.id === id)?.nodeName ?? null;
@@ -76,7 +77,7 @@ export function workerRoutes({
         news('GET /cluster/backups'),
         news('GET /alerts'),
         news('GET /upgrade'),
-        lookAt(config.manifestsPath),
+        scanDirectory(gitops.fs, config.manifestsPath),
       ]);
       const upgrade = ordered?.upgrade;
       const idleManifests = manifests?.files.size ?? 0;

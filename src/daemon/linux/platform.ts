@@ -1,10 +1,17 @@
 /** The composition root: the real implementations that the parts are given. */
 
+import { receiverIo } from '../../cluster/alerts/linux/index.ts';
+import { BackupRunner } from '../../cluster/backup/linux/backup-runner.ts';
+import { linuxGitops } from '../../cluster/gitops/linux/index.ts';
 import { endContainers } from '../../cluster/membership/linux/reset.ts';
 import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
 import { openState } from '../../cluster/membership/replace/replacement.ts';
+import { BinaryStore } from '../../cluster/upgrade/linux/binary-store.ts';
+import { OwnProgram } from '../../cluster/upgrade/linux/own-program.ts';
+import { VipAssigner } from '../../cluster/vip/linux/assigner.ts';
 import { openAudit } from '../../config/linux/audit.ts';
-import { OwnProgram } from '../../data-dir/own-program.ts';
+import { readOfflineLog } from '../../consensus/offline-log.ts';
+import { DiskDirectory } from '../../history/linux/directory.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { listenTcp } from '../../host/linux/sockets.ts';
 import { heapGrowthKeeper } from '../../lib/v8-options.ts';
@@ -30,6 +37,14 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     programFacts: () => new OwnProgram().facts,
     readToken: readGivenToken,
     endContainers: (config) => endContainers(config, host.clock),
+    receiverIo,
+    createBackupRunner: () => new BackupRunner(),
+    gitops: linuxGitops(host.clock),
+    openHistoryDirectory: (path) => new DiskDirectory(path),
+    readOfflineLog,
+    openProgram: () => new OwnProgram(),
+    openBinaries: (directory) => new BinaryStore(directory, host.clock),
+    createVipAssigner: (logger) => new VipAssigner({ clock: host.alignedClock, logger }),
     limitHeapGrowth: heapGrowthKeeper(),
   };
 }

@@ -2,17 +2,20 @@
  * The daemon of a witness: a machine that votes and holds the log, but has neither state nor API nor pods. It is one thread that loads only what
  * it needs, so that it fits on the smallest computers. enter.ts starts it in place of `kontiki up`, by start.ts.
  */
+
 import { execFile } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
 import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
+import { pollingChannel } from '../../cluster/upgrade/channels.ts';
+import { OwnProgram, replacedCode } from '../../cluster/upgrade/linux/own-program.ts';
+import { NodeUpgrade } from '../../cluster/upgrade/node.ts';
 import { AddressWatch } from '../../config/address-watch.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { ConsensusNode, FileLogStorage } from '../../consensus/index.ts';
 import { readIdentity, removedMessage, saveIdentity } from '../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
-import { replacedCode } from '../../data-dir/own-program.ts';
 import { GossipLoop } from '../../gossip/gossip-loop.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
@@ -34,7 +37,6 @@ import { witnessClient } from './calls.ts';
 import { serveControl } from './control.ts';
 import { KeptSnapshot } from './kept-snapshot.ts';
 import { returnPages } from './return-pages.ts';
-import { WitnessUpgrade } from './upgrade.ts';
 import type { WitnessOptions } from './witness-options.ts';
 
 /** The tick is as in peer-thread.ts. */
@@ -213,14 +215,17 @@ const relay = new VoterRelay({
   random: systemRandom,
   logger: logger.child({ part: 'relay' }),
 });
-const upgrade = new WitnessUpgrade({
-  id,
-  async open(peer, signal) {
+const remote = (peer?: string) =>
+  witnessClient(async (signal) => {
     if (peer === undefined) return relay.open('door-control', signal);
     const stream = await transport.openStream(peer, 'door-control', signal);
     await takenByte(stream, signal);
     return stream;
-  },
+  });
+const upgrade = new NodeUpgrade({
+  id,
+  program: new OwnProgram(),
+  channel: pollingChannel(remote, clock),
   restart: () => void stop(replacedCode),
   clock,
   logger: logger.child({ part: 'upgrade' }),
@@ -229,7 +234,12 @@ const control = await serveControl({
   host: linuxHost(),
   path: paths.controlSocket,
   async status() {
-    const told = transport.connected().length > 0 ? upgrade.report(AbortSignal.timeout(newsMsMax)) : undefined;
+    const told =
+      transport.connected().length > 0
+        ? remote()
+            .call('GET /upgrade', undefined, AbortSignal.timeout(newsMsMax))
+            .then((told) => told.upgrade)
+        : undefined;
     const latest = await told?.catch(() => undefined);
     return { nodeName, pid: process.pid, witness: true, consensus: node.status(), ...(latest ? { upgrade: latest } : {}) };
   },

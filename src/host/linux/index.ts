@@ -10,7 +10,7 @@ import { removeDataSync } from '../../lib/removal.ts';
 import { syncNow } from '../../lib/sync.ts';
 import type { Files, Host, HostNetwork, Keys } from '../host.ts';
 import { readIfExists, writeDurably } from './durable-file.ts';
-import { defaultDevice, ownDevices, ownNetworks, secondNodeIp } from './network.ts';
+import { defaultDevice, ownAddresses, ownDevices, ownNetworks, secondNodeIp } from './network.ts';
 import { realFolder } from './real-path.ts';
 import { linuxSockets } from './sockets.ts';
 
@@ -37,6 +37,7 @@ const linuxKeys: Keys = {
 const linuxNetwork: HostNetwork = {
   devices: ownDevices,
   defaultDevice,
+  addresses: () => ownAddresses(),
   subnets: ownNetworks,
   secondAddress: secondNodeIp,
   async resolve(name) {

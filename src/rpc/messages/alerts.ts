@@ -33,7 +33,7 @@ export interface Waiting {
 }
 
 /** The record in the replicated state. */
-export interface AlertBook {
+export interface AlertRecord {
   alerts: Alert[];
   /** What waits to become an alert, so that a new leader need not begin anew. Earlier releases do not write it. */
   waiting?: Waiting[];

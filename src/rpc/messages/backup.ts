@@ -38,7 +38,7 @@ export interface Turn {
   beat: number;
 }
 
-export interface BackupNews {
+export interface BackupState {
   makers: Maker[];
   turn?: Turn;
   last?: LastBackup;

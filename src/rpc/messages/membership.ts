@@ -1,8 +1,9 @@
 /** Messages about members, join tokens, and what a worker learns of its cluster. */
+
 import type { PodPath } from '../../machinery/network/pod-paths.ts';
 import type { AuthorityRecord, MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
-import type { UpgradeOrder } from '../../records/upgrade-record.ts';
 import type { SettingsNews } from './settings.ts';
+import type { UpgradeOrder } from './upgrade.ts';
 
 export interface TokenRequest {
   /** How many nodes may join with the token. */

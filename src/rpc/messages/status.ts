@@ -4,7 +4,7 @@ import type { DiskState } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
-import type { AlertBook } from './alerts.ts';
+import type { AlertRecord } from './alerts.ts';
 import type { BackupStatus } from './backup.ts';
 import type { ManifestStatus } from './gitops.ts';
 import type { RotationProgress } from './pki.ts';
@@ -36,16 +36,16 @@ export interface DaemonStatus {
   backups?: BackupStatus;
   /** Disks and volumes that will be full soon. */
   fillingUp?: string[];
-  alerts?: AlertBook;
+  alerts?: AlertRecord;
   manifests?: ManifestStatus[];
   /** The number of files in a worker's manifests directory, which are ignored. */
   idleManifests?: number;
   /** The latest upgrade. */
   upgrade?: UpgradeReport;
-  sharedAddress?: SharedAddressStatus;
+  sharedAddress?: VipStatus;
 }
 
-export interface SharedAddressStatus {
+export interface VipStatus {
   address: string;
   /** Missing while nobody leads. */
   machine?: string;

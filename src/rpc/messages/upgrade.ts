@@ -1,19 +1,41 @@
 /** Messages about upgrades. */
+import type { Architecture } from '../../records/cluster-records.ts';
 
-/** A piece of a file, as somebody sends it. */
-export interface Part {
+/** A chunk of an uploaded binary. */
+export interface UploadChunk {
   sha256: string;
   from: number;
   /** Base64. */
   data: string;
 }
 
-/** What an order begins. All lists have names of machines. */
+/** The response to a new upgrade. All lists hold node names. */
 export interface OrderedUpgrade {
   version: string;
-  /** Get it now, one after the other. */
+  /** The nodes that will be upgraded. */
   machines: string[];
-  /** Their programs have another owner, so nothing happens there. */
+  /** The nodes that are skipped, because apt or something else installs their binary. */
   apt: string[];
   others: string[];
+}
+
+export interface ProgramFile {
+  build: string;
+  sha256: string;
+  bytes: number;
+}
+
+/** The part of the upgrade record that every node gets. */
+export interface UpgradeOrder {
+  id: string;
+  version: string;
+  files: Partial<Record<Architecture, ProgramFile>>;
+  /** The peer that stores the binaries. */
+  holder: string;
+  /** 'old' is a rollback: each node returns to its previous binary. */
+  to: 'new' | 'old';
+  /** The peer that is being upgraded. */
+  turn?: string;
+  /** The peers that have had their turn, and are not rolled back. */
+  changed: string[];
 }

@@ -8,7 +8,7 @@ import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { deployments, pods } from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
-import type { AlertBook } from '../../../src/rpc/messages/alerts.ts';
+import type { AlertRecord } from '../../../src/rpc/messages/alerts.ts';
 import { create } from '../../support/by-request.ts';
 import { Lab } from '../../support/lab.ts';
 import { readLog } from '../../support/log-lines.ts';
@@ -241,7 +241,7 @@ function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; d
 
 /** Alerts, and troubles that have not lasted long enough for one. */
 async function alertsOf(lab: Lab): Promise<string[]> {
-  const ask = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertBook } | undefined;
+  const ask = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertRecord } | undefined;
   const { alerts } = await lab.eventually('the status of a machine', ask, patienceMs);
   const waiting = (alerts?.waiting ?? []).map(({ id }) => `${id} (soon)`);
   return [...(alerts?.alerts ?? []).filter(({ endedMs }) => !endedMs).map(({ cause }) => cause), ...waiting];

@@ -1,4 +1,5 @@
 /** Reading sources with the real kustomize and Helm in their sandbox, and files that the real sops has written. */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -9,10 +10,11 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
+import { linuxGitops } from '../../../src/cluster/gitops/linux/index.ts';
+import { type SandboxJob, sandboxWith } from '../../../src/cluster/gitops/linux/sandbox.ts';
 import { filesOf } from '../../../src/cluster/gitops/manifests/files.ts';
 import { Sops } from '../../../src/cluster/gitops/manifests/sops.ts';
 import { contentsAt } from '../../../src/cluster/gitops/manifests/source-tree.ts';
-import { type SandboxJob, sandboxWith } from '../../../src/cluster/gitops/programs/sandbox.ts';
 import { toolsOf } from '../../../src/cluster/gitops/tools.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
@@ -30,7 +32,7 @@ test.after(() => rmSync(scratch, { recursive: true }));
 
 async function read(tree: Tree, path = '', keys = [otherKey.secret, key.secret]) {
   const files = filesOf(new Map(Object.entries(tree).map(([name, content]) => [name, Buffer.from(content)])));
-  const tools = { ...toolsOf(sandboxWith(systemClock), undefined as never, signal), ageKeys: async () => keys };
+  const tools = { ...toolsOf(linuxGitops(systemClock), undefined as never, signal), ageKeys: async () => keys };
   return (await contentsAt(files, path, tools)).manifests.map(({ object }) => object as typeof object & Record<string, unknown>);
 }
 

@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { makeExecutable } from '../../../scripts/package/executable.ts';
-import { headOf } from '../../../src/cluster/upgrade/kept-files.ts';
+import { headOf } from '../../../src/cluster/upgrade/linux/binary-store.ts';
 
 const test = suite('single binary');
 let root = '';

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AddressAnnouncer } from '../../../src/agent/network/address-announcer.ts';
-import { Wire } from '../../../src/cluster/vip/wire.ts';
+import { VipAssigner } from '../../../src/cluster/vip/linux/assigner.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
@@ -44,9 +44,9 @@ test.after(async () => {
 });
 
 test('the virtual IP answers with arp_ignore, and the node does not take it for its own address', async () => {
-  const wire = new Wire({ executor: node.executor, clock: systemClock, logger: silentLogger });
+  const wire = new VipAssigner({ executor: node.executor, clock: systemClock, logger: silentLogger });
   const link = (await wire.linkTo(virtualIp))!;
-  const renew = () => wire.keep(virtualIp, link);
+  const renew = () => wire.assign(virtualIp, link);
   for (const [name, value] of Object.entries({ 'all/arp_ignore': 1, 'eth0/arp_ignore': 2 })) {
     setSysctl(name, value);
     assert.is(await answerAt(virtualIp, renew), 'node', name);
@@ -58,7 +58,7 @@ test('the virtual IP answers with arp_ignore, and the node does not take it for 
     await renew();
     assert.not.match(node.run('ip', '-4', 'address', 'show', 'label', 'eth0'), virtualIp);
     setSysctl(name, 0);
-    await wire.giveUp(virtualIp, link);
+    await wire.release(virtualIp, link);
     assert.not.match(node.run('ip', 'address'), virtualIp);
   }
 });

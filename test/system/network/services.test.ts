@@ -5,7 +5,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AddressAnnouncer } from '../../../src/agent/network/address-announcer.ts';
 import type { ServiceBackend, ServiceFrontend } from '../../../src/agent/network/types.ts';
-import { Wire } from '../../../src/cluster/vip/wire.ts';
+import { VipAssigner } from '../../../src/cluster/vip/linux/assigner.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
@@ -142,21 +142,21 @@ test('one machine answers for an address of the pool; when another takes it over
 });
 
 test('a machine has a shared address for a second at a time, and its neighbours find it there', async () => {
-  const wire = ({ executor }: TestMachine) => new Wire({ executor, clock: systemClock, logger: silentLogger });
+  const wire = ({ executor }: TestMachine) => new VipAssigner({ executor, clock: systemClock, logger: silentLogger });
   const [first, second] = [wire(one!), wire(two!)];
   for (const ip of ['10.99.0.220', 'fd99::220']) {
     const [here, there] = [await first.linkTo(ip), await second.linkTo(ip)];
     assert.is(await second.answererOf(ip, there!), undefined);
-    await first.keep(ip, here!);
-    await first.tell(ip, here!);
+    await first.assign(ip, here!);
+    await first.announce(ip, here!);
     assert.is(await second.answererOf(ip, there!), here!.address);
     // The kernel takes it away when nobody renews it.
     const endMs = systemClock.monotonicMs() + 5_000;
     while ((await second.answererOf(ip, there!)) && systemClock.monotonicMs() < endMs);
     assert.is(await second.answererOf(ip, there!), undefined);
-    await second.keep(ip, there!);
+    await second.assign(ip, there!);
     assert.is(await first.answererOf(ip, here!), there!.address);
-    await second.giveUp(ip, there!);
+    await second.release(ip, there!);
     assert.is(await first.answererOf(ip, here!), undefined);
   }
   assert.is(await first.linkTo('192.0.2.1'), undefined);

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { restoreSnapshot } from '../../../src/cluster/backup/recovery/restore.ts';
-import { finishStaging } from '../../../src/cluster/backup/recovery/staging.ts';
+import { restoreSnapshot } from '../../../src/cluster/backup/recovery/linux/restore.ts';
+import { finishStaging } from '../../../src/cluster/backup/recovery/linux/staging.ts';
 import { Store } from '../../../src/store/index.ts';
 import {
   clusterRecords,

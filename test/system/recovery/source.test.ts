@@ -1,4 +1,5 @@
 /** The daemon's side of a save: linearizable, bounded, and noticed by the other side when it breaks off. */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
@@ -9,11 +10,12 @@ import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { DirectoryTarget } from '../../../src/backup/targets/directory.ts';
 import { requestStream } from '../../../src/cli/client/control-client.ts';
+import { marked, unmarked } from '../../../src/cluster/backup/linux/end-marker.ts';
+import { saveBackup } from '../../../src/cluster/backup/linux/tasks.ts';
 import { backupName } from '../../../src/cluster/backup/names.ts';
-import { SnapshotSource, verifySnapshotFile } from '../../../src/cluster/backup/recovery/backup.ts';
-import { restoreSnapshot } from '../../../src/cluster/backup/recovery/restore.ts';
-import { saveBackup } from '../../../src/cluster/backup/tasks.ts';
-import { marked, unmarked } from '../../../src/cluster/backup/whole-input.ts';
+import { restoreSnapshot } from '../../../src/cluster/backup/recovery/linux/restore.ts';
+import { verifySnapshotFile } from '../../../src/cluster/backup/recovery/linux/snapshot-files.ts';
+import { SnapshotSource } from '../../../src/cluster/backup/snapshot-source.ts';
 import { answering } from '../../../src/cluster/membership/reachable.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
 import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';

@@ -11,8 +11,8 @@ import * as assert from 'uvu/assert';
 import { archiveFile, openedList, readArchive, readBlockList, removeOldArchives } from '../../../src/backup/block-archive.ts';
 import { encrypted, newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { type BackupTarget, openTarget } from '../../../src/backup/targets/index.ts';
+import { removeOld, saveBackup } from '../../../src/cluster/backup/linux/tasks.ts';
 import { backupName } from '../../../src/cluster/backup/names.ts';
-import { removeOld, saveBackup } from '../../../src/cluster/backup/tasks.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 
 const account = { accessKeyId: 'an-administrator', secretAccessKey: 'a-long-password' };

@@ -1,8 +1,32 @@
 /** Chooses the log to recover from, and works out what may be lost. Pure. */
+import type { OfflineLog } from '../../../consensus/index.ts';
 import type { Entry } from '../../../consensus/types.ts';
+import type { MemberRecord } from '../../../records/cluster-records.ts';
 import { decodeTransaction, StoreError, splitTransactions } from '../../../store/index.ts';
 import { RecoveryError } from './errors.ts';
-import type { Found, Inspected } from './inspection.ts';
+
+/** The content of one data folder. `problem` says why it cannot be used; the rest is missing then. */
+export interface Inspected {
+  folder: string;
+  peer: string | undefined;
+  nodeName: string | undefined;
+  incarnation: number;
+  problem: string | undefined;
+  found: Found | undefined;
+}
+
+export interface Found {
+  log: OfflineLog;
+  /** The last entry that the state includes. */
+  applied: { index: number; term: number };
+  revision: number;
+  clusterId: string;
+  members: MemberRecord[];
+  /** Why the state cannot be trusted: the disk returned other bytes than were written. */
+  damage: string | undefined;
+  /** The copy of the state's folder. */
+  storeDir: string;
+}
 
 /** An entry that will count as committed, although no log proves that it was. */
 export interface UncertainEntry {

@@ -2,8 +2,8 @@
 
 import { NodeError } from '../../../lib/node-error.ts';
 import { isManifestFile } from '../../../machinery/manifests/reading.ts';
+import type { GitSession } from '../linux/git.ts';
 import { type Files, filesOf, type Gap } from '../manifests/files.ts';
-import type { Git } from './program.ts';
 
 export interface Head {
   branch: string;
@@ -26,7 +26,7 @@ const lfsPointer = Buffer.from('version https://git-lfs.github.com/spec/');
 const subjectMax = 72;
 
 /** `branch` is a branch, else a tag, else a full commit hash. Without it, the default branch is used. */
-export async function latestHead(git: Git, url: string, branch: string | undefined, signal: AbortSignal): Promise<Head> {
+export async function latestHead(git: GitSession, url: string, branch: string | undefined, signal: AbortSignal): Promise<Head> {
   // The name with ^{} gives the commit of an annotated tag.
   const refs = branch === undefined ? ['HEAD'] : [`refs/heads/${branch}`, `refs/tags/${branch}^{}`, `refs/tags/${branch}`];
   const listing = (await git.run(['ls-remote', '--symref', '--', url, ...refs], signal)).toString();
@@ -40,7 +40,7 @@ export async function latestHead(git: Git, url: string, branch: string | undefin
   throw new NodeError('GitFailed', `branch ${branch} not found${hint}`);
 }
 
-export async function fetchCommit(git: Git, url: string, { branch, ref }: Head, signal: AbortSignal): Promise<Commit> {
+export async function fetchCommit(git: GitSession, url: string, { branch, ref }: Head, signal: AbortSignal): Promise<Commit> {
   const here = ['--git-dir=repository'];
   await git.run(['init', '--quiet', '--bare', 'repository'], signal);
   await git.run([...here, 'fetch', '--quiet', '--depth=1', '--no-tags', url, `+${ref}:refs/kontiki/head`], signal);

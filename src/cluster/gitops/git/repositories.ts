@@ -1,27 +1,27 @@
 /** Follows the git repositories that the settings name, while this machine leads. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import { type RepositoryConfig, repositoryName } from '../../../machinery/settings/repositories.ts';
 import type { Secret } from '../../../machinery/types.ts';
+import { Reconciler, type Source } from '../../part.ts';
 import type { WantedSource } from '../applying.ts';
+import type { Access, GitSession } from '../linux/git.ts';
 import { pathFrom } from '../manifests/files.ts';
 import { hashOf } from '../saved-files.ts';
 import type { RepositoryState } from '../survey.ts';
 import { type Commit, fetchCommit, latestHead } from './commit.ts';
-import { type Access, Git } from './program.ts';
 
-const lookMs = 30_000;
+const pollIntervalMs = 30_000;
 /** The time for one repository, with everything. */
 const fetchMsMax = 120_000;
 
 export interface RepositoriesOptions {
   configured: () => readonly RepositoryConfig[];
   secret: (namespace: string, name: string, signal: AbortSignal) => Promise<Secret>;
-  /** The folder of this machine's data. */
-  folder: string;
+  watch?: readonly Source[];
+  openGit: (access: Access) => GitSession;
   clock: Clock;
   logger: Logger;
 }
@@ -33,34 +33,15 @@ interface Known {
   trouble?: string;
 }
 
-export class Repositories {
+export class Repositories extends Reconciler {
   readonly #options: RepositoriesOptions;
-  readonly #task: RepeatingTask;
   readonly #listeners = new Set<() => void>();
   readonly #known = new Map<string, Known>();
 
   constructor(options: RepositoriesOptions) {
+    const failure = 'failed to sync Git repositories; retrying';
+    super({ ...options, intervalMs: pollIntervalMs, reconcile: (signal) => this.#reconcile(signal), failure });
     this.#options = options;
-    const { clock, logger } = options;
-    this.#task = new RepeatingTask({
-      clock,
-      intervalMs: lookMs,
-      run: (signal) => this.#look(signal),
-      onError: (error) => logger.warn({ error }, 'failed to sync Git repositories; retrying'),
-    });
-  }
-
-  start(): void {
-    this.#task.start();
-  }
-
-  /** Fetches all repositories without waiting for the next poll. */
-  now(): void {
-    this.#task.now();
-  }
-
-  stop(): Promise<void> {
-    return this.#task.stop();
   }
 
   onChange(listener: () => void): () => void {
@@ -79,7 +60,7 @@ export class Repositories {
     });
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #reconcile(signal: AbortSignal): Promise<void> {
     const { configured, logger, clock } = this.#options;
     const configs = configured();
     const names = configs.map(repositoryName);
@@ -88,7 +69,7 @@ export class Repositories {
       const name = repositoryName(config);
       const last = this.#known.get(name);
       const known: Known = isDeepStrictEqual(last?.config, config) ? { ...last!, config } : { config };
-      const late = AbortSignal.timeout(fetchMsMax);
+      const late = timeoutSignal(clock, fetchMsMax);
       try {
         const startMs = clock.monotonicMs();
         known.commit = await this.#latest(config, known.commit, AbortSignal.any([signal, late]));
@@ -110,7 +91,7 @@ export class Repositories {
     known: Commit | undefined,
     signal: AbortSignal,
   ): Promise<Commit> {
-    const git = new Git(this.#options.folder, await this.#access(url, secret, signal));
+    const git = this.#options.openGit(await this.#access(url, secret, signal));
     try {
       const head = await latestHead(git, url, branch, signal);
       return known?.hash === head.hash ? known : await fetchCommit(git, url, head, signal);

@@ -2,7 +2,7 @@
 
 import { NodeError } from '../../../lib/node-error.ts';
 import { type HelmChart, type HelmValues, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
-import type { SandboxJob } from '../programs/sandbox.ts';
+import type { SandboxJob } from '../linux/sandbox.ts';
 
 /** What a HelmChart refers to. */
 export interface Referenced {

@@ -6,15 +6,14 @@ import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { destroy } from '../../../lib/removal.ts';
-import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { EventRecorder } from '../../../machinery/client/events.ts';
 import { type HelmChart, helmCharts, helmGroup, helmWarnings, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../../machinery/status.ts';
-import { followRecords } from '../../../records/followed-records.ts';
 import type { StoreReader } from '../../../store/types.ts';
-import type { Sandbox } from '../programs/sandbox.ts';
+import { Reconciler, records } from '../../part.ts';
+import type { Sandbox } from '../linux/sandbox.ts';
 import { installJob, uninstallJob } from './commands.ts';
 import { referencesOf } from './references.ts';
 import { latestRelease, markFailed, nextLabels } from './releases.ts';
@@ -46,33 +45,26 @@ export interface HelmControllerOptions {
   logger: Logger;
 }
 
-export class HelmController {
+export class HelmController extends Reconciler {
   readonly #options: HelmControllerOptions;
-  readonly #task: RepeatingTask;
   /** Both are keyed by the UID of the HelmChart. */
   readonly #runs = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, { attempt: string; againMs: number; waitMs: number }>();
-  #unfollow = () => {};
 
   constructor(options: HelmControllerOptions) {
-    this.#options = options;
-    this.#task = new RepeatingTask({
-      clock: options.clock,
+    super({
+      ...options,
       intervalMs: roundMs,
-      run: (signal) => this.#round(signal),
-      onError: (error) => options.logger.warn({ error }, 'failed to sync HelmCharts; retrying'),
+      watch: [records(options.store, prefix)],
+      reconcile: (signal) => this.#round(signal),
+      failure: 'failed to sync HelmCharts; retrying',
     });
-  }
-
-  start(): void {
-    this.#unfollow = followRecords(this.#options.store, [prefix], () => this.#task.now());
-    this.#task.start();
+    this.#options = options;
   }
 
   /** Kills Helm. The next leader resumes its work. */
-  async stop(): Promise<void> {
-    this.#unfollow();
-    await this.#task.stop();
+  override async stop(): Promise<void> {
+    await super.stop();
     await Promise.all(this.#runs.values());
   }
 
@@ -160,7 +152,7 @@ export class HelmController {
       .catch((error: unknown) => logger.warn({ error, chart: name }, 'failed to update the status of a HelmChart; retrying'))
       .finally(() => {
         this.#runs.delete(uid);
-        this.#task.now();
+        this.now();
       });
     this.#runs.set(uid, run);
   }

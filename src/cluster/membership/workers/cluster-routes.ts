@@ -19,13 +19,13 @@ import type { PkiHost } from '../../../records/pki.ts';
 import { acceptedAuthorities, authorityMark } from '../../../records/pki.ts';
 import { memberNamed, membersIn } from '../../../records/recorded-members.ts';
 import { settingsObjectKey } from '../../../records/settings-object.ts';
-import { orderIn, upgradeKey } from '../../../records/upgrade-record.ts';
 import { required } from '../../../rpc/authorize.ts';
 import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import type { SettingsNews } from '../../../rpc/messages/settings.ts';
 import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
+import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { announceAway, forgetAway } from '../planned-restart.ts';
 
@@ -160,7 +160,7 @@ async function* memberUpdates(
       changed.resolve();
     },
   });
-  const stopFollowing = followRecords(store.local, [authorityKey, signingKeysKey, settingsObjectKey, upgradeKey], () =>
+  const stopFollowing = followRecords(store.local, [authorityKey, signingKeysKey, settingsObjectKey, upgradeRecord.key], () =>
     changed.resolve(),
   );
   const stop = () => changed.resolve();

@@ -2,9 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parsePolicy } from '../../../../src/api/audit/policy.ts';
-import { setBackupKey } from '../../../../src/api/backup-key.ts';
-import type { Order } from '../../../../src/api/requests/types.ts';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
+import { backupKeyRoute } from '../../../../src/cluster/backup/key.ts';
 import { backupKeyPath } from '../../../../src/machinery/volumes/backups.ts';
 import { listeningApi } from '../listening.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
@@ -64,8 +63,7 @@ test('only whoever has a role for it may order something, and the audit log does
 
 test('all who are known may learn for whom backups are encrypted, and administrators change it', async () => {
   const store = await MemoryCluster.open();
-  const order: Order = (body, signal) => setBackupKey(store, body, 5, signal);
-  const it = await listeningApi({ store, own: new Map([[backupKeyPath, { post: order }]]) });
+  const it = await listeningApi({ store, own: new Map([[backupKeyPath, backupKeyRoute(store, { wallMs: () => 5 })]]) });
   try {
     const ann = it.as(await it.authority.issue('CN=ann'));
     const told = async (agent = ann) =>

@@ -2,8 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { aliveLines, inspectionText, planText } from '../../../../src/cli/recovery/recovery-text.ts';
-import type { Inspected } from '../../../../src/cluster/backup/recovery/inspection.ts';
-import type { RecoveryPlan, UncertainEntry } from '../../../../src/cluster/backup/recovery/recovery-plan.ts';
+import type { Inspected, RecoveryPlan, UncertainEntry } from '../../../../src/cluster/backup/recovery/recovery-plan.ts';
 
 const voters = ['a', 'b', 'c'];
 const membership = { voters, votersOutgoing: [], learners: [] };

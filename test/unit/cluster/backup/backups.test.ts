@@ -1,25 +1,26 @@
 /** Who makes backups of the state, and when: machines that share one record of them, under simulated time. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { currentBackupKey, setBackupKey } from '../../../../src/api/backup-key.ts';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
 import { statusText } from '../../../../src/cli/machines/status-text.ts';
 import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
 import { openBackups } from '../../../../src/cluster/alerts/rules.ts';
-import { type BackupBook, backupNews, StoredBackupBook } from '../../../../src/cluster/backup/book.ts';
-import { BackupKeeper, type BackupKeeperOptions } from '../../../../src/cluster/backup/keeper.ts';
+import { recordHandlers, remoteBackupRecords } from '../../../../src/cluster/backup/calls.ts';
+import { currentBackupKey, setBackupKey } from '../../../../src/cluster/backup/key.ts';
+import type { BackupTask } from '../../../../src/cluster/backup/linux/tasks.ts';
 import { backupName, backupOf, oldBackups } from '../../../../src/cluster/backup/names.ts';
+import { BackupScheduler, type BackupSchedulerOptions } from '../../../../src/cluster/backup/node.ts';
 import { backupStatus, overdueVolumes } from '../../../../src/cluster/backup/plan.ts';
-import { bookRoutes, relayedBook } from '../../../../src/cluster/backup/relayed-book.ts';
-import type { BackupTask } from '../../../../src/cluster/backup/tasks.ts';
+import { type BackupRecords, backupStateIn, StoredBackupRecords } from '../../../../src/cluster/backup/record.ts';
 import { examineBackups } from '../../../../src/doctor/backups.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
+import { systemRandom } from '../../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { backedUp, backupWanted } from '../../../../src/machinery/volumes/backups.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { memberKey } from '../../../../src/records/cluster-records.ts';
-import type { BackupNews } from '../../../../src/rpc/messages/backup.ts';
+import type { BackupState } from '../../../../src/rpc/messages/backup.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { storeOfOne } from '../state/store-of-one.ts';
 
@@ -31,11 +32,11 @@ async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number 
   const clock = new ManualClock();
   const { store, put } = await storeOfOne();
   for (const nodeName of names) await put(memberKey(nodeName), Buffer.from(JSON.stringify({ id: nodeName, nodeName })));
-  const stored = new StoredBackupBook(store);
+  const stored = new StoredBackupRecords(store);
   const [fails, cut] = [new Map<string, string>(), new Set<string>()];
   const [busy, overlaps, saved, pruned] = [new Set<string>(), [] as string[], [] as string[], [] as string[]];
   const decided: boolean[] = [];
-  const bookOf = (nodeName: string): BackupBook => {
+  const recordsOf = (nodeName: string): BackupRecords => {
     const reach = async <T>(call: Promise<T>): Promise<T> => {
       if (!cut.has(nodeName)) return call;
       call.catch(() => undefined);
@@ -66,10 +67,17 @@ async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number 
     };
   const keepers = names.map(
     (nodeName) =>
-      new BackupKeeper({
-        ...{ nodeName, book: bookOf(nodeName), run: runOf(nodeName) as BackupKeeperOptions['run'], clock, logger: silentLogger },
+      new BackupScheduler({
+        ...{
+          nodeName,
+          records: recordsOf(nodeName),
+          run: runOf(nodeName) as BackupSchedulerOptions['run'],
+          clock,
+          logger: silentLogger,
+        },
         settings: { place: { to: '/nas', onRootDisk: false, s3: { addressing: 'auto' } }, everyMs, keep: 3 },
         clusterId: async () => '0123456789',
+        random: systemRandom,
         snapshot: async () => (async function* () {})(),
       }),
   );
@@ -125,7 +133,7 @@ test('backups that others can read are told of until somebody has decided about 
   const signal = new AbortController().signal;
   const makers = [{ nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 }];
   const told = () => {
-    const status = backupStatus({ ...backupNews(store), makers }, 0);
+    const status = backupStatus({ ...backupStateIn(store), makers }, 0);
     return [backupLines(status).length, openBackups(status).length, examineBackups(status).length];
   };
   assert.equal(told(), [2, 1, 1]);
@@ -166,12 +174,12 @@ test('a person can have one made at any time, through a worker as well', async (
   assert.is((await asked).nodeName, 'two');
   assert.is((await news()).last?.savedMs, (await asked).savedMs);
 
-  const routes = bookRoutes({ read: news } as never);
+  const routes = recordHandlers({ read: news } as never);
   const relay = {
     call: (name: keyof typeof routes, body: never, signal: AbortSignal) => routes[name](body, signal),
   };
-  const book = relayedBook(relay as never);
-  assert.equal(await book.read(new AbortController().signal), await news());
+  const records = remoteBackupRecords(relay as never);
+  assert.equal(await records.read(new AbortController().signal), await news());
   await stop();
 });
 
@@ -219,7 +227,7 @@ test('one that a person asks for waits until the same machine has made the one t
 test('a time in the future, which only a wrong clock writes, holds up no backup', () => {
   const maker = { nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 };
   const last = { name: 'x', to: '/nas', nodeName: 'one', savedMs: 100 * hour, bytes: 1 };
-  const news: BackupNews = { makers: [maker], last };
+  const news: BackupState = { makers: [maker], last };
   assert.is(backupStatus(news, 10 * hour).nextMs, 10 * hour);
   assert.is(backupStatus({ makers: [], last }, 500 * hour).isOverdue, false);
 });

@@ -4,15 +4,16 @@ import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { manifestLines } from '../../../../src/cli/machines/manifests-text.ts';
-import { clusterOf } from '../../../../src/cluster/gitops/daemon-part.ts';
-import { FolderKeeper } from '../../../../src/cluster/gitops/folder-keeper.ts';
+import { pruneHandlers } from '../../../../src/cluster/gitops/calls.ts';
 import type { Commit } from '../../../../src/cluster/gitops/git/commit.ts';
 import { wantedCommit } from '../../../../src/cluster/gitops/git/repositories.ts';
-import { ManifestsKeeper } from '../../../../src/cluster/gitops/keeper.ts';
+import { clusterOf } from '../../../../src/cluster/gitops/index.ts';
+import { ManifestsReconciler } from '../../../../src/cluster/gitops/leader.ts';
+import { linuxGitops } from '../../../../src/cluster/gitops/linux/index.ts';
 import { filesOf, type Gap } from '../../../../src/cluster/gitops/manifests/files.ts';
 import type { Tools } from '../../../../src/cluster/gitops/manifests/source-tree.ts';
+import { DirectorySync } from '../../../../src/cluster/gitops/node.ts';
 import { pruneReport } from '../../../../src/cluster/gitops/pruning/records.ts';
-import { pruneRoutes } from '../../../../src/cluster/gitops/pruning/routes.ts';
 import { manifestStatus } from '../../../../src/cluster/gitops/report.ts';
 import { hashOf } from '../../../../src/cluster/gitops/saved-files.ts';
 import type { RepositoryState } from '../../../../src/cluster/gitops/survey.ts';
@@ -89,7 +90,7 @@ export const maps = (names: string) =>
 
 function machineAt(folder: string, nodeName: string, { store, clock }: WholeCluster): Machine {
   mkdirSync(folder);
-  const keeper = new FolderKeeper({ folder, nodeName, store, clock, logger: silentLogger });
+  const keeper = new DirectorySync({ fs: linuxGitops(clock).fs, folder, nodeName, store, clock, logger: silentLogger });
   let writes = 0;
   return {
     folder,
@@ -102,7 +103,7 @@ function machineAt(folder: string, nodeName: string, { store, clock }: WholeClus
     },
     remove: (name) => rmSync(join(folder, name), { recursive: true }),
     async look(times = 2) {
-      for (let time = 0; time < times; time++) await keeper.look(signal);
+      for (let time = 0; time < times; time++) await keeper.sync(signal);
     },
   };
 }
@@ -144,15 +145,20 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   const programs: World['programs'] = { kustomize: async () => ({ failure: 'kustomize is not installed' }) };
   const noSandbox = () => Promise.reject(new NodeError('ProgramFailed', 'no sandbox'));
   const lead = () => {
-    const keeper = new ManifestsKeeper({
+    const keeper = new ManifestsReconciler({
       store,
       cluster: clusterOf({ api, store, clock }),
-      tools: (signal) => ({ ...toolsOf(noSandbox, client, signal), kustomize: (build) => programs.kustomize(build) }),
+      tools: (signal) => ({
+        ...toolsOf({ ...linuxGitops(clock), sandbox: noSandbox }, client, signal),
+        kustomize: (build) => programs.kustomize(build),
+      }),
       repositories: { states: () => fetched, now: fetch },
-      onChange(listener) {
-        onChange = listener;
-        return () => {};
-      },
+      watch: [
+        (listener) => {
+          onChange = listener;
+          return () => {};
+        },
+      ],
       settings: () => settings,
       events: new EventRecorder({ client, component: 'manifests', clock, logger: silentLogger }),
       clock,
@@ -184,7 +190,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
       keeper = lead();
     },
     async confirm(id = pruneReport(store).id) {
-      const answer = pruneRoutes(store, clock)['POST /manifests/prune']({ id }, signal);
+      const answer = pruneHandlers(store, clock)['POST /manifests/prune']({ id }, signal);
       let isAnswered = false;
       const end = () => {
         isAnswered = true;

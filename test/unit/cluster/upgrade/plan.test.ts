@@ -1,15 +1,15 @@
 /** Whole upgrades, step by step, of machines that do what they are told, or do not. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { changed } from '../../../../src/cluster/upgrade/orders.ts';
-import { after, nextStep, readyPods, type SeenMachine, worsePods } from '../../../../src/cluster/upgrade/plan.ts';
+import { changed } from '../../../../src/cluster/upgrade/calls.ts';
+import { after, nextStep, readyPods, type UpgradeNode, worsePods } from '../../../../src/cluster/upgrade/plan.ts';
+import type { UpgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
-import type { UpgradeRecord } from '../../../../src/records/upgrade-record.ts';
 
 const test = suite('upgrade plan');
 const program = (build: string): ProgramFacts => ({ owner: 'kontiki', architecture: 'amd64', build });
-const machine = (name: string, more: Partial<SeenMachine> = {}): SeenMachine => ({
+const machine = (name: string, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
   id: name,
   name,
   leads: false,
@@ -36,7 +36,7 @@ const cluster = () => [
 ];
 
 /** Goes on until nothing moves any more. `follow` is what the machine does whose turn it is. Returns the machines in the order of their turns. */
-function play(machines: SeenMachine[], record: UpgradeRecord, follow: (machine: SeenMachine, to: 'new' | 'old') => void) {
+function play(machines: UpgradeNode[], record: UpgradeRecord, follow: (machine: UpgradeNode, to: 'new' | 'old') => void) {
   const turns: string[] = [];
   let present = record;
   for (let round = 0; round < 100 && present.endedMs === undefined; round++) {
@@ -51,7 +51,7 @@ function play(machines: SeenMachine[], record: UpgradeRecord, follow: (machine: 
   return { turns, record: present, builds: machines.map(({ program }) => program?.build) };
 }
 
-const obey = (one: SeenMachine, to: 'new' | 'old') => {
+const obey = (one: UpgradeNode, to: 'new' | 'old') => {
   one.program = program(to);
 };
 
@@ -105,7 +105,7 @@ test('pods decide, too, after a while', () => {
 });
 
 test('nobody gets a turn while it is paused, or a machine with the state is missing', () => {
-  const next = (machines: SeenMachine[], record = order()) => nextStep(record, machines, [], () => 0).do;
+  const next = (machines: UpgradeNode[], record = order()) => nextStep(record, machines, [], () => 0).do;
   assert.is(next(cluster()), 'begin');
   assert.is(next(cluster(), order({ paused: true })), 'wait');
   assert.is(next([...cluster(), machine('f', { isReady: false })]), 'wait');

@@ -1,4 +1,5 @@
 /** A witness says what it runs, and follows an upgrade, with no more HTTP than it speaks itself. */
+
 import { hash } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -7,17 +8,19 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { clusterRoutes } from '../../../../src/cluster/membership/workers/cluster-routes.ts';
-import { KeptFiles } from '../../../../src/cluster/upgrade/kept-files.ts';
-import { upgradeRoutes } from '../../../../src/cluster/upgrade/orders.ts';
+import { upgradeHandlers } from '../../../../src/cluster/upgrade/calls.ts';
+import { pollingChannel } from '../../../../src/cluster/upgrade/channels.ts';
+import { BinaryStore } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
+import { OwnProgram } from '../../../../src/cluster/upgrade/linux/own-program.ts';
+import { NodeUpgrade } from '../../../../src/cluster/upgrade/node.ts';
+import { upgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
 import { witnessClient } from '../../../../src/daemon/witness/calls.ts';
-import { WitnessUpgrade } from '../../../../src/daemon/witness/upgrade.ts';
-import { OwnProgram } from '../../../../src/data-dir/own-program.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { decodeJson } from '../../../../src/lib/bytes.ts';
 import { delay, systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
+import { systemRandom } from '../../../../src/lib/random.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
-import { putUpgrade } from '../../../../src/records/upgrade-record.ts';
 import { ControlServer } from '../../../../src/rpc/control-server.ts';
 import { storeOfOne } from '../../cluster/state/store-of-one.ts';
 
@@ -52,7 +55,7 @@ const witness: MemberRecord = {
 async function other() {
   const { store, local, put } = await storeOfOne();
   await put(memberKey('w'), encodeRecord(witness));
-  const files = new KeptFiles(mkdtempSync(join(folder, 'kept-')), systemClock);
+  const files = new BinaryStore(mkdtempSync(join(folder, 'kept-')), systemClock);
   const unused = () => {
     throw new Error('not for a witness');
   };
@@ -67,7 +70,10 @@ async function other() {
     client: unused,
     clock: systemClock,
   });
-  const control = new ControlServer({ ...cluster, ...upgradeRoutes({ ownId: 'h', store, files }) }, logger);
+  const control = new ControlServer(
+    { ...cluster, ...upgradeHandlers({ ownId: 'h', store, files, random: systemRandom }) },
+    logger,
+  );
   const door = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));
   const path = join(mkdtempSync(join(folder, 'door-')), 'socket');
   await new Promise<void>((resolve) => door.listen(path, resolve));
@@ -80,10 +86,11 @@ async function other() {
     store,
     files,
     asked,
-    open: async (peer?: string) => {
-      asked.push(peer);
-      return connect({ path, allowHalfOpen: true });
-    },
+    remote: (peer?: string) =>
+      witnessClient(async () => {
+        asked.push(peer);
+        return connect({ path, allowHalfOpen: true });
+      }),
     record: () => decodeJson<MemberRecord>(local.get(memberKey('w'))!.value),
   };
 }
@@ -91,7 +98,7 @@ async function other() {
 test('a call brings what the other machine answers, bytes as they are, or its complaint', async () => {
   const machine = await other();
   const { signal } = new AbortController();
-  const client = witnessClient(() => machine.open());
+  const client = machine.remote();
   assert.equal(await client.call('GET /upgrade', undefined, signal), { upgrade: null });
   const content = Buffer.alloc(3_000_000, 'bytes of a program ');
   const sha256 = hash('sha256', content);
@@ -123,11 +130,18 @@ test('it tells what it runs, and takes the new program when it is its turn', asy
     ...{ id: 'o', version, files: { [architecture]: file } },
     ...{ holder: 'h', to: 'new' as const, changed: ['w'] },
   };
-  await machine.store.write({ conditions: [], operations: [putUpgrade({ ...order, turn: 'w' })] });
+  await machine.store.write({ conditions: [], operations: [upgradeRecord.put({ ...order, turn: 'w' })] });
   const env = { KONTIKI_FILE: place, KONTIKI_BUILD: '1-b', KONTIKI_SERVICE: 'runit' };
   const start = (build: string, restart: () => void) => {
     const program = new OwnProgram({ ...env, KONTIKI_BUILD: build }, 'file:///x');
-    const upgrade = new WitnessUpgrade({ id: 'w', open: machine.open, restart, clock: systemClock, logger, program });
+    const upgrade = new NodeUpgrade({
+      id: 'w',
+      channel: pollingChannel(machine.remote, systemClock),
+      restart,
+      clock: systemClock,
+      logger,
+      program,
+    });
     upgrade.start();
     return upgrade;
   };
@@ -141,10 +155,10 @@ test('it tells what it runs, and takes the new program when it is its turn', asy
   assert.equal(readFileSync(`${place}.next`), content);
   // What its script does at a start.
   writeFileSync(`${place}.starts`, 'a start\n');
-  await machine.store.write({ conditions: [], operations: [putUpgrade(order)] });
+  await machine.store.write({ conditions: [], operations: [upgradeRecord.put(order)] });
   const after = start('2-b', () => assert.unreachable());
   await until(() => !existsSync(`${place}.starts`) && !existsSync(`${place}.trial`));
-  assert.equal((await after.report(AbortSignal.timeout(60_000)))?.running, ['small']);
+  assert.equal((await machine.remote().call('GET /upgrade', undefined, AbortSignal.timeout(60_000))).upgrade?.running, ['small']);
   await after.stop();
   assert.equal([machine.record().program?.build, readFileSync(place, 'utf8')], ['2-b', String(content)]);
 });
@@ -153,7 +167,14 @@ test('where apt owns the program, it says so and asks no more', async () => {
   const machine = await other();
   const program = new OwnProgram({}, 'file:///usr/lib/kontiki/dist/witness.js');
   const restart = () => assert.unreachable();
-  const upgrade = new WitnessUpgrade({ id: 'w', open: machine.open, restart, clock: systemClock, logger, program });
+  const upgrade = new NodeUpgrade({
+    id: 'w',
+    channel: pollingChannel(machine.remote, systemClock),
+    restart,
+    clock: systemClock,
+    logger,
+    program,
+  });
   upgrade.start();
   await until(() => machine.record().program !== undefined);
   await upgrade.stop();

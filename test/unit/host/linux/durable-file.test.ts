@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { beginStaging, commitStaging, finishStaging } from '../../../../src/cluster/backup/recovery/staging.ts';
+import { beginStaging, commitStaging, finishStaging } from '../../../../src/cluster/backup/recovery/linux/staging.ts';
 import { finishReplacement } from '../../../../src/cluster/membership/replace/replacement.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../src/data-dir/cluster-key-file.ts';

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { saveSnapshotFile, type VerifiedSnapshot } from '../../../../../src/cluster/backup/recovery/backup.ts';
+import { saveSnapshotFile, type VerifiedSnapshot } from '../../../../../src/cluster/backup/recovery/linux/snapshot-files.ts';
 import { encodeSnapshotFile, type SnapshotFileHeader } from '../../../../../src/cluster/backup/recovery/snapshot-file.ts';
 import { parseConfig } from '../../../../../src/config/linux/load.ts';
 import { type Entry, FileLogStorage, type Membership } from '../../../../../src/consensus/index.ts';

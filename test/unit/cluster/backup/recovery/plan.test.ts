@@ -1,7 +1,7 @@
 /** Which log is gone on from, and what is known to be whole, from logs alone. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Found, Inspected } from '../../../../../src/cluster/backup/recovery/inspection.ts';
+import type { Found, Inspected } from '../../../../../src/cluster/backup/recovery/recovery-plan.ts';
 import { planRecovery } from '../../../../../src/cluster/backup/recovery/recovery-plan.ts';
 import { empty } from './cluster-files.ts';
 

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Repositories } from '../../../../../src/cluster/gitops/git/repositories.ts';
+import { Git } from '../../../../../src/cluster/gitops/linux/git.ts';
 import { contentsAt } from '../../../../../src/cluster/gitops/manifests/source-tree.ts';
 import type { RepositoryState } from '../../../../../src/cluster/gitops/survey.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
@@ -53,7 +54,13 @@ async function withRepositories(
   const root = mkdtempSync(join(tmpdir(), 'kontiki-git-'));
   const folder = join(root, 'own');
   const secret = async () => ({ data: { password: Buffer.from('word').toString('base64') } }) as never;
-  const repositories = new Repositories({ configured: () => configs, secret, folder, clock: systemClock, logger: silentLogger });
+  const repositories = new Repositories({
+    configured: () => configs,
+    secret,
+    openGit: (access) => new Git(folder, access),
+    clock: systemClock,
+    logger: silentLogger,
+  });
   /** What is known after the next news. */
   const next = async (change = () => {}) => {
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -1,0 +1,108 @@
+/** Runs on every control-plane node. The leader evaluates the rules and notifies the receivers. */
+import type { Clock } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { followRecords } from '../../records/followed-records.ts';
+import type { Alert, Waiting } from '../../rpc/messages/alerts.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { Reconciler } from '../part.ts';
+import { Ledger, type Look, news, withTold } from './plan.ts';
+import { isNewlyCutOff, nodePrefix } from './pod-network-rules.ts';
+import type { NamedReceiver } from './receivers.ts';
+import { alertsIn, writeAlerts } from './record.ts';
+
+export interface AlertReconcilerOptions {
+  nodeName: string;
+  store: ClusterStore;
+  leads: () => Promise<boolean>;
+  look: () => Promise<Look>;
+  /** Adds to a new alert what is known of its cause. */
+  explain: (alert: Alert, signal: AbortSignal) => Promise<Alert>;
+  /** Asked for anew each time. */
+  receivers: () => readonly NamedReceiver[];
+  clock: Clock;
+  logger: Logger;
+}
+
+const everyMs = 30_000;
+/** The most messages to one receiver in one round, which has to end. The others follow in the next. */
+const messagesMax = 20;
+
+/** The alerts that go into each message. */
+function messagesOf(due: readonly Alert[], oneByOne = false): (readonly Alert[])[] {
+  if (oneByOne) return due.slice(0, messagesMax).map((alert) => [alert]);
+  return due.length > 0 ? [due] : [];
+}
+
+export class AlertReconciler extends Reconciler {
+  readonly #options: AlertReconcilerOptions;
+  #ledger: Ledger | undefined;
+  readonly #problems = new Map<string, string>();
+
+  constructor(options: AlertReconcilerOptions) {
+    const { store, clock, logger } = options;
+    super({
+      clock,
+      logger,
+      intervalMs: everyMs,
+      // A node whose pods are cut off is reported at once.
+      watch: [(listener) => followRecords(store.local, [nodePrefix], listener, isNewlyCutOff)],
+      reconcile: (signal) => this.#reconcile(signal),
+      failure: (error) => logger.debug({ error }, 'failed to evaluate alerts'),
+    });
+    this.#options = options;
+  }
+
+  async #reconcile(signal: AbortSignal): Promise<void> {
+    const { store, leads, look, explain, clock } = this.#options;
+    if (!(await leads())) {
+      this.#ledger = undefined;
+      return;
+    }
+    await store.barrier(signal);
+    const { alerts: before, waiting } = alertsIn(store);
+    const ledger = this.#ledger ?? new Ledger(waiting);
+    // It goes on from what the state has, unless that gets to know of this look.
+    this.#ledger = undefined;
+    const seen = await look();
+    const found = ledger.after(before, seen, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+    const known = new Set(before);
+    const alerts = await Promise.all(
+      found.map((alert) => (known.has(alert) || alert.endedMs !== undefined ? alert : explain(alert, signal))),
+    );
+    if (!(await this.#write(alerts, ledger.waiting, signal))) return;
+    this.#ledger = ledger;
+    for (const receiver of this.#options.receivers()) await this.#notify(receiver, signal);
+  }
+
+  async #notify({ name, oneByOne, check, send }: NamedReceiver, signal: AbortSignal): Promise<void> {
+    const { store, logger } = this.#options;
+    const { alerts, waiting } = alertsIn(store);
+    const due = news(alerts, name);
+    const sent: Alert[] = [];
+    try {
+      // A missing file must not wait for the first alert to be noticed.
+      await check?.();
+      for (const part of messagesOf(due, oneByOne)) {
+        await send(part, signal);
+        sent.push(...part);
+      }
+      this.#problems.delete(name);
+    } catch (error) {
+      if (signal.aborted) return;
+      const problem = errorMessage(error);
+      if (this.#problems.get(name) !== problem) logger.warn({ problem }, 'failed to send alert notifications; retrying');
+      this.#problems.set(name, problem);
+    }
+    await this.#write(withTold(alerts, name, sent), waiting, signal);
+  }
+
+  #write(alerts: readonly Alert[], waiting: readonly Waiting[] = [], signal: AbortSignal): Promise<boolean> {
+    const { store, nodeName, receivers } = this.#options;
+    const told = receivers().map(({ name }) => {
+      const problem = this.#problems.get(name);
+      return problem === undefined ? { name } : { name, problem };
+    });
+    return writeAlerts(store, { alerts: [...alerts], waiting: [...waiting], receivers: told, by: nodeName }, signal);
+  }
+}

@@ -1,0 +1,22 @@
+import { readFile, stat } from 'node:fs/promises';
+import { errorMessage } from '../../../lib/errors.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { ReceiverIo } from '../receivers.ts';
+import { postMessage } from './post.ts';
+
+const readableByAll = 0o004;
+
+/** Read each time, so that a new one counts without a restart. Editors add a mark at its start, or a new line. */
+async function readSecret(file: string): Promise<string> {
+  try {
+    if ((await stat(file)).mode & readableByAll) {
+      throw new NodeError('AlertNotSent', `the secret in ${file} is world-readable: chmod 600 ${file}`);
+    }
+    return (await readFile(file, 'utf8')).replace(/^\uFEFF/, '').trim();
+  } catch (error) {
+    if (error instanceof NodeError) throw error;
+    throw new NodeError('AlertNotSent', `failed to read a secret: ${errorMessage(error)}`);
+  }
+}
+
+export const receiverIo: ReceiverIo = { post: postMessage, readSecret };

@@ -1,0 +1,94 @@
+/** Posts a message to a receiver, and reads why it is refused. */
+import { unescape as decoded } from 'node:querystring';
+import type { Dispatcher } from 'undici';
+import { cutText } from '../../../lib/cut-text.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import type { Message } from '../messages.ts';
+
+const sendMsMax = 15_000;
+/** A server that leads on further leads in a circle. */
+const redirectsMax = 5;
+/** Redirects after which the second server gets the same message; after all others a client would only read there (RFC 9110, 15.4). */
+const sameRequest = [307, 308];
+const answerBytesMax = 16 << 10;
+const reasonMax = 200;
+
+/** Rejects with NodeError 'AlertNotSent', or what the connection has failed with. */
+export async function postMessage({ url, headers, body }: Message, signal: AbortSignal): Promise<void> {
+  // Loaded only when there is something to tell.
+  const { openDispatcher } = await import('../../../agent/images/registry/dispatcher.ts');
+  trustSystemAuthorities();
+  const dispatcher = openDispatcher();
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(sendMsMax)]);
+  try {
+    let at = new URL(url);
+    let sent = withCredentials(headers, at);
+    for (let redirects = 0; ; redirects++) {
+      const path = `${at.pathname}${at.search}`;
+      const answer = await dispatcher.request({ origin: at.origin, path, method: 'POST', headers: sent, body, signal: limited });
+      const text = await textOf(answer);
+      if (answer.statusCode < 300) return;
+      const next = placeOf(answer, at);
+      if (!next) throw refused(`the server returned ${answer.statusCode}${reasonIn(text)}`);
+      if (!sameRequest.includes(answer.statusCode))
+        throw refused(`the server returned ${answer.statusCode}: the endpoint has moved to ${next.origin}; update the URL`);
+      if (redirects === redirectsMax) throw refused('too many redirects');
+      // Another server must not learn the secrets of this one.
+      if (next.origin !== at.origin) sent = withCredentials(withoutCredentials(headers), next);
+      at = next;
+    }
+  } finally {
+    await dispatcher.destroy();
+  }
+}
+
+const refused = (why: string) => new NodeError('AlertNotSent', why);
+
+/** Adds the credentials in the URL, unless there is a token. */
+function withCredentials(headers: Message['headers'], { username, password }: URL): Message['headers'] {
+  if (headers.authorization !== undefined || (username === '' && password === '')) return headers;
+  const pair = [username, password].map(decoded).join(':');
+  return { ...headers, authorization: `Basic ${Buffer.from(pair).toString('base64')}` };
+}
+
+function withoutCredentials({ authorization: _, ...headers }: Message['headers']): Message['headers'] {
+  return headers;
+}
+
+/** Where the answer leads; undefined when it does not. */
+function placeOf({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
+  const location = [headers.location].flat()[0];
+  if (statusCode >= 400 || location === undefined || !URL.canParse(location, from.href)) return undefined;
+  const place = new URL(location, from);
+  return /^https?:$/.test(place.protocol) ? place : undefined;
+}
+
+/** Its beginning. */
+async function textOf({ body }: Dispatcher.ResponseData): Promise<string> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of body as AsyncIterable<Buffer>) {
+    parts.push(part);
+    bytes += part.length;
+    if (bytes > answerBytesMax) break;
+  }
+  return Buffer.concat(parts).toString();
+}
+
+/** What the service says, as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */
+function reasonIn(text: string): string {
+  let said: unknown = /^\s*</.test(text) ? '' : text;
+  try {
+    const { description, message, error, parameters } = JSON.parse(text);
+    const chat = parameters?.migrate_to_chat_id;
+    said = [description, message, error].find((each) => typeof each === 'string') ?? text;
+    if (chat !== undefined) said = `${said}; set chat: "${chat}"`;
+  } catch {
+    // It is plain text, or a page for people, which has no useful line.
+  }
+  const line = String(said)
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim();
+  return line === '' ? '' : `: ${line.length > reasonMax ? `${cutText(line, reasonMax)}…` : line}`;
+}

@@ -1,0 +1,15 @@
+/** The alerts are replicated, so that a new leader neither repeats nor forgets them. */
+import { TypedRecord } from '../../records/record.ts';
+import type { AlertRecord } from '../../rpc/messages/alerts.ts';
+import type { ClusterStore, StoreReader } from '../../store/types.ts';
+
+const record = new TypedRecord<AlertRecord>('/kontiki/alerts');
+
+export const alertsIn = (store: StoreReader): AlertRecord => record.get(store) ?? { alerts: [], receivers: [], by: '' };
+
+/** False if another node has changed the record meanwhile: that one leads now. */
+export async function writeAlerts(store: ClusterStore, alerts: AlertRecord, signal: AbortSignal): Promise<boolean> {
+  const { value, unchanged } = record.read(store);
+  if (JSON.stringify(value) === JSON.stringify(alerts)) return true;
+  return (await store.write({ conditions: [unchanged], operations: [record.put(alerts)] }, signal)).ok;
+}

@@ -1,0 +1,32 @@
+/** Workers read and write the backup records through a control-plane node. */
+
+import { NodeError } from '../../lib/node-error.ts';
+import type { BackupRecordRequest } from '../../rpc/messages/backup.ts';
+import type { Handlers, RpcClient } from '../../rpc/table.ts';
+import type { BackupRecords } from './record.ts';
+
+type Answer<Request extends BackupRecordRequest> = Awaited<ReturnType<BackupRecords[Request['name']]>>;
+
+export function remoteBackupRecords(relay: Pick<RpcClient, 'call'>): BackupRecords {
+  const call = async <Request extends BackupRecordRequest>(request: Request, signal: AbortSignal): Promise<Answer<Request>> =>
+    (await relay.call('POST /cluster/backups', request, signal)).answer as Answer<Request>;
+  return {
+    read: (signal) => call({ name: 'read', argument: null }, signal),
+    moveTurn: (argument, signal) => call({ name: 'moveTurn', argument }, signal),
+    setMaker: (argument, signal) => call({ name: 'setMaker', argument }, signal),
+    setLast: (argument, signal) => call({ name: 'setLast', argument }, signal),
+  };
+}
+
+export function recordHandlers(records: BackupRecords): Handlers<'POST /cluster/backups'> {
+  return {
+    'POST /cluster/backups': async ({ name, argument }, signal) => {
+      if (name === 'read') return { answer: await records.read(signal) };
+      if (name === 'moveTurn') return { answer: await records.moveTurn(argument, signal) };
+      if (name === 'setMaker') await records.setMaker(argument, signal);
+      else if (name === 'setLast') await records.setLast(argument, signal);
+      else throw new NodeError('MemberRefused', `this node runs an older version that does not support the backup call ${name}`);
+      return {};
+    },
+  };
+}

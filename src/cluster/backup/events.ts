@@ -1,0 +1,25 @@
+/** Tells people of backups that fail, by events of the machine's Node. */
+import type { Client } from '../../machinery/client/client.ts';
+import { EventRecorder, type EventRecorderOptions } from '../../machinery/client/events.ts';
+import { nodes } from '../../machinery/resources.ts';
+import type { Maker } from '../../rpc/messages/backup.ts';
+
+export function backupFailureEvents(
+  options: Omit<EventRecorderOptions, 'component'> & { client: Client },
+): (maker: Maker) => void {
+  const recorder = new EventRecorder({ ...options, component: 'backup' });
+  const { client, logger } = options;
+  return ({ nodeName, to, problem }) => {
+    client.get(nodes, nodeName).then(
+      ({ metadata }) =>
+        recorder.record(
+          { apiVersion: 'v1', kind: 'Node', metadata },
+          'Warning',
+          'BackupFailed',
+          `Backup to ${to}: ${problem?.message}`,
+        ),
+      (error: unknown) =>
+        logger.debug({ nodeName, error }, 'failed to record an Event for the failed backup: cannot read the Node'),
+    );
+  };
+}

@@ -1,0 +1,99 @@
+/** Scheduled backups of the cluster state. Targets, formats and encryption are in src/backup; restores are in recovery/. */
+import type { Api } from '../../api/types.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import type { SettingsRecord } from '../../records/cluster-records.ts';
+import type { Handlers, RpcClient } from '../../rpc/table.ts';
+import type { ClusterKeys } from '../../store/index.ts';
+import type { Updates } from '../membership/worker-part.ts';
+import type { PartContext } from '../part.ts';
+import { knownBackup } from '../settings/backup-target-file.ts';
+import type { FollowedSettings } from '../settings/node.ts';
+import { workerReport } from '../settings/plan.ts';
+import { showBackups } from '../state/metrics.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import { recordHandlers, remoteBackupRecords } from './calls.ts';
+import { backupFailureEvents } from './events.ts';
+import { BackupScheduler, type BackupSchedulerOptions } from './node.ts';
+import { StoredBackupRecords } from './record.ts';
+import { backupReport } from './report.ts';
+import { backupSettings, savesVolumes } from './settings.ts';
+import { SnapshotSource } from './snapshot-source.ts';
+
+export { backupKeyRoute } from './key.ts';
+export { isKeyMissing } from './plan.ts';
+export { type BackupScheduler, backupReport, backupSettings, type SnapshotSource };
+
+export interface BackupPlatform {
+  createBackupRunner(): Pick<BackupSchedulerOptions, 'run'>;
+}
+
+type Node = PartContext & BackupPlatform;
+
+/** Comes before the API, which serves snapshots. */
+export function snapshotsPart(node: PartContext & { state: StateReplica; encryption: { clusterKeys: ClusterKeys } }) {
+  const { config, identity, state, encryption, clock } = node;
+  const { local: store, cluster } = state;
+  const { clusterKeys } = encryption;
+  return { snapshots: new SnapshotSource({ store, cluster, clusterKeys, nodeName: config.nodeName, peer: identity.id, clock }) };
+}
+
+export function backupPart(
+  node: Node & { state: StateReplica; api: Api; shared: FollowedSettings; snapshots: SnapshotSource; settings: SettingsRecord },
+) {
+  const { state, shared, snapshots, settings, signal, clock, logger } = node;
+  const client = node.api.client();
+  const records = new StoredBackupRecords(state.cluster, backupFailureEvents({ client, clock, logger, signal }));
+  const cluster = { records, clusterId: async () => settings.clusterId, snapshot: () => snapshots.open() };
+  const backups = scheduler(node, cluster, shared.now.backup);
+  shared.onChange(() => backups.follow(backupSettings(shared.now)));
+  const report = () => backupReport(state.local, client, clock);
+  showBackups(report);
+  node.run(backups);
+  const handlers = {
+    ...recordHandlers(records),
+    'POST /backup': () => backups.now(),
+    'POST /snapshot': ({ encrypted }) => snapshots.open({ mustBeEncrypted: encrypted === true }),
+    'GET /backup-settings': async () => ({ settings: backupSettings(shared.now) }),
+    'GET /cluster/backups': report,
+    'POST /cluster/backup-settings': async ({ nodeName }) =>
+      shared.backup && nodeName && (await savesVolumes(client, nodeName)) ? { backup: shared.backup } : {},
+  } satisfies Partial<Handlers>;
+  return { handlers };
+}
+
+export function workerBackupPart(node: Node & { relay: RpcClient; updates: Updates }) {
+  const { config, relay } = node;
+  const backups = scheduler(
+    node,
+    {
+      records: remoteBackupRecords(relay),
+      clusterId: async (signal) => (await relay.call('GET /cluster/facts', undefined, signal)).settings.clusterId,
+      // A worker only gets snapshots that it cannot read.
+      snapshot: (signal) => relay.stream('POST /snapshot', { encrypted: true }, signal),
+    },
+    knownBackup(node.host.files, config),
+  );
+  node.updates(({ settings }) => {
+    if (!settings) return;
+    const { backup } = workerReport(config, settings).now;
+    backups.follow(backup && backupSettings({ backup }));
+  });
+  return { backups: node.run(backups) };
+}
+
+function scheduler(
+  { config, createBackupRunner, host, clock, logger }: Node,
+  cluster: Pick<BackupSchedulerOptions, 'records' | 'clusterId' | 'snapshot'>,
+  backup: NodeConfig['backup'],
+): BackupScheduler {
+  const runner = createBackupRunner();
+  return new BackupScheduler({
+    ...cluster,
+    nodeName: config.nodeName,
+    settings: backupSettings({ backup }),
+    run: (task, content, signal) => runner.run(task, content, signal),
+    clock,
+    random: host.random,
+    logger: logger.child({ part: 'backup' }),
+  });
+}

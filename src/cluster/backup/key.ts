@@ -1,0 +1,40 @@
+/** The public half of the recovery key, for which all nodes encrypt backups. The user keeps the private half. */
+
+import type { OwnPath } from '../../api/requests/types.ts';
+import { isRecipient } from '../../backup/encryption.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { badRequest, failure } from '../../machinery/status.ts';
+import type { BackupKey } from '../../machinery/volumes/backups.ts';
+import { TypedRecord } from '../../records/record.ts';
+import type { ClusterStore } from '../../store/types.ts';
+
+export const backupKeyRecord = new TypedRecord<BackupKey>('/kontiki/backups/key');
+
+/** `revision` is that of the record, for whoever changes it; 0 while there is none. */
+export async function currentBackupKey(
+  store: ClusterStore,
+  signal: AbortSignal,
+): Promise<Partial<BackupKey> & { revision: number }> {
+  await store.barrier(signal);
+  return { ...backupKeyRecord.get(store), revision: store.get(backupKeyRecord.key)?.modRevision ?? 0 };
+}
+
+/** `asked`: `{recipient, revision}`. An empty `recipient` ends encryption. StatusError 400 for a bad one, 409 when the record is not that of `revision` any more. */
+export async function setBackupKey(store: ClusterStore, asked: unknown, nowMs: number, signal: AbortSignal): Promise<BackupKey> {
+  const { recipient, revision } = (asked ?? {}) as { recipient?: unknown; revision?: unknown };
+  if (typeof recipient !== 'string' || (recipient !== '' && !(await isRecipient(recipient))))
+    throw badRequest('recipient must be the public key of a recovery key: age1 followed by 58 characters');
+  if (typeof revision !== 'number' || !Number.isSafeInteger(revision))
+    throw badRequest('revision must be the revision of the current key, or 0');
+  const key: BackupKey = { recipient: recipient || null, sinceMs: nowMs };
+  const conditions = [{ key: backupKeyRecord.key, modRevision: revision }];
+  const { ok } = await store.write({ conditions, operations: [backupKeyRecord.put(key)] }, signal);
+  if (!ok) throw failure(409, 'Conflict', 'the recovery key was changed concurrently: check it and try again');
+  return key;
+}
+
+/** The handlers of /kontiki/backup-key in the API. */
+export const backupKeyRoute = (store: ClusterStore, clock: Pick<Clock, 'wallMs'>): OwnPath => ({
+  get: (_user, _query, signal) => currentBackupKey(store, signal),
+  post: (body, signal) => setBackupKey(store, body, clock.wallMs(), signal),
+});

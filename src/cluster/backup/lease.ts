@@ -1,0 +1,93 @@
+/** The lease that lets one node at a time make backups. The holder renews it, and aborts its work before it can expire. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../lib/clock.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { type Random, randomUuid } from '../../lib/random.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+import type { Turn } from '../../rpc/messages/backup.ts';
+import type { BackupRecords } from './record.ts';
+
+const renewEveryMs = 10_000;
+/** The work is given up after this long without a renewal. */
+const holdMs = 40_000;
+/** A turn that was not renewed for this long is over, and others take it. */
+export const overMs = 90_000;
+
+export class BackupLease {
+  readonly #records: BackupRecords;
+  readonly #nodeName: string;
+  readonly #clock: Clock;
+  readonly #random: Random;
+  /** The turn of another machine, and since when it is unchanged (monotonic time). */
+  #seen: { turn: Turn; sinceMs: number } | undefined;
+
+  constructor(records: BackupRecords, nodeName: string, clock: Clock, random: Random) {
+    this.#records = records;
+    this.#nodeName = nodeName;
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  /** Whether this machine may take the turn that it has read. */
+  isFree(turn: Turn | undefined): boolean {
+    // This machine's own is left from a daemon that was killed.
+    if (!turn || turn.nodeName === this.#nodeName) return true;
+    const nowMs = this.#clock.monotonicMs();
+    if (!isDeepStrictEqual(this.#seen?.turn, turn)) this.#seen = { turn, sinceMs: nowMs };
+    return nowMs - this.#seen!.sinceMs >= overMs;
+  }
+
+  /**
+   * Runs `work` if the turn is still `from`; undefined if not. `work` gets a signal that aborts when the turn may be lost, and `confirm`, which
+   * rejects unless the cluster knows that this machine still has it.
+   */
+  async hold<T>(
+    from: Turn | undefined,
+    work: (signal: AbortSignal, confirm: () => Promise<void>) => Promise<T>,
+    stop: AbortSignal,
+  ): Promise<{ result: T } | undefined> {
+    let turn: Turn = { nodeName: this.#nodeName, id: randomUuid(this.#random), beat: 0 };
+    if (!(await this.#records.moveTurn({ ...(from ? { from } : {}), to: turn }, stop))) return undefined;
+    const lost = new AbortController();
+    const signal = AbortSignal.any([stop, lost.signal]);
+    let renewedMs = this.#clock.monotonicMs();
+    const renew = async () => {
+      const askedMs = this.#clock.monotonicMs();
+      const next = { ...turn, beat: turn.beat + 1 };
+      if (!(await this.#records.moveTurn({ from: turn, to: next }, signal))) {
+        lost.abort(new NodeError('BackupFailed', 'another node has taken over the backup'));
+        signal.throwIfAborted();
+      }
+      [turn, renewedMs] = [next, askedMs];
+    };
+    // One at a time, since each goes on from the one before.
+    let last: Promise<void> = Promise.resolve();
+    const confirm = () => {
+      last = last.catch(() => undefined).then(renew);
+      return last;
+    };
+    const renewal = new RepeatingTask({ clock: this.#clock, intervalMs: renewEveryMs, run: confirm, onError: () => undefined });
+    const watch = new RepeatingTask({
+      clock: this.#clock,
+      intervalMs: 1_000,
+      run: () => {
+        if (this.#clock.monotonicMs() - renewedMs < holdMs) return;
+        lost.abort(
+          new NodeError('BackupFailed', 'backup aborted: the control plane is unreachable, so another node may take over'),
+        );
+      },
+      onError: () => undefined,
+    });
+    renewal.start();
+    watch.start();
+    try {
+      return { result: await work(signal, confirm) };
+    } finally {
+      await watch.stop();
+      await renewal.stop();
+      // Where this fails the others wait until it is over.
+      await this.#records.moveTurn({ from: turn }, stop).catch(() => false);
+    }
+  }
+}

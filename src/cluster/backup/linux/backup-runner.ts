@@ -1,0 +1,66 @@
+/** Runs tasks in a process of their own, one at a time. */
+import { spawn } from 'node:child_process';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { withoutKeys } from '../../../backup/targets/s3-credentials.ts';
+import { entryFile } from '../../../lib/entry-points.ts';
+import { errorCode, errorMessage } from '../../../lib/errors.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { marked } from './end-marker.ts';
+import type { BackupTask } from './tasks.ts';
+
+const outputMax = 1 << 20;
+
+export class BackupRunner {
+  /** A backup runs. So does one that was given up, and does not end because its disk does not answer. */
+  #running = false;
+
+  /** Rejects with why it failed, or with the signal's reason. */
+  async run<T>(task: BackupTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<T> {
+    const { to } = task.place;
+    if (this.#running) throw new NodeError('BackupFailed', `${to} is not responding: an earlier attempt is still blocked on it`);
+    const flags = ['--max-semi-space-size=2', '--disable-warning=ExperimentalWarning'];
+    const { task: shown, env } = withoutKeys(task);
+    const child = spawn(process.execPath, [...flags, entryFile('backup'), JSON.stringify(shown)], {
+      stdio: 'pipe',
+      env: { ...process.env, ...env },
+    });
+    this.#running = true;
+    const told = { stdout: '', stderr: '' };
+    for (const name of ['stdout', 'stderr'] as const) {
+      child[name].setEncoding('utf8').on('data', (part: string) => {
+        if (told[name].length < outputMax) told[name] += part;
+      });
+    }
+    const ended = new Promise<number | null>((resolve) => {
+      const end = (code: number | null) => {
+        this.#running = false;
+        resolve(code);
+      };
+      child.once('error', (error) => {
+        told.stderr ||= error.message;
+        end(null);
+      });
+      child.once('close', end);
+    });
+    const given = new Promise<never>((_, reject) => {
+      const give = () => {
+        // It removes what it has written.
+        child.kill('SIGTERM');
+        reject(signal.reason);
+      };
+      if (signal.aborted) give();
+      else signal.addEventListener('abort', give, { once: true });
+    });
+    const fed = pipeline(Readable.from(content ? marked(content) : []), child.stdin).then(
+      () => undefined,
+      (error: unknown) => error,
+    );
+    const code = await Promise.race([ended, given]);
+    if (code === 0) return JSON.parse(told.stdout) as T;
+    const cause = await fed;
+    const isOwn = cause !== undefined && !['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'].includes(errorCode(cause) ?? '');
+    const why = isOwn ? errorMessage(cause) : told.stderr.trim();
+    throw new NodeError('BackupFailed', why || `the backup process exited with ${code}`, {}, cause);
+  }
+}

@@ -1,0 +1,221 @@
+/** Makes a backup of the cluster's state whenever one is due and no other machine does. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { BackupSettings } from '../../backup/targets/index.ts';
+import { attempts } from '../../lib/attempts.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { Random } from '../../lib/random.ts';
+import { destroy } from '../../lib/removal.ts';
+import type { BackupState, LastBackup, Maker } from '../../rpc/messages/backup.ts';
+import { Reconciler } from '../part.ts';
+import { BackupLease } from './lease.ts';
+import type { BackupTask, SavedBackup } from './linux/tasks.ts';
+import { backupName } from './names.ts';
+import { dueInMs } from './plan.ts';
+import type { BackupRecords } from './record.ts';
+
+export interface BackupSchedulerOptions {
+  nodeName: string;
+  /** The settings at the start; see `follow`. Undefined: this machine makes none. */
+  settings: BackupSettings | undefined;
+  records: BackupRecords;
+  clusterId: (signal: AbortSignal) => Promise<string>;
+  snapshot: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
+  run: <T>(task: BackupTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal) => Promise<T>;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+}
+
+/** The pauses while another machine may be making one. */
+const pollMs = { least: 1_000, due: 15_000, most: 600_000 };
+/** The machine that made the last one goes first: the place may not be there on all others. */
+const othersWaitMs = 30_000;
+/** The longest wait after a failure; another machine tries at once. */
+const retryMsMax = 300_000;
+const saveMsMax = 3_600_000;
+/** How long somebody who asks for a backup waits until this machine has ended another. */
+const busyTimeoutMs = 60_000;
+
+export class BackupScheduler {
+  readonly #options: BackupSchedulerOptions;
+  readonly #lease: BackupLease;
+  readonly #stopping = new AbortController();
+  #settings: BackupSettings | undefined;
+  readonly #task: Reconciler;
+  #waitMs = 0;
+  /** This machine's own work on backups. */
+  #underWay: Promise<void> = Promise.resolve();
+  /** This machine as the cluster knows it. */
+  #maker: Maker | undefined;
+  /** Monotonic time. */
+  #pausedUntilMs = 0;
+
+  constructor(options: BackupSchedulerOptions) {
+    this.#options = options;
+    this.#settings = options.settings;
+    this.#lease = new BackupLease(options.records, options.nodeName, options.clock, options.random);
+    const { clock, logger } = options;
+    this.#task = new Reconciler({
+      clock,
+      logger,
+      intervalMs: () => Math.min(pollMs.most, Math.max(pollMs.least, this.#waitMs)),
+      reconcile: async () => {
+        this.#waitMs = pollMs.due;
+        this.#waitMs = await this.#reconcile(this.#stopping.signal);
+      },
+      failure: (error) => logger.debug({ error }, "failed to read the cluster's backup status"),
+    });
+  }
+
+  /** Takes other settings. A backup that is being made goes on. */
+  follow(settings: BackupSettings | undefined): void {
+    if (isDeepStrictEqual(settings, this.#settings)) return;
+    this.#settings = settings;
+    this.#maker = undefined;
+    this.#pausedUntilMs = 0;
+    this.#task.now();
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort(new NodeError('Stopped', 'the daemon is stopping'));
+    await this.#task.stop();
+  }
+
+  /** Makes one now, due or not. NodeError 'BackupFailed' says why not. */
+  async now(): Promise<LastBackup> {
+    const { records, clock } = this.#options;
+    const settings = this.#settings;
+    if (!settings)
+      throw new NodeError(
+        'BackupFailed',
+        'backup.to is not set: specify a file, or set a backup target with: kubectl edit clustersettings',
+      );
+    const { signal } = this.#stopping;
+    const isFree = await Promise.race([
+      this.#underWay.then(() => true),
+      delay(clock, busyTimeoutMs, signal).then(
+        () => false,
+        () => false,
+      ),
+    ]);
+    if (!isFree) throw new NodeError('BackupFailed', 'a backup is already running on this node: try again when it has finished');
+    return this.#alone(async () => {
+      const { turn } = await records.read(signal);
+      const made = this.#lease.isFree(turn)
+        ? await this.#lease.hold(turn, (lost, confirm) => this.#make(settings, lost, confirm), signal)
+        : undefined;
+      if (made) return made.result;
+      throw new NodeError('BackupFailed', `a backup is already running on ${turn?.nodeName ?? 'another node'}`);
+    });
+  }
+
+  /** The turn keeps only other machines away. */
+  #alone<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#underWay.then(work);
+    this.#underWay = done.then(
+      () => undefined,
+      () => undefined,
+    );
+    return done;
+  }
+
+  /** Resolves with the delay until the next run. */
+  async #reconcile(signal: AbortSignal): Promise<number> {
+    const { records, nodeName, clock } = this.#options;
+    const settings = this.#settings;
+    if (!settings) {
+      await records.setMaker({ nodeName }, signal);
+      return pollMs.most;
+    }
+    const news = await records.read(signal);
+    await this.#register(settings, news, signal);
+    const isNext = (news.last?.nodeName ?? nodeName) === nodeName;
+    const everyMs = settings.everyMs + (isNext ? 0 : othersWaitMs);
+    const dueMs = Math.max(dueInMs(news.last, everyMs, clock.wallMs()), this.#pausedUntilMs - clock.monotonicMs());
+    if (dueMs > 0) return dueMs;
+    if (!this.#lease.isFree(news.turn)) return pollMs.due;
+    const makeIfDue = async (lost: AbortSignal, confirm: () => Promise<void>) => {
+      // Another machine may have made one since.
+      const { last } = await records.read(lost);
+      if (dueInMs(last, settings.everyMs, clock.wallMs()) === 0) await this.#make(settings, lost, confirm);
+    };
+    await this.#alone(() => this.#lease.hold(news.turn, makeIfDue, signal)).catch(() => {
+      this.#pausedUntilMs = clock.monotonicMs() + Math.min(settings.everyMs, retryMsMax);
+    });
+    return pollMs.least;
+  }
+
+  /** Tells the cluster that this machine makes backups. */
+  async #register({ place, everyMs }: BackupSettings, { makers }: BackupState, signal: AbortSignal): Promise<void> {
+    if (this.#maker) return;
+    const { nodeName, records, clock } = this.#options;
+    const known = makers.find((maker) => maker.nodeName === nodeName);
+    const isSame = known?.to === place.to && known.everyMs === everyMs;
+    const maker = isSame ? known : { nodeName, to: place.to, everyMs, sinceMs: clock.wallMs() };
+    if (!isSame) await records.setMaker({ nodeName, maker }, signal);
+    if (this.#settings?.place === place) this.#maker = maker;
+  }
+
+  async #make(settings: BackupSettings, signal: AbortSignal, confirm: () => Promise<void>): Promise<LastBackup> {
+    const { clock, logger, run } = this.#options;
+    const { place, keep } = settings;
+    const limited = timeoutSignal(clock, saveMsMax, signal);
+    let saved: LastBackup | undefined;
+    try {
+      const clusterId = await this.#options.clusterId(limited);
+      const steps = attempts();
+      const save = async () => {
+        const { key } = await this.#options.records.read(limited);
+        const savedMs = clock.wallMs();
+        const task = {
+          place,
+          clusterId,
+          keep,
+          name: backupName(savedMs, clusterId),
+          ...(key ? {} : { isUndecided: true as const }),
+        };
+        saved = await this.#save(task, savedMs, limited);
+      };
+      await steps.attempt(save());
+      // Old backups go even after a failure: the disk may be full, and `keep` lower than before. Only who surely has the turn may remove anything.
+      const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
+      const removeOld = () => run({ place, clusterId, keep }, undefined, limited);
+      await steps.attempt(confirm().then(() => destroy(`backups in ${place.to} beyond the latest ${keep}`, removal, removeOld)));
+      steps.end();
+      await this.#reportProblem(undefined, signal);
+      return saved!;
+    } catch (error) {
+      const problem = saved ? `failed to delete old backups: ${errorMessage(error)}` : errorMessage(error);
+      logger.warn({ to: place.to, problem }, 'cluster backup failed; retrying');
+      await this.#reportProblem(problem, signal).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  async #save(task: BackupTask & { name: string }, savedMs: number, signal: AbortSignal): Promise<LastBackup> {
+    const { nodeName, snapshot, run, records, logger } = this.#options;
+    const { bytes, encrypted } = await run<SavedBackup>(task, await snapshot(signal), signal);
+    const saved = { name: task.name, to: task.place.to, nodeName, savedMs, bytes, encrypted };
+    await records.setLast(saved, signal);
+    logger.info({ name: task.name, to: saved.to, bytes }, 'cluster backup saved');
+    return saved;
+  }
+
+  async #reportProblem(message: string | undefined, signal: AbortSignal): Promise<void> {
+    const { nodeName, records, clock } = this.#options;
+    const known = this.#maker;
+    if (!known || (!message && !known.problem)) return;
+    const { problem: _, ...rest } = known;
+    const maker = { ...rest, ...(message ? { problem: { message, atMs: clock.wallMs() } } : {}) };
+    await records.setMaker({ nodeName, maker }, signal);
+    if (this.#maker === known) this.#maker = maker;
+  }
+}

@@ -1,0 +1,63 @@
+/** The replicated records of backups. One node at a time holds the lease, so a partitioned node neither creates nor deletes backups. */
+import { isDeepStrictEqual } from 'node:util';
+import { RecordSet, TypedRecord } from '../../records/record.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { BackupState, LastBackup, Maker, Turn } from '../../rpc/messages/backup.ts';
+import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import { backupKeyRecord } from './key.ts';
+
+/** The calls of a machine that makes backups. Workers make them through another machine. */
+export interface BackupRecords {
+  read(signal: AbortSignal): Promise<BackupState>;
+  /** False when the turn is not `from` any more. Undefined: nobody's. */
+  moveTurn(change: { from?: Turn; to?: Turn }, signal: AbortSignal): Promise<boolean>;
+  /** The machine makes no backups if `maker` is left out. */
+  setMaker(change: { nodeName: string; maker?: Maker }, signal: AbortSignal): Promise<void>;
+  setLast(last: LastBackup, signal: AbortSignal): Promise<void>;
+}
+
+const leaseRecord = new TypedRecord<Turn>('/kontiki/backups/turn');
+const lastRecord = new TypedRecord<LastBackup>('/kontiki/backups/last');
+const makerRecords = new RecordSet<Maker>('/kontiki/backups/makers/');
+
+export function backupStateIn(store: StoreReader): BackupState {
+  const [turn, last, key] = [leaseRecord.get(store), lastRecord.get(store), backupKeyRecord.get(store)];
+  const members = new Set(membersIn(store).map(({ nodeName }) => nodeName));
+  // The record of a removed node stays behind.
+  const makers = makerRecords.list(store).filter(({ nodeName }) => members.has(nodeName));
+  return { makers, ...(turn && { turn }), ...(last && { last }), ...(key && { key }) };
+}
+
+export class StoredBackupRecords implements BackupRecords {
+  readonly #store: ClusterStore;
+  readonly #onProblem: (maker: Maker) => void;
+
+  constructor(store: ClusterStore, onProblem: (maker: Maker) => void = () => undefined) {
+    this.#store = store;
+    this.#onProblem = onProblem;
+  }
+
+  async read(signal: AbortSignal): Promise<BackupState> {
+    await this.#store.barrier(signal);
+    return backupStateIn(this.#store);
+  }
+
+  async moveTurn({ from, to }: { from?: Turn; to?: Turn }, signal: AbortSignal): Promise<boolean> {
+    await this.#store.barrier(signal);
+    const { value, unchanged } = leaseRecord.read(this.#store);
+    if (!isDeepStrictEqual(value, from)) return false;
+    const operations = [to ? leaseRecord.put(to) : leaseRecord.delete()];
+    return (await this.#store.write({ conditions: [unchanged], operations }, signal)).ok;
+  }
+
+  async setMaker({ nodeName, maker }: { nodeName: string; maker?: Maker }, signal: AbortSignal): Promise<void> {
+    const record = makerRecords.at(nodeName);
+    if (!maker && !record.get(this.#store)) return;
+    await this.#store.write({ conditions: [], operations: [maker ? record.put(maker) : record.delete()] }, signal);
+    if (maker?.problem) this.#onProblem(maker);
+  }
+
+  async setLast(last: LastBackup, signal: AbortSignal): Promise<void> {
+    await this.#store.write({ conditions: [], operations: [lastRecord.put(last)] }, signal);
+  }
+}

@@ -1,0 +1,111 @@
+/** Recovers a cluster whose other machines were lost: one machine goes on alone from the best log. */
+
+import { join, resolve } from 'node:path';
+import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
+import type { Identity } from '../../../../data-dir/identity.ts';
+import { releaseLock, takeLock } from '../../../../data-dir/linux/lock.ts';
+import { readIfExists } from '../../../../host/linux/durable-file.ts';
+import { linuxHost } from '../../../../host/linux/index.ts';
+import { type Clock, systemClock } from '../../../../lib/clock.ts';
+import { NodeError } from '../../../../lib/node-error.ts';
+import { removeScratchSync } from '../../../../lib/removal.ts';
+import { readImage, Store, type StoreImage } from '../../../../store/index.ts';
+import { answering } from '../../../membership/reachable.ts';
+import { type Inspected, planRecovery, type RecoveryPlan } from '../recovery-plan.ts';
+import type { Currency } from '../restored-volumes.ts';
+import { inspectFolder } from './inspection.ts';
+import { becomeLonePeer, type EncryptedValuesOptions, type LonePeer, newIdentity } from './lone-peer.ts';
+import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
+
+type Answering = Awaited<ReturnType<typeof answering>>;
+
+const applyBatch = 256;
+
+export type Progress = <T>(what: string, work: Promise<T>) => Promise<T>;
+/** Tells nobody. */
+export const silently: Progress = (_what, work) => work;
+
+export interface RecoverOptions {
+  config: NodeConfig;
+  /** Data folders of other peers, for example from their disks. */
+  from: readonly string[];
+  /** Called once before `confirm`, even when nothing can be recovered, to show what was found. */
+  onInspected(inspected: readonly Inspected[]): void;
+  /** `alive` are members that still answer, although the recovery would exclude them. Returning false changes nothing. */
+  confirm(plan: RecoveryPlan, alive: Answering): Promise<boolean>;
+  /** Gets what may take long, and returns its result. */
+  progress?: Progress;
+  encrypted?: EncryptedValuesOptions;
+  clock?: Clock;
+}
+
+/** Undefined when it was not confirmed. Throws RecoveryError, or NodeError 'AlreadyRunning' while the daemon runs. */
+export async function recover(options: RecoverOptions): Promise<LonePeer | undefined> {
+  const { dataDir } = options.config;
+  const paths = pathsOf(dataDir);
+  takeLock(paths);
+  try {
+    finishStaging(dataDir);
+    const staging = beginStaging(dataDir);
+    try {
+      return await recoverIn(staging, options);
+    } finally {
+      abandonStaging(dataDir);
+    }
+  } finally {
+    releaseLock(paths);
+  }
+}
+
+async function recoverIn(staging: string, options: RecoverOptions): Promise<LonePeer | undefined> {
+  const { config, from, onInspected, confirm, progress = silently, clock = systemClock } = options;
+  const { keyFiles, discard } = options.encrypted ?? { keyFiles: [], discard: false };
+  const identity = await identityOf(config);
+  // A machine that never was a member has no data of its own: it uses the other peers' disks.
+  const folders = [...new Set([...(identity.member ? [config.dataDir] : []), ...from.map((folder) => resolve(folder))])];
+  const scratch = join(staging, 'inspected');
+  const inspected: Inspected[] = [];
+  for (const [number, folder] of folders.entries())
+    inspected.push(await progress(`reading ${folder}`, inspectFolder(folder, join(scratch, String(number)))));
+  onInspected(inspected);
+  const plan = planRecovery(inspected);
+  const others = plan.best.found.members.filter(({ id }) => id !== identity.id);
+  if (
+    !(await confirm(
+      plan,
+      await progress('checking whether the other members are still reachable', answering(linuxHost().network, others)),
+    ))
+  )
+    return undefined;
+  const encrypted = { keyFiles: [...keyFiles, ...from.map((folder) => pathsOf(resolve(folder)).clusterKey)], discard };
+  const goOn = async () => {
+    const image = await imageOf(plan);
+    removeScratchSync(scratch);
+    return becomeLonePeer({ config, identity, image, currency: currencyOf(plan), term: plan.term, staging, clock, encrypted });
+  };
+  return progress('bootstrapping a cluster from this Raft log', goOn());
+}
+
+function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Currency {
+  if (complete) return { type: 'complete' };
+  return nodeName === undefined ? { type: 'snapshot' } : { type: 'minority', node: nodeName };
+}
+
+async function identityOf({ dataDir, nodeName }: NodeConfig): Promise<Identity> {
+  const text = readIfExists(pathsOf(dataDir).identity);
+  if (text === undefined) return newIdentity(nodeName);
+  const identity = JSON.parse(text) as Identity;
+  if (identity.nodeName === nodeName) return identity;
+  throw new NodeError('InvalidConfig', `${dataDir} belongs to node ${identity.nodeName}, but nodeName is ${nodeName}`);
+}
+
+/** The state after applying the whole best log. */
+async function imageOf({ best, state: { found: state } }: RecoveryPlan): Promise<StoreImage> {
+  await using store = await Store.open({ dir: state.storeDir });
+  const entries = best.found.log.entries.filter(({ index }) => index > state.applied.index);
+  for (let from = 0; from < entries.length; from += applyBatch) {
+    store.apply(entries.slice(from, from + applyBatch));
+    await store.settled();
+  }
+  return await readImage(store.snapshot().chunks);
+}

@@ -1,0 +1,92 @@
+/** Creates a new cluster of one machine from a snapshot file. */
+import { mkdirSync } from 'node:fs';
+import { rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { noSecrets, readable, type Secrets } from '../../../../backup/encryption.ts';
+import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
+import type { Identity } from '../../../../data-dir/identity.ts';
+import { releaseLock, takeLock } from '../../../../data-dir/linux/lock.ts';
+import { readIfExists } from '../../../../host/linux/durable-file.ts';
+import { type Clock, systemClock } from '../../../../lib/clock.ts';
+import { replaceFile } from '../../../../lib/output.ts';
+import { readImage } from '../../../../store/index.ts';
+import { RecoveryError } from '../errors.ts';
+import { readSnapshotFile } from '../snapshot-file.ts';
+import { becomeLonePeer, type EncryptedValuesOptions, type LonePeer, newIdentity } from './lone-peer.ts';
+import { type Progress, silently } from './recover.ts';
+import { bytesOf } from './snapshot-files.ts';
+import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
+
+/** Throws RecoveryError 'AlreadyMember' when this machine belongs to a cluster. */
+export function checkRestorable(config: NodeConfig): void {
+  const text = readIfExists(pathsOf(config.dataDir).identity);
+  if (text === undefined || !(JSON.parse(text) as Identity).member) return;
+  throw new RecoveryError(
+    'AlreadyMember',
+    `${config.dataDir} belongs to a cluster member; wipe it first with "kontiki reset --yes", or set another dataDir`,
+  );
+}
+
+/** Gives `work` a file that can be read twice: what comes from standard input, a pipe or elsewhere is first copied to the data folder. */
+export async function withSnapshotFile<T>(
+  dataDir: string,
+  source: string | AsyncIterable<Uint8Array>,
+  work: (file: string) => Promise<T>,
+  progress: Progress = silently,
+): Promise<T> {
+  if (typeof source === 'string' && source !== '-' && (await stat(source)).isFile()) return work(source);
+  mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+  const file = join(dataDir, 'incoming.snapshot');
+  try {
+    await progress(
+      'reading the backup',
+      replaceFile(file, typeof source === 'string' ? bytesOf(source) : source, async () => undefined),
+    );
+    return await work(file);
+  } finally {
+    await rm(file, { force: true });
+  }
+}
+
+/**
+ * All or nothing: after a crash, the machine is as before or belongs to the complete new cluster. Throws RecoveryError, NodeError
+ * 'AlreadyRunning', or the disk's error.
+ */
+export async function restoreSnapshot(
+  config: NodeConfig,
+  file: string,
+  encrypted: EncryptedValuesOptions & { secrets?: Secrets } = { keyFiles: [], discard: false },
+  clock: Clock = systemClock,
+): Promise<LonePeer> {
+  const paths = pathsOf(config.dataDir);
+  mkdirSync(config.dataDir, { recursive: true, mode: 0o700 });
+  takeLock(paths);
+  try {
+    finishStaging(config.dataDir);
+    checkRestorable(config);
+    const staging = beginStaging(config.dataDir);
+    try {
+      const content = readable(bytesOf(file), encrypted.secrets ?? noSecrets);
+      const { header, clusterKey, result: image } = await readSnapshotFile(content, (_, chunks) => readImage(chunks));
+      const known = { ...encrypted, ...(clusterKey && { clusterKey }) };
+      const identity = await newIdentity(config.nodeName);
+      const passedMs = Date.parse(header.savedAt);
+      const currency = { type: 'snapshot' } as const;
+      return await becomeLonePeer({
+        config,
+        identity,
+        image,
+        currency,
+        term: image.term + 1,
+        staging,
+        clock,
+        passedMs,
+        encrypted: known,
+      });
+    } finally {
+      abandonStaging(config.dataDir);
+    }
+  } finally {
+    releaseLock(paths);
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Replaces a machine's cluster data as a whole. The new files are built in a separate folder. Renaming that folder commits them:
+ * before it nothing has changed, and after it the remaining steps are carried out here or at the daemon's next start. The
+ * replaced files are kept in another folder and never deleted.
+ */
+
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeDurably } from '../../../../host/linux/durable-file.ts';
+import { removeScratchSync } from '../../../../lib/removal.ts';
+import { syncNow } from '../../../../lib/sync.ts';
+import { RecoveryError } from '../errors.ts';
+
+/** All of these are replaced, in this order. */
+export const stagedPieces = ['raft', 'store', 'members.json', 'identity.json'] as const;
+/** Replaced only when there is a new one. */
+const optionalPieces = ['cluster.key'] as const;
+
+const building = (dataDir: string) => join(dataDir, 'recovery.new');
+const ready = (dataDir: string) => join(dataDir, 'recovery.ready');
+const planFile = (dataDir: string) => join(ready(dataDir), 'plan.json');
+
+/** Whether a committed replacement is still to be finished. */
+export const isStaged = (dataDir: string): boolean => existsSync(planFile(dataDir));
+
+/** Returns an empty folder for the new pieces. Removes the rest of an interrupted attempt. */
+export function beginStaging(dataDir: string): string {
+  const folder = building(dataDir);
+  abandonStaging(dataDir);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  return folder;
+}
+
+export function abandonStaging(dataDir: string): void {
+  removeScratchSync(building(dataDir));
+}
+
+/**
+ * Makes the pieces this machine's data, and moves the former ones into the folder `replaced` below dataDir. Returns its path, or
+ * undefined when there was nothing to replace.
+ */
+export function commitStaging(dataDir: string, replaced: string): string | undefined {
+  const folder = building(dataDir);
+  for (const piece of stagedPieces) {
+    if (!existsSync(join(folder, piece))) throw new RecoveryError('StagingBroken', `${join(folder, piece)} is missing`);
+  }
+  writeDurably(join(folder, 'plan.json'), JSON.stringify({ replaced }));
+  syncTree(folder);
+  renameSync(folder, ready(dataDir));
+  syncNow(dataDir);
+  return finishStaging(dataDir);
+}
+
+/**
+ * Finishes a committed replacement, however often it was interrupted, and removes one that was not committed. Returns the folder
+ * of the replaced files, if this call moved any.
+ */
+export function finishStaging(dataDir: string): string | undefined {
+  abandonStaging(dataDir);
+  const from = ready(dataDir);
+  if (!existsSync(planFile(dataDir))) {
+    // Everything was moved; only the empty folder is left.
+    removeScratchSync(from);
+    return undefined;
+  }
+  const { replaced } = JSON.parse(readFileSync(planFile(dataDir), 'utf8')) as { replaced: string };
+  const kept = join(dataDir, replaced);
+  for (const piece of [...optionalPieces, ...stagedPieces]) {
+    const [source, target, old] = [join(from, piece), join(dataDir, piece), join(kept, piece)];
+    if (!existsSync(source)) continue;
+    if (existsSync(target)) {
+      if (existsSync(old)) {
+        throw new RecoveryError(
+          'StagingBroken',
+          `${target} was recreated during a recovery; move it away, then start the daemon again`,
+        );
+      }
+      mkdirSync(kept, { recursive: true, mode: 0o700 });
+      renameSync(target, old);
+      syncNow(kept);
+    }
+    renameSync(source, target);
+    syncNow(dataDir);
+  }
+  rmSync(planFile(dataDir));
+  removeScratchSync(from);
+  syncNow(dataDir);
+  return existsSync(kept) ? kept : undefined;
+}
+
+function syncTree(path: string): void {
+  for (const entry of readdirSync(path, { withFileTypes: true })) {
+    const child = join(path, entry.name);
+    if (entry.isDirectory()) syncTree(child);
+    else syncNow(child);
+  }
+  syncNow(path);
+}

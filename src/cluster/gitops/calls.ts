@@ -1,0 +1,43 @@
+/** The control calls of `kontiki manifests prune`. Any control-plane node answers them; the leader does the pruning. */
+import { type Clock, delay } from '../../lib/clock.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { Handlers } from '../../rpc/table.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { confirmationIn, confirmationKey, pruneReport, writeRecord } from './pruning/records.ts';
+
+/** A confirmation that the leader has not taken in this time is withdrawn. It is below the API's timeout for a request. */
+export const confirmationTimeoutMs = 45_000;
+const pollIntervalMs = 200;
+
+const refused = (why: string) => new NodeError('PruneRefused', why);
+const outdated = () => refused('nothing was pruned: the list has changed since it was shown. Run the command again');
+
+/** `store` encrypts and decrypts the records. */
+export function pruneHandlers(store: ClusterStore, clock: Clock): Handlers<'GET /manifests/prune' | 'POST /manifests/prune'> {
+  return {
+    'GET /manifests/prune': async (_request, signal) => {
+      await store.barrier(signal);
+      return pruneReport(store);
+    },
+    'POST /manifests/prune': async ({ id }, signal) => {
+      if (typeof id !== 'string' || id === '') throw refused('the ID of the prune list is required');
+      await store.barrier(signal);
+      if (pruneReport(store).id !== id) throw outdated();
+      const modRevision = (await writeRecord(store, { key: confirmationKey }, { id, state: 'requested' }, signal)) ?? 0;
+      const endMs = clock.monotonicMs() + confirmationTimeoutMs;
+      while (clock.monotonicMs() < endMs) {
+        await delay(clock, pollIntervalMs, signal);
+        const confirmation = confirmationIn(store)?.value;
+        if (confirmation?.id !== id) throw refused('another confirmation has superseded this one: see kontiki status');
+        if (confirmation.state === 'outdated') throw outdated();
+        if (confirmation.state === 'done') return { pruned: confirmation.pruned, failures: confirmation.failures };
+      }
+      const isWithdrawn = (await writeRecord(store, { key: confirmationKey, modRevision }, undefined, signal)) !== undefined;
+      throw refused(
+        isWithdrawn
+          ? 'nothing was pruned: the leader is busy or runs an older release. Run the command again'
+          : 'pruning is still in progress: kontiki status shows what is left',
+      );
+    },
+  };
+}

@@ -1,0 +1,106 @@
+/** GitOps: each control-plane node copies its manifests directory into the store. The leader applies those, Git repositories and HelmCharts. */
+import { objectOf } from '../../api/objects/stored-objects.ts';
+import type { User } from '../../api/requests/user.ts';
+import type { Api } from '../../api/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { authenticatedGroup } from '../../machinery/access/credentials.ts';
+import { EventRecorder } from '../../machinery/client/events.ts';
+import type { KindDefinition } from '../../machinery/kind.ts';
+import { secrets } from '../../machinery/resources.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import type { PartContext } from '../part.ts';
+import type { FollowedSettings } from '../settings/node.ts';
+import type { Cluster } from './applying.ts';
+import { pruneHandlers } from './calls.ts';
+import type { DirectoryFs } from './directory.ts';
+import { Repositories } from './git/repositories.ts';
+import { HelmController } from './helm/controller.ts';
+import { ManifestsReconciler } from './leader.ts';
+import type { Access, GitSession } from './linux/git.ts';
+import { directoryReconciler } from './node.ts';
+import { type Programs, toolsOf } from './tools.ts';
+
+export { scanDirectory } from './directory.ts';
+export { manifestStatus } from './report.ts';
+
+/** Whom the history of an object names. */
+const user: User = { name: 'system:manifests', groups: ['system:masters', authenticatedGroup] };
+
+export interface GitopsPlatform {
+  gitops: Programs & { fs: DirectoryFs; openGit(directory: string, access: Access): GitSession };
+}
+
+/** The cluster as the leader's part sees it. */
+export function clusterOf({ api, store, clock }: { api: Api; store: ClusterStore; clock: Clock }): Cluster {
+  return {
+    client: (program) => api.client(user, program),
+    suppose: (signal) => api.suppose(signal),
+    kinds: () => api.kinds(),
+    live({ resource: { group: served, resource }, namespace, name }) {
+      // An old version may be served in another group than the one that the kind is stored in.
+      const isMoved = ({ plural, versions }: KindDefinition) =>
+        plural === resource && versions.some((one) => one.group === served);
+      const group = api.kinds().find(isMoved)?.group ?? served;
+      const record = store.local.get(`/registry/${group || 'core'}/${resource}/${namespace ? `${namespace}/` : ''}${name}`);
+      return (
+        record && {
+          revision: record.modRevision,
+          createRevision: record.createRevision,
+          get object() {
+            return objectOf(record);
+          },
+        }
+      );
+    },
+    clock,
+  };
+}
+
+export function gitopsPart(
+  node: PartContext & GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: FollowedSettings },
+) {
+  const { api, shared, gitops, paths, host, clock } = node;
+  const { store } = node.encryption;
+  const { nodeName, manifestsPath: folder } = node.config;
+  const logger = node.logger.child({ part: 'manifests' });
+  const events = (component: string) => new EventRecorder({ client: api.client(), component, host: nodeName, clock, logger });
+  const kubeconfig = async () => {
+    const text = host.files.read(paths.kubeconfig);
+    if (text === undefined) throw new NodeError('ProgramFailed', `${paths.kubeconfig} does not exist yet`);
+    return text;
+  };
+  node.run(directoryReconciler({ fs: gitops.fs, folder, nodeName, store, clock, logger }));
+  node.whileLeading(() => {
+    const repositories = new Repositories({
+      configured: () => shared.now.manifests.repositories,
+      secret: (namespace, name, signal) => api.client(user).get(secrets, name, { namespace, signal }),
+      openGit: (access) => gitops.openGit(paths.repositories, access),
+      watch: [(listener) => shared.onChange(listener)],
+      clock,
+      logger,
+    });
+    const manifests = new ManifestsReconciler({
+      store,
+      cluster: clusterOf({ api, store, clock }),
+      tools: (signal) => toolsOf(gitops, api.client(user), signal),
+      repositories,
+      watch: [(listener) => repositories.onChange(listener), (listener) => shared.onChange(listener)],
+      settings: () => shared.now.manifests,
+      events: events('kontiki-manifests'),
+      clock,
+      logger,
+    });
+    const helm = new HelmController({
+      client: api.client(),
+      store: store.local,
+      sandbox: gitops.sandbox,
+      kubeconfig,
+      events: events('kontiki-helm'),
+      clock,
+      logger,
+    });
+    return [repositories, manifests, helm];
+  });
+  return { handlers: pruneHandlers(store, clock) };
+}

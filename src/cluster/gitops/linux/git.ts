@@ -1,0 +1,158 @@
+/** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules and the settings of people. */
+import { spawn } from 'node:child_process';
+import { chmodSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { errorCode } from '../../../lib/errors.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { removeScratchSync } from '../../../lib/removal.ts';
+
+/** What a server needs to know of us. */
+export interface Access {
+  /** A private key for SSH. */
+  key?: string;
+  /** The server's keys for SSH. Left out: those count that it showed first. */
+  knownHosts?: string;
+  username?: string;
+  password?: string;
+}
+
+/** The largest pack, in blocks of 512 bytes as `ulimit` counts: 256 MiB. */
+const fileBlocksMax = 512 * 1024;
+const outputBytesMax = 64 << 20;
+const complaintMax = 4_096;
+
+const settings = `[core]
+	hooksPath = /dev/null
+	fsmonitor = false
+[protocol]
+	allow = never
+[protocol "https"]
+	allow = always
+[protocol "http"]
+	allow = always
+[protocol "ssh"]
+	allow = always
+[protocol "file"]
+	allow = always
+[fetch]
+	unpackLimit = 1
+	recurseSubmodules = false
+[gc]
+	auto = 0
+[maintenance]
+	auto = false
+[safe]
+	directory = *
+`;
+
+/** Tells git who we are without an argument, which others could read. */
+const askpass = `#!/bin/sh
+case "$1" in User*) printf '%s\\n' "$KONTIKI_GIT_USERNAME" ;; *) printf '%s\\n' "$KONTIKI_GIT_PASSWORD" ;; esac
+`;
+
+const passedOn = ['PATH', 'HTTPS_PROXY', 'https_proxy', 'http_proxy', 'NO_PROXY', 'no_proxy', 'GIT_SSL_CAINFO'];
+
+export type GitSession = Pick<Git, 'run' | 'close'>;
+
+export class Git {
+  /** Only for this one, and gone with it. */
+  readonly #home: string;
+  readonly #environment: Record<string, string>;
+
+  /** `folder`: where it may write. It keeps the keys that servers have shown. */
+  constructor(folder: string, { key, knownHosts, username = 'git', password }: Access) {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    this.#home = mkdtempSync(join(folder, 'fetch-'));
+    const write = (name: string, content: string) => {
+      const file = join(this.#home, name);
+      writeFileSync(file, content, { mode: 0o600 });
+      return file;
+    };
+    write('.gitconfig', settings);
+    const hosts = knownHosts === undefined ? join(folder, 'known_hosts') : write('known_hosts', `${knownHosts.trimEnd()}\n`);
+    const identity = key === undefined ? 'none' : write('key', `${key.trimEnd()}\n`);
+    const options = {
+      BatchMode: 'yes',
+      ConnectTimeout: '10',
+      IdentitiesOnly: 'yes',
+      IdentityFile: identity,
+      StrictHostKeyChecking: knownHosts === undefined ? 'accept-new' : 'yes',
+      UserKnownHostsFile: hosts,
+    };
+    const ssh = ['ssh', '-F', '/dev/null', ...Object.entries(options).flatMap(([name, value]) => ['-o', `'${name}="${value}"'`])];
+    const known = passedOn.flatMap((name) => (process.env[name] ? [[name, process.env[name]]] : []));
+    this.#environment = {
+      ...Object.fromEntries(known),
+      HOME: this.#home,
+      LC_ALL: 'C',
+      GIT_CONFIG_NOSYSTEM: '1',
+      GIT_TERMINAL_PROMPT: '0',
+      GIT_SSH_COMMAND: ssh.join(' '),
+    };
+    if (password === undefined) return;
+    const program = write('askpass', askpass);
+    chmodSync(program, 0o700);
+    Object.assign(this.#environment, {
+      GIT_ASKPASS: program,
+      KONTIKI_GIT_USERNAME: username,
+      KONTIKI_GIT_PASSWORD: password,
+    });
+  }
+
+  close(): void {
+    removeScratchSync(this.#home);
+  }
+
+  /** What it prints. Rejects with NodeError 'GitFailed' and its complaint, or with the signal's reason. */
+  run(args: readonly string[], signal: AbortSignal, input = ''): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) return reject(signal.reason);
+      const limited = `ulimit -f ${fileBlocksMax} && exec git "$@"`;
+      // It runs in a group of its own, with the programs that it starts for its connections.
+      const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], {
+        cwd: this.#home,
+        env: this.#environment,
+        detached: true,
+        stdio: 'pipe',
+      });
+      const pieces: Buffer[] = [];
+      let [bytes, complaint] = [0, ''];
+      const end = () => {
+        try {
+          if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
+        } catch (error) {
+          if (errorCode(error) !== 'ESRCH') throw error;
+        }
+      };
+      const fail = (error: unknown) => {
+        end();
+        reject(error);
+      };
+      const onAbort = () => fail(signal.reason);
+      signal.addEventListener('abort', onAbort, { once: true });
+      child.stdout.on('data', (piece: Buffer) => {
+        bytes += piece.length;
+        if (bytes > outputBytesMax)
+          fail(new NodeError('GitFailed', `the repository content exceeds ${outputBytesMax >> 20} MiB`));
+        else pieces.push(piece);
+      });
+      child.stderr.setEncoding('utf8').on('data', (text: string) => {
+        complaint = (complaint + text).slice(-complaintMax);
+      });
+      child.once('error', fail);
+      child.once('close', (code) => {
+        signal.removeEventListener('abort', onAbort);
+        if (code === 0) resolve(Buffer.concat(pieces));
+        else reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : told(complaint)));
+      });
+      // It may end without reading.
+      child.stdin.on('error', () => undefined).end(input);
+    });
+  }
+}
+
+/** The last lines of a complaint as one. */
+function told(complaint: string): string {
+  const lines = complaint.split('\n').map((line) => line.trim());
+  return lines.filter(Boolean).slice(-3).join(' ') || 'git failed, or the repository is larger than 256 MiB';
+}

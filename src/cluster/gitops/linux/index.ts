@@ -1,0 +1,13 @@
+import { readFileSync } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import type { Clock } from '../../../lib/clock.ts';
+import { kustomizeCommand } from './find-program.ts';
+import { type Access, Git } from './git.ts';
+import { sandboxWith } from './sandbox.ts';
+
+export const linuxGitops = (clock: Clock) => ({
+  fs: { stat, readdir, readFile, readFileSync },
+  openGit: (directory: string, access: Access) => new Git(directory, access),
+  sandbox: sandboxWith(clock),
+  kustomizeCommand,
+});

@@ -1,0 +1,237 @@
+/** Copies this node's manifests directory into the store, once each change has settled. */
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../lib/clock.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Pause } from '../../rpc/messages/gitops.ts';
+import type { ClusterStore, Operation } from '../../store/types.ts';
+import { Reconciler } from '../part.ts';
+import { appliedSources, fileId } from './applied-sources.ts';
+import {
+  type DirectoryFs,
+  type DirectoryScan,
+  type FoundFile,
+  foldersTo,
+  isRemoved,
+  isRenamed,
+  scanDirectory,
+} from './directory.ts';
+import { bundled, findKustomizations, hasLeftFiles, isKustomization, joinKustomizations } from './kustomizations.ts';
+import {
+  forgetting,
+  hashOf,
+  packed,
+  type SavedDirectory,
+  type SavedFile,
+  savedDirectories,
+  savedFiles,
+  saving,
+  savingDirectory,
+} from './saved-files.ts';
+
+/** What is the same in two looks has been written completely. */
+const scanIntervalMs = 2_000;
+const fileBytesMax = 16 << 20;
+/** What fits into a transaction. */
+const contentBytesMax = 3 << 20;
+const operationsMax = 128;
+const problemsMax = 10;
+
+export interface DirectorySyncOptions {
+  fs: DirectoryFs;
+  folder: string;
+  nodeName: string;
+  /** Encrypts these records. */
+  store: ClusterStore;
+  clock: Clock;
+  logger: Logger;
+}
+
+export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
+  const { clock, logger, folder } = options;
+  const directory = new DirectorySync(options);
+  let problem: string | undefined;
+  return new Reconciler({
+    logger,
+    clock,
+    intervalMs: scanIntervalMs,
+    async reconcile(signal) {
+      await directory.sync(signal);
+      problem = undefined;
+    },
+    failure(error) {
+      const code = errorCode(error) ?? 'other';
+      if (code !== problem) logger.warn({ error, folder }, 'failed to sync the manifests directory; retrying');
+      problem = code;
+    },
+  });
+}
+
+interface Changes extends Omit<SavedDirectory, 'nodeName'> {
+  operations: Operation[];
+  /** The states of the files that are saved once the operations are written. */
+  told: Map<string, string>;
+}
+
+export class DirectorySync {
+  readonly #options: DirectorySyncOptions;
+  /** The stamps of the last look; `gone` for what was missing. */
+  #before = new Map<string, string>();
+  /** What was told of each file. */
+  readonly #told = new Map<string, string>();
+  /** The kustomizations are parsed again only when a file has changed. */
+  #kustomizations = { stamps: '', inputs: new Map<string, string[]>() };
+
+  constructor(options: DirectorySyncOptions) {
+    this.#options = options;
+  }
+
+  async sync(signal: AbortSignal): Promise<void> {
+    const { store, nodeName } = this.#options;
+    const calm: SavedDirectory = { nodeName, isChanging: false, problems: [], renamed: [] };
+    const before = savedDirectories(store.local).find((one) => one.nodeName === nodeName) ?? calm;
+    const save = async (operations: Operation[], directory: SavedDirectory) => {
+      if (operations.length === 0 && isDeepStrictEqual(directory, before)) return;
+      const batches = batchesOf([...operations, savingDirectory(directory)]);
+      // The leader must not prune on half of a change.
+      if (batches.length > 1) batches.unshift([savingDirectory({ ...before, isChanging: true })]);
+      for (const batch of batches) await store.write({ conditions: [], operations: batch }, signal);
+    };
+    const { operations, told, ...state } = await this.#changes(before.renamed).catch(async (error: unknown) => {
+      await save([], { ...before, problems: [`cannot read the directory: ${errorMessage(error)}`] });
+      throw error;
+    });
+    await save(operations, { nodeName, ...state });
+    for (const [name, stamp] of told) this.#told.set(name, stamp);
+  }
+
+  async #changes(renamedBefore: readonly string[]): Promise<Changes> {
+    const { folder, store, nodeName, logger } = this.#options;
+    const look = await scanDirectory(this.#options.fs, folder);
+    if (look?.files.keys().some(isKustomization)) this.#join(look);
+    const known = new Map(savedFiles(store.local, nodeName).map((file) => [file.name, file]));
+    const before = this.#before;
+    this.#before = new Map();
+    let isChanging = false;
+    const hasSettled = (name: string, state: string) => {
+      this.#before.set(name, state);
+      isChanging ||= before.get(name) !== state;
+      return before.get(name) === state;
+    };
+    const operations: Operation[] = [];
+    const told = new Map<string, string>();
+    for (const [name, found] of look?.files ?? []) {
+      const state = `${found.stamp}/${found.isSkipped}/${found.isOpen}/${foldersTo(name, look!)}`;
+      if (this.#told.get(name) === state && known.has(name)) this.#before.set(name, state);
+      else if (hasSettled(name, state)) {
+        const file = await this.#fileOf(name, found, look!, known.get(name));
+        if (!file) isChanging = true;
+        else told.set(name, state);
+        if (!file || isDeepStrictEqual(file, known.get(name))) continue;
+        logger.info({ name, ...(file.pause && { pause: file.pause }) }, 'manifest file added or changed');
+        operations.push(saving(file));
+      }
+    }
+    // A rename matters as long as the old name has an inventory.
+    const inventories = renamedBefore.length > 0 ? appliedSources(store.local).map(({ source }) => source.id) : [];
+    const renamed = renamedBefore.filter((name) => inventories.includes(fileId(name)) && !look?.files.has(name));
+    for (const [name, file] of known) {
+      if (look?.files.has(name)) continue;
+      this.#told.delete(name);
+      const isGone = isRemoved(file, look);
+      if (file.isAbsorbed && !isGone) continue;
+      if (!hasSettled(name, isGone ? 'removed' : 'missing')) continue;
+      if (isGone) {
+        logger.info({ name }, 'manifest file removed');
+        operations.push(forgetting(file));
+        if (isRenamed(file, look!) || hasLeftFiles(name, look!)) renamed.push(name);
+      } else if (look?.ignored.has(name)) {
+        operations.push(saving({ ...file, pause: 'skip', isAbsorbed: true }));
+        renamed.push(name);
+      } else if (file.pause !== 'missing') {
+        logger.warn(
+          { name, folder },
+          'a manifest file is missing, but its directory is missing or was replaced: keeping its objects',
+        );
+        operations.push(saving({ ...file, pause: 'missing' }));
+      }
+    }
+    return { operations, told, isChanging, problems: [...(look?.problems ?? [])].slice(0, problemsMax), renamed };
+  }
+
+  #join(look: DirectoryScan): void {
+    const stamps = JSON.stringify([...look.files, ...look.ignored]);
+    if (stamps !== this.#kustomizations.stamps)
+      this.#kustomizations = { stamps, inputs: findKustomizations(this.#options.fs, this.#options.folder, look, fileBytesMax) };
+    joinKustomizations(look, this.#kustomizations.inputs);
+  }
+
+  /** Undefined: it has changed meanwhile. */
+  async #fileOf(
+    name: string,
+    found: FoundFile,
+    look: DirectoryScan,
+    known: SavedFile | undefined,
+  ): Promise<SavedFile | undefined> {
+    const { nodeName } = this.#options;
+    const source = found.stamp === undefined || found.bytes > fileBytesMax ? undefined : await this.#read(name, found);
+    if (source === 'changed') return undefined;
+    const content = source && packed(source);
+    const isLarge = found.bytes > fileBytesMax || (content !== undefined && content.length > contentBytesMax);
+    const reasons: [Pause, boolean][] = [
+      ['skip', found.isSkipped],
+      ['open', found.isOpen],
+      ['large', isLarge],
+      ['unreadable', source === undefined],
+    ];
+    const pause = reasons.find(([, applies]) => applies)?.[0];
+    const isKept = content === undefined || isLarge || found.isOpen;
+    return {
+      nodeName,
+      name,
+      hash: isKept ? (known?.hash ?? '') : hashOf(source as Buffer),
+      mtimeMs: found.mtimeMs,
+      folders: foldersTo(name, look),
+      ...(pause && { pause }),
+      content: isKept ? (known?.content ?? packed(Buffer.alloc(0))) : content,
+    };
+  }
+
+  async #read(name: string, { stamp, inputs }: FoundFile): Promise<Buffer | 'changed' | undefined> {
+    if (inputs) {
+      const contents = new Map<string, Buffer>();
+      for (const [path, input] of inputs) {
+        const content = await this.#read(path, input);
+        if (!Buffer.isBuffer(content)) return content;
+        contents.set(path, content);
+      }
+      return bundled(contents);
+    }
+    const path = join(this.#options.folder, name);
+    try {
+      const source = await this.#options.fs.readFile(path);
+      const { mtimeMs, size, ino } = await this.#options.fs.stat(path);
+      return `${mtimeMs}/${size}/${ino}` === stamp ? source : 'changed';
+    } catch (error) {
+      if (errorCode(error) === 'ENOENT') return 'changed';
+      if (errorCode(error) === 'EACCES' || errorCode(error) === 'EIO') return undefined;
+      throw error;
+    }
+  }
+}
+
+/** Splits operations into as few transactions as possible, so that the leader usually sees a rename as one change. */
+function batchesOf(operations: readonly Operation[]): Operation[][] {
+  const batches: Operation[][] = [];
+  let bytes = 0;
+  for (const operation of operations) {
+    const size = operation.type === 'put' ? operation.value.length : 0;
+    const last = batches.at(-1);
+    const fits = last !== undefined && last.length < operationsMax && bytes + size <= contentBytesMax;
+    if (fits) last.push(operation);
+    else batches.push([operation]);
+    bytes = fits ? bytes + size : size;
+  }
+  return batches;
+}

@@ -1,0 +1,224 @@
+/**
+ * Keeps the history of the cluster's state on this machine: writes what the recorder gathers, drops what is beyond the limits, and copies from
+ * other machines what is missing here, after this one joined or got a new copy of the state.
+ */
+
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { DiskState } from '../../data-dir/disk-space.ts';
+import type { Archive, HistoryFile } from '../../history/archive.ts';
+import type { HistoryChange } from '../../history/changes.ts';
+import { HistoryReader } from '../../history/reader.ts';
+import { Recorder } from '../../history/recorder.ts';
+import { lacking, type RetentionLimits, surplus } from '../../history/retention.ts';
+import { type Clock, timeoutSignal } from '../../lib/clock.ts';
+import { abortable } from '../../lib/deferred.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import { destroy, type RemovalReason } from '../../lib/removal.ts';
+import { SettledClock } from '../../lib/settled-clock.ts';
+import type { Store } from '../../store/store.ts';
+import { Reconciler } from '../part.ts';
+
+const intervalMs = 10_000;
+/** The history takes at most this part of the disk, and this part of what is free: it shrinks long before the disk is low. */
+const diskPart = 1 / 20;
+const freePart = 1 / 10;
+/** Whoever reads the history waits this long for other machines to replace what was damaged here. */
+const repairTimeoutMs = 10_000;
+
+export interface HistorySettings {
+  keepMs: number;
+  bytesMax: number;
+}
+
+/** Another machine's history. */
+export interface RemoteHistory {
+  files(signal: AbortSignal): Promise<HistoryFile[]>;
+  read(name: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+}
+
+export interface HistoryReconcilerOptions {
+  store: Store;
+  archive: Archive;
+  missed: readonly HistoryChange[] | undefined;
+  /** Left out: nothing is dropped, nor copied from others, until `limit` is called. */
+  settings?: HistorySettings;
+  disk: { readonly state: DiskState };
+  /** Whether the store's state is as it should be. */
+  isTrusted: () => boolean;
+  status: () => ConsensusStatus | undefined;
+  open: (peer: string) => RemoteHistory;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class HistoryReconciler {
+  readonly reader: HistoryReader;
+  readonly #options: HistoryReconcilerOptions;
+  readonly #recorder: Recorder;
+  readonly #task: Reconciler;
+  readonly #settled: SettledClock;
+  #settings: HistorySettings | undefined;
+  #flushing = false;
+  /** One after the other, so that nothing is copied twice. */
+  #completing: Promise<void> = Promise.resolve();
+  /** Machines that must still be asked for what is missing here; undefined when it is not known yet which ones there are. */
+  #toAsk: string[] | undefined;
+
+  constructor(options: HistoryReconcilerOptions) {
+    const { store, archive, missed, isTrusted, clock, logger } = options;
+    this.#options = options;
+    this.#settings = options.settings;
+    this.#settled = new SettledClock(clock);
+    this.#recorder = new Recorder(
+      {
+        store,
+        archive,
+        isTrusted,
+        wallMs: () => clock.wallMs(),
+        onDue: () => this.#flushSoon(),
+        onRestored: () => {
+          this.#toAsk = undefined;
+        },
+      },
+      missed,
+    );
+    archive.onDamaged = (file) => this.#repair(file);
+    this.reader = new HistoryReader(archive, () => this.#recorder.recent);
+    this.#task = new Reconciler({
+      logger,
+      clock,
+      intervalMs,
+      reconcile: (signal) => this.#reconcile(signal),
+      failure: 'failed to record history; retrying',
+    });
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  limit(settings: HistorySettings): void {
+    this.#settings = settings;
+  }
+
+  async close(): Promise<void> {
+    await this.#task.stop();
+    // What is not written now is found in the log at the next start.
+    await this.#recorder.flush().catch((error: unknown) => {
+      this.#options.logger.warn({ error }, 'failed to append the latest changes to the history');
+    });
+  }
+
+  /** The files, with all changes so far. */
+  async files(): Promise<readonly HistoryFile[]> {
+    await this.#recorder.flush();
+    return this.#options.archive.files;
+  }
+
+  async read(name: string): Promise<Uint8Array> {
+    const { archive } = this.#options;
+    const file = archive.files.find((one) => one.name === name);
+    if (!file) throw new NodeError('NoHistory', 'history file not found on this node');
+    return archive.read(file);
+  }
+
+  #flushSoon(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    // Later, because the store is in the middle of its work.
+    setImmediate(() => {
+      this.#recorder.flush().then(
+        () => {
+          this.#flushing = false;
+        },
+        // The next look tries again, not the next change.
+        (error: unknown) => this.#options.logger.warn({ error }, 'failed to write history; retrying'),
+      );
+    });
+  }
+
+  async #reconcile(signal: AbortSignal): Promise<void> {
+    const { archive, disk, logger } = this.#options;
+    const { low } = disk.state;
+    this.#recorder.pause(low || this.#settings?.bytesMax === 0);
+    if (this.#recorder.isDue) await this.#recorder.flush();
+    this.#flushing = false;
+    const limits = this.#limits();
+    const dropped = limits ? surplus(archive.files, limits) : [];
+    const reason: RemovalReason = low ? { type: 'disk-pressure' } : { type: 'retention', setting: 'history' };
+    if (dropped.length > 0) {
+      await destroy(`${dropped.length} history files`, { reason, logger }, async () => {
+        for (const file of dropped) await archive.remove(file);
+      });
+    }
+    if (low && dropped.length > 0) logger.warn({ files: dropped.length }, 'the disk is full: dropped the history');
+    if (!low) await this.#complete(signal);
+  }
+
+  /** Undefined while nobody has said them. A full disk does not wait for that. */
+  #limits(): RetentionLimits | undefined {
+    const { disk, archive } = this.#options;
+    const { low, totalBytes, freeBytes } = disk.state;
+    if (low) return { sinceMs: this.#settled.wallMs(), bytesMax: 0 };
+    if (!this.#settings) return undefined;
+    const { keepMs, bytesMax: most } = this.#settings;
+    const bytesMax = Math.min(most, totalBytes * diskPart, (freeBytes + archive.bytes) * freePart);
+    return { sinceMs: this.#settled.wallMs() - keepMs, bytesMax };
+  }
+
+  /** What no machine can give now is asked for again, and is missing until then. */
+  async #repair({ name, kind }: HistoryFile): Promise<void> {
+    const { logger, disk } = this.#options;
+    const why = 'the disk may be failing, or another build wrote it';
+    logger.error({ name }, `dropping an unreadable history file: ${why}; fetching it from other nodes`);
+    this.#toAsk = undefined;
+    try {
+      // The history needs a state from which it goes on.
+      if (kind === 'state') await this.#recorder.flush();
+      const signal = timeoutSignal(this.#options.clock, repairTimeoutMs);
+      if (!disk.state.low) await abortable(this.#complete(signal), signal);
+    } catch (error) {
+      logger.warn({ name, error }, 'failed to replace a corrupt history file; retrying');
+    }
+  }
+
+  #complete(signal: AbortSignal): Promise<void> {
+    const done = this.#completing.then(() => this.#askOthers(signal));
+    this.#completing = done.catch(() => undefined);
+    return done;
+  }
+
+  /** Asks each machine that holds the state once, until nothing is missing. One that cannot be reached is asked again. */
+  async #askOthers(signal: AbortSignal): Promise<void> {
+    const status = this.#options.status();
+    if (!status || !this.#limits() || this.#toAsk?.length === 0) return;
+    const { voters, learners } = status.membership;
+    this.#toAsk ??= [...voters, ...learners].filter((peer) => peer !== status.id);
+    for (const peer of this.#toAsk) {
+      try {
+        await this.#copyFrom(this.#options.open(peer), signal);
+        this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
+      } catch (error) {
+        signal.throwIfAborted();
+        this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
+        // An older release has none.
+        if (error instanceof NodeError && error.code === 'MemberRefused')
+          this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
+      }
+    }
+  }
+
+  async #copyFrom(other: RemoteHistory, signal: AbortSignal): Promise<void> {
+    const { archive, logger } = this.#options;
+    const limits = this.#limits();
+    const files = limits ? lacking(archive.files, await other.files(signal), limits) : [];
+    let copied = 0;
+    for (const { name } of files) {
+      signal.throwIfAborted();
+      if (await archive.copy(name, await other.read(name, signal))) copied++;
+      else logger.warn({ name }, 'a history file is also corrupt on another node');
+    }
+    if (copied > 0) logger.info({ files: copied }, 'fetched missing history from another node');
+  }
+}

@@ -1,0 +1,128 @@
+/** The calls that start, pause and roll back an upgrade, and report its progress. src/rpc/table.ts says who may make them. */
+
+import { NodeError } from '../../lib/node-error.ts';
+import { type Random, randomBytes } from '../../lib/random.ts';
+import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
+import type { Architecture, MemberRecord } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
+import type { Handlers } from '../../rpc/table.ts';
+import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import type { Binaries, StoredBinary } from './linux/binary-store.ts';
+import { isAble, runsNew } from './plan.ts';
+import { type UpgradeRecord, upgradeRecord } from './record.ts';
+
+export interface UpgradeHandlerOptions {
+  ownId: string;
+  store: ClusterStore;
+  files: Binaries;
+  random: Random;
+}
+
+const refusal = (message: string) => new NodeError('UpgradeRefused', message);
+
+export type UpgradeHandlers = Handlers<'GET /upgrade' | `POST /upgrade${'' | '/part' | '/file' | '/change'}`>;
+
+export function upgradeHandlers({ ownId, store, files, random }: UpgradeHandlerOptions): UpgradeHandlers {
+  return {
+    'GET /upgrade': async () => ({ upgrade: upgradeReport(store) ?? null }),
+    'POST /upgrade/part': async (part) => ({ has: await files.add(part) }),
+    'POST /upgrade/file': async ({ sha256, from }, signal) => files.read(sha256, from, signal),
+    'POST /upgrade': async (request, signal) => {
+      await store.barrier(signal);
+      const { value: present, unchanged } = upgradeRecord.read(store);
+      if (present && present.endedMs === undefined)
+        throw refusal(`an upgrade to ${present.version} is in progress; to cancel it: kontiki upgrade rollback`);
+      const kept: StoredBinary[] = [];
+      for (const name of request.files) kept.push(await files.finish(name));
+      const record: UpgradeRecord = {
+        id: randomBytes(random, 8).toString('hex'),
+        version: versionOf(kept),
+        files: Object.fromEntries(kept.map(({ architecture, version: _version, ...file }) => [architecture, file])),
+        holder: ownId,
+        to: 'new',
+        changed: [],
+      };
+      const ordered = begun(record, membersByName(store));
+      if (ordered.machines.length === 0) return ordered;
+      const { ok } = await store.write({ conditions: [unchanged], operations: [upgradeRecord.put(record)] }, signal);
+      if (!ok) throw refusal('another upgrade has just been started');
+      await files.keepOnly(kept.map(({ sha256 }) => sha256));
+      return ordered;
+    },
+    'POST /upgrade/change': async (change, signal) => {
+      for (;;) {
+        await store.barrier(signal);
+        const { value: present, unchanged } = upgradeRecord.read(store);
+        if (!present) throw refusal('no upgrade has been started yet');
+        const operations = [upgradeRecord.put(changed(present, change))];
+        if ((await store.write({ conditions: [unchanged], operations }, signal)).ok)
+          return { upgrade: upgradeReport(store) ?? null };
+      }
+    },
+  };
+}
+
+function versionOf(files: readonly StoredBinary[]): string {
+  const [first, ...others] = files;
+  if (!first) throw refusal('no release binary specified');
+  const other = others.find(({ version }) => version !== first.version);
+  if (other) throw refusal(`the binaries have different versions: ${first.version} and ${other.version}`);
+  if (new Set(files.map(({ architecture }) => architecture)).size < files.length)
+    throw refusal('two of the binaries are for the same architecture');
+  return first.version;
+}
+
+/** Throws when a machine would be left behind because its file is missing. */
+export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): OrderedUpgrade {
+  const names = (which: (member: MemberRecord) => boolean) => members.filter(which).map(({ nodeName }) => nodeName);
+  const isMissing = ({ program }: MemberRecord) => program?.owner === 'kontiki' && !record.files[program.architecture];
+  const missing = members.find(isMissing);
+  if (missing) {
+    const { architecture } = missing.program as { architecture: Architecture };
+    throw refusal(`a release binary for ${architecture} is also required, for ${names(isMissing).join(', ')}`);
+  }
+  return {
+    version: record.version,
+    machines: names(({ program }) => isAble(record, program) && !runsNew(record, program)),
+    apt: names(({ program }) => program?.owner === 'apt'),
+    others: names(({ program }) => !program || program.owner === 'other'),
+  };
+}
+
+/** Throws NodeError 'UpgradeRefused' when there is nothing to change. */
+export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolean; paused?: boolean }): UpgradeRecord {
+  const { paused: _paused, endedMs, ...rest } = record;
+  if (undo) {
+    if (record.to === 'old') throw refusal(`the upgrade to ${record.version} is already rolled back`);
+    return { ...rest, to: 'old' };
+  }
+  if (endedMs !== undefined) throw refusal('no upgrade is in progress');
+  return paused ? { ...rest, paused: true } : rest;
+}
+
+const membersByName = (store: Pick<StoreReader, 'list'>) => membersIn(store).sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+
+/** Undefined: there was none yet. */
+export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): UpgradeReport | undefined {
+  const record = upgradeRecord.get(store);
+  if (!record) return undefined;
+  const { version, to, paused, endedMs, trouble, turn } = record;
+  const members = membersByName(store);
+  const names = (isNew: boolean) =>
+    members
+      .filter(({ program }) => isAble(record, program) && runsNew(record, program) === isNew)
+      .map(({ nodeName }) => nodeName);
+  const now = members.find(({ id }) => id === turn)?.nodeName;
+  const running = names(true);
+  return {
+    version,
+    to,
+    isPaused: paused === true,
+    ...(endedMs === undefined ? {} : { endedMs }),
+    ...(now === undefined ? {} : { now }),
+    running,
+    left: to === 'new' ? names(false) : running,
+    ...(trouble ? { trouble } : {}),
+  };
+}

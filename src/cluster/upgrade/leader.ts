@@ -1,0 +1,102 @@
+/** Works on the upgrade while this peer leads. Each step is one transaction, so the next leader goes on wherever this one ends. */
+
+import type { Api } from '../../api/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { NodeHealth } from '../../machinery/node-health.ts';
+import { nodes, pods } from '../../machinery/resources.ts';
+import { holdsState, isWitness } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { ClusterStore } from '../../store/types.ts';
+import { Reconciler } from '../part.ts';
+import { after, nextStep, type Phase, readyPods, type UpgradeNode, worsePods } from './plan.ts';
+import { upgradeRecord } from './record.ts';
+
+const intervalMs = 1_000;
+
+export interface UpgradeReconcilerOptions {
+  store: ClusterStore;
+  api: Pick<Api, 'client'>;
+  health: NodeHealth;
+  /** The leader. */
+  ownId: string;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class UpgradeReconciler extends Reconciler {
+  readonly #options: UpgradeReconcilerOptions;
+  /** The time since which this leader has seen the present machine in its phase, on the monotonic clock. */
+  #seen = { what: '', sinceMs: 0 };
+
+  constructor(options: UpgradeReconcilerOptions) {
+    super({ ...options, intervalMs, reconcile: (signal) => this.#reconcile(signal), failure: 'upgrade step failed; retrying' });
+    this.#options = options;
+  }
+
+  /** Takes at most one step. */
+  async #reconcile(signal: AbortSignal): Promise<void> {
+    const { store, clock, logger } = this.#options;
+    const { value: record, unchanged } = upgradeRecord.read(store);
+    if (!record || record.endedMs !== undefined) return;
+    const machines = await upgradeNodes(this.#options);
+    const { turn, before = {}, to } = record;
+    const worse = turn === undefined ? [] : worsePods(before, await this.#podsOn(nameOf(machines, turn)));
+    const step = nextStep(record, machines, worse, (phase) => this.#waitedMs(`${record.id} ${to} ${turn}`, phase));
+    if (step.do === 'wait') return;
+    const ready = step.do === 'begin' ? readyPods(await this.#podsOn(nameOf(machines, step.peer))) : {};
+    const operations = [upgradeRecord.put(after(record, step, ready, clock.wallMs()))];
+    const { ok } = await store.write({ conditions: [unchanged], operations }, signal);
+    if (!ok) return;
+    const { version } = record;
+    if (step.do === 'go back') logger.warn({ version, ...step.trouble }, 'rolling back the upgrade: it failed on a node');
+    else if (!('peer' in step)) logger.info({ version, to }, 'upgrade finished');
+    else logger.info({ version, to, machine: nameOf(machines, step.peer), step: step.do }, 'upgrade advanced to the next step');
+  }
+
+  async #podsOn(nodeName: string | undefined) {
+    if (nodeName === undefined) return [];
+    const { items } = await this.#options.api.client().list(pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+    return items;
+  }
+
+  #waitedMs(turn: string, phase: Phase): number {
+    const [what, nowMs] = [`${turn} ${phase}`, this.#options.clock.monotonicMs()];
+    if (this.#seen.what !== what) this.#seen = { what, sinceMs: nowMs };
+    return nowMs - this.#seen.sinceMs;
+  }
+}
+
+const nameOf = (machines: readonly UpgradeNode[], peer: string) => machines.find(({ id }) => id === peer)?.name;
+
+export async function upgradeNodes({
+  store,
+  api,
+  health,
+  ownId,
+}: Pick<UpgradeReconcilerOptions, 'store' | 'api' | 'health'> & { ownId: string | undefined }): Promise<UpgradeNode[]> {
+  const { items } = await api.client().list(nodes, { resourceVersion: '0' });
+  const ready = new Set(
+    items
+      .filter(({ status }) => status?.conditions?.some(({ type, status: is }) => type === 'Ready' && is === 'True'))
+      .map(({ metadata }) => metadata.name),
+  );
+  return membersIn(store)
+    .filter(({ wanted }) => wanted !== 'gone')
+    .map((member) => {
+      const { id, nodeName: name, program } = member;
+      const heard = health.get(name);
+      // It has no agent, and no node. Its vote may be needed while another machine changes.
+      const witness = isWitness(member);
+      const isReady = witness || (ready.has(name) && heard?.agentReady !== false);
+      const isAlive = heard ? heard.verdict === 'alive' : id === ownId;
+      return {
+        id,
+        name,
+        leads: id === ownId,
+        inControlPlane: witness || holdsState(member),
+        isReady: isAlive && isReady,
+        program,
+      };
+    });
+}

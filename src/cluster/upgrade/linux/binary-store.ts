@@ -1,0 +1,110 @@
+/** Stores the uploaded binaries of an upgrade under their checksums, and streams them to other nodes. */
+import { createReadStream } from 'node:fs';
+import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Clock, delay } from '../../../lib/clock.ts';
+import { digestOf } from '../../../lib/file-digest.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { sync } from '../../../lib/sync.ts';
+import type { Architecture } from '../../../records/cluster-records.ts';
+import type { ProgramFile, UploadChunk } from '../../../rpc/messages/upgrade.ts';
+
+const bytesMax = 400 * 2 ** 20;
+/** The pace is at most 20 MB a second: pods need the network, too. */
+const pace = { bytes: 2 ** 20, pauseMs: 50 };
+const headBytes = 8_192;
+const partial = '.part';
+
+export interface StoredBinary extends ProgramFile {
+  version: string;
+  architecture: Architecture;
+}
+
+export type Binaries = Pick<BinaryStore, keyof BinaryStore>;
+
+export class BinaryStore {
+  readonly #folder: string;
+  readonly #clock: Clock;
+
+  constructor(folder: string, clock: Clock) {
+    this.#folder = folder;
+    this.#clock = clock;
+  }
+
+  /** Returns how much of the file is here: the next part begins there. Throws NodeError 'UpgradeRefused'. */
+  async add({ sha256, from, data }: UploadChunk): Promise<number> {
+    const path = this.#path(sha256);
+    const whole = await sizeOf(path);
+    if (whole > 0) return whole;
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    const content = Buffer.from(data, 'base64');
+    const has = await sizeOf(`${path}${partial}`);
+    if (has !== from) return has;
+    if (has + content.length > bytesMax) throw new NodeError('UpgradeRefused', `the binary exceeds ${bytesMax} bytes`);
+    const target = await open(`${path}${partial}`, 'a', 0o600);
+    await target.writeFile(content).finally(() => target.close());
+    return has + content.length;
+  }
+
+  /** Checks a file that is here completely. Throws NodeError 'UpgradeRefused'. */
+  async finish(sha256: string): Promise<StoredBinary> {
+    const path = this.#path(sha256);
+    if ((await sizeOf(path)) === 0) {
+      if ((await sizeOf(`${path}${partial}`)) === 0)
+        throw new NodeError('UpgradeRefused', 'the binary was not uploaded; try again');
+      if ((await digestOf(`${path}${partial}`)) !== sha256) {
+        await rm(`${path}${partial}`);
+        throw new NodeError('UpgradeRefused', 'checksum mismatch for the uploaded binary; try again');
+      }
+      // Under its final name the file is trusted without another check.
+      await sync(`${path}${partial}`);
+      await rename(`${path}${partial}`, path);
+      await sync(this.#folder);
+    }
+    const file = await open(path);
+    try {
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
+      const head = headOf(buffer.toString('latin1', 0, bytesRead));
+      if (!head) throw new NodeError('UpgradeRefused', 'not a Kontiki release binary (packages/ARCH/kontiki)');
+      return { ...head, sha256, bytes: (await file.stat()).size };
+    } finally {
+      await file.close();
+    }
+  }
+
+  async *read(sha256: string, from: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    let sent = 0;
+    for await (const chunk of createReadStream(this.#path(sha256), { start: from, highWaterMark: 2 ** 18, signal })) {
+      yield chunk as Buffer;
+      sent += (chunk as Buffer).length;
+      if (sent < pace.bytes) continue;
+      sent = 0;
+      await delay(this.#clock, pace.pauseMs, signal);
+    }
+  }
+
+  /** Deletes all others. */
+  async keepOnly(names: readonly string[]): Promise<void> {
+    const found = await readdir(this.#folder).catch(() => []);
+    for (const name of found) if (!names.includes(name.replace(partial, ''))) await rm(join(this.#folder, name), { force: true });
+  }
+
+  #path(sha256: string): string {
+    if (!/^[0-9a-f]{64}$/.test(sha256))
+      throw new NodeError('UpgradeRefused', 'a binary must be identified by its hexadecimal SHA-256');
+    return join(this.#folder, sha256);
+  }
+}
+
+const sizeOf = (path: string) =>
+  stat(path).then(
+    ({ size }) => size,
+    () => 0,
+  );
+
+/** What the first lines of the one file say (scripts/package/unpack.sh). Undefined: it is another file, or from before such upgrades. */
+export function headOf(text: string): Pick<StoredBinary, 'version' | 'architecture' | 'build'> | undefined {
+  const [, version, architecture] = /^#!\/bin\/sh\n# Kontiki (\S+) for (amd64|arm64):/.exec(text) ?? [];
+  const [, build] = /\sKONTIKI_BUILD=(\S+) exec\s/.exec(text) ?? [];
+  return version && architecture && build ? { version, architecture: architecture as Architecture, build } : undefined;
+}

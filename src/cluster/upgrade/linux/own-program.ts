@@ -1,0 +1,215 @@
+/**
+ * The one file that this daemon runs from, and how another one takes its place. Beside it lie
+ *   kontiki.next    the new program while it is on trial; then `kontiki` is a script that starts it and counts
+ *   kontiki.old     the program before it
+ *   kontiki.starts  a line for each start on trial; whoever deletes it ends the trial
+ *   kontiki.works   there since the new daemon works
+ *   kontiki.trial   which order it was, and what became of it
+ */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { access, link, open, rename, rm, writeFile } from 'node:fs/promises';
+import { constants, setPriority } from 'node:os';
+import { dirname } from 'node:path';
+import { promisify } from 'node:util';
+import { readIfExists } from '../../../host/linux/durable-file.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import { digestOf } from '../../../lib/file-digest.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import { sync } from '../../../lib/sync.ts';
+import type { ProgramFacts } from '../../../records/cluster-records.ts';
+import { ensureRootOwns, installFile, installProgram } from './installed-file.ts';
+
+/** What is left beside a program that was upgraded. */
+export const besideProgram = ['.new', '.next', '.old', '.starts', '.works', '.trial'];
+
+/** A daemon ends with it, as for "try again" (EX_TEMPFAIL), when another version is in its place: the service manager starts that. */
+export const replacedCode = 75;
+
+/** How long a new daemon may take to work, and the cluster to confirm it, which takes a quarter of a minute when all is well. */
+const usual = { startsMax: 2, worksSeconds: 120, confirmedSeconds: 420 };
+/** The first start unpacks 270 MB. */
+const unpackTimeoutMs = 5 * 60_000;
+
+interface Trial {
+  order: string;
+  build: string;
+  failed?: Omit<NonNullable<ProgramFacts['failed']>, 'order'>;
+}
+
+export type Program = Pick<OwnProgram, keyof OwnProgram>;
+
+export class OwnProgram {
+  /** Undefined: nobody but its owner may replace it. */
+  readonly file: string | undefined;
+  readonly #known: Omit<ProgramFacts, 'failed'>;
+  readonly #limits: typeof usual;
+  /** The refused trial, in case it cannot be written down. */
+  #refused: Trial | undefined;
+
+  /** `url`: of the running code. The launcher of the one file sets the first two variables (scripts/package/unpack.sh), our services the third. */
+  constructor(env: NodeJS.ProcessEnv = process.env, url = import.meta.url, limits = usual) {
+    this.#limits = limits;
+    const { KONTIKI_FILE: started, KONTIKI_BUILD: build, KONTIKI_SERVICE: service, KONTIKI_CONTAINER: container } = env;
+    const architecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
+    const isOurs = started && /^\/[\w./-]+$/.test(started) && build && service && !container;
+    this.file = isOurs ? started.replace(/\.next$/, '') : undefined;
+    const owner = url.startsWith('file:///usr/lib/kontiki/') ? 'apt' : isOurs ? 'kontiki' : 'other';
+    this.#known = { owner, architecture, ...(build ? { build } : {}) };
+  }
+
+  get facts(): ProgramFacts {
+    const trial = this.#refused ?? this.#trial();
+    if (!trial || (trial.build === this.#known.build && !trial.failed)) return this.#known;
+    return { ...this.#known, failed: { order: trial.order, ...(trial.failed ?? { what: 'returned' }) } };
+  }
+
+  async nextDigest(): Promise<string | undefined> {
+    const path = `${this.#place()}.next`;
+    return existsSync(path) ? digestOf(path) : undefined;
+  }
+
+  discardNext(): Promise<void> {
+    return this.#remove('.next');
+  }
+
+  /** `rest` gets the number of bytes that are already there. */
+  async appendNext(rest: (from: number) => AsyncIterable<Uint8Array>): Promise<void> {
+    await using target = await open(`${this.#place()}.next`, 'a', 0o755);
+    for await (const chunk of rest((await target.stat()).size)) await target.writeFile(chunk);
+    await target.sync();
+  }
+
+  /** Running a binary also unpacks it, which keeps the restart short. */
+  async versionOf(suffix: '.next' | '.old'): Promise<string> {
+    const program = `${this.#place()}${suffix}`;
+    const tried = promisify(execFile)(program, ['--version'], { timeout: unpackTimeoutMs });
+    // Pods come first.
+    if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
+    const { stdout } = await tried.catch((error: Error & { stderr?: string }) => {
+      throw new NodeError(
+        'UpgradeRefused',
+        error.stderr?.trim() || `the binary does not run on this node: ${errorMessage(error)}`,
+        {},
+        error,
+      );
+    });
+    // Earlier releases do this when a power failure has emptied their unpacked files.
+    if (stdout.trim() === '')
+      throw new NodeError('UpgradeRefused', `${program} prints no version: delete its directory in /var/cache/kontiki`);
+    return stdout.trim();
+  }
+
+  /** `next` must be complete. It runs at the next start. */
+  async try(trial: Trial): Promise<void> {
+    const place = this.#place();
+    // The script would take itself for the old program.
+    if (this.isOnTrial) throw new Error('another version is still awaiting confirmation');
+    this.#refused = undefined;
+    await this.#remove('.starts', '.works', '.old');
+    await ensureRootOwns(place);
+    // Not every file system has links.
+    await link(place, `${place}.old`).catch(() => installProgram(place, `${place}.old`));
+    await this.#note(trial);
+    // Both programs must be on disk before the script that chooses between them.
+    for (const path of [`${place}.next`, dirname(place)]) await sync(path);
+    await installFile(place, trialScript(place, this.#limits), 0o755);
+  }
+
+  /** Says that the daemon works: see trialScript. */
+  async works(): Promise<void> {
+    if (!this.isOnTrial) return;
+    if (this.#trial()?.build === this.#known.build) await writeFile(`${this.#place()}.works`, '');
+    // The old program is back.
+    else await this.#remove('.next', '.starts', '.works');
+  }
+
+  get isOnTrial(): boolean {
+    return this.file !== undefined && readIfExists(`${this.file}.starts`) !== undefined;
+  }
+
+  /** The order that the latest trial came from. */
+  get triedFor(): string | undefined {
+    return this.#trial()?.order;
+  }
+
+  /** The cluster has found nothing wrong with the new program. */
+  async confirm(): Promise<void> {
+    // First of all: whoever waits for the end of the trial would put the old one back.
+    await this.#remove('.starts');
+    await this.#move('.next', '');
+    await this.#remove('.works', '.trial');
+    // An earlier release may have begun the trial, and kept its program's owner. A rollback runs that one as root.
+    for (const suffix of ['', '.old']) await ensureRootOwns(`${this.#place()}${suffix}`);
+  }
+
+  /** The old program runs at the next start. */
+  async goBack(): Promise<void> {
+    await access(`${this.#place()}.old`);
+    await this.#remove('.starts');
+    await this.#move('.old', '');
+    await this.#remove('.next', '.works', '.trial');
+  }
+
+  /** Remembers why this machine does not follow an order. */
+  async refuse(trial: Required<Trial>): Promise<void> {
+    this.#refused = trial;
+    // Where nothing can be written, that may be the reason.
+    await this.#note(trial).catch(() => undefined);
+  }
+
+  #trial(): Trial | undefined {
+    const text = this.file === undefined ? undefined : readIfExists(`${this.file}.trial`);
+    try {
+      return text === undefined ? undefined : (JSON.parse(text) as Trial);
+    } catch {
+      // A power failure has cut it off.
+      return undefined;
+    }
+  }
+
+  #note(trial: Trial): Promise<void> {
+    return writeFile(`${this.#place()}.trial`, JSON.stringify(trial), { flush: true });
+  }
+
+  #place(): string {
+    if (this.file === undefined) throw new Error('this binary is not managed by kontiki upgrade');
+    return this.file;
+  }
+
+  async #remove(...suffixes: string[]): Promise<void> {
+    for (const suffix of suffixes) await rm(`${this.#place()}${suffix}`, { force: true });
+  }
+
+  async #move(from: string, to: string): Promise<void> {
+    await rename(`${this.#place()}${from}`, `${this.#place()}${to}`);
+    await sync(dirname(this.#place()));
+  }
+}
+
+/**
+ * Stands in the place of the program while a new one is on trial. It is the old version's, and needs neither the cluster nor a running daemon: so
+ * the old program comes back also when the new one never starts, hangs, or finds no other machine, and after a restart of the machine.
+ */
+const trialScript = (place: string, { startsMax, worksSeconds, confirmedSeconds }: typeof usual) => `#!/bin/sh
+# Kontiki is upgrading to ${place}.next. It rolls back if that version fails to start, or the cluster does not confirm it.
+place=${place}
+[ "\${1:-}" = up ] || exec "$place.old" "$@"
+roll_back() { mv -f "$place.old" "$place" && { sync "\${place%/*}" || true; }; }
+start="$$ $(cat /proc/uptime)"
+if ! echo "$start" >>"$place.starts" || [ "$(wc -l <"$place.starts")" -gt ${startsMax} ]; then
+  ! roll_back || exec "$place" "$@"
+fi
+rm -f "$place.works"
+export KONTIKI_TRIAL="$$"
+# Double fork: the daemon would not reap this process.
+( (
+  sleep ${worksSeconds}
+  [ ! -e "$place.works" ] || sleep ${confirmedSeconds}
+  # Neither confirmed nor restarted.
+  if [ "$(tail -n 1 "$place.starts" 2>/dev/null)" = "$start" ] && roll_back; then
+    ! grep -q "KONTIKI_TRIAL=$$" "/proc/$$/environ" || kill -9 "$$"
+  fi
+) </dev/null >/dev/null 2>&1 & )
+exec "$place.next" "$@"
+`;

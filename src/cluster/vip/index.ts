@@ -1,0 +1,86 @@
+/** The virtual IP of the API server. The Raft leader holds it. */
+import type { Api } from '../../api/types.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import { memberRecords } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { VipStatus } from '../../rpc/messages/status.ts';
+import type { StoreReader } from '../../store/types.ts';
+import type { HealthTable } from '../membership/health-table.ts';
+import type { PartContext } from '../part.ts';
+import type { FollowedSettings } from '../settings/node.ts';
+import type { StateReplica } from '../state/state-replica.ts';
+import { vipProblem } from './check.ts';
+import { VipHolder } from './leader.ts';
+import type { Assigner } from './linux/assigner.ts';
+import { successorFor } from './plan.ts';
+
+/** Keeps leadership from moving in circles when a transfer does not help. */
+const transferPauseMs = 60_000;
+const transferTimeoutMs = 3_000;
+
+export interface VipPlatform {
+  createVipAssigner(logger: Logger): Assigner;
+}
+
+/** Comes before the API, which validates the setting. */
+export function vipCheckPart(node: PartContext & VipPlatform & { local: StoreReader }) {
+  const { config, local, host } = node;
+  const assigner = node.createVipAssigner(node.logger);
+  node.defer(() => assigner.close());
+  const checkAddress = (address: string) =>
+    vipProblem(address, { nodeName: config.nodeName, members: membersIn(local), network: host.network, assigner });
+  return { assigner, checkAddress };
+}
+
+export function vipPart(
+  node: PartContext & { state: StateReplica; api: Api; shared: FollowedSettings; health: HealthTable; assigner: Assigner },
+) {
+  const { config, state, api, shared, health, assigner, host, clock, logger } = node;
+  let triedMs = Number.NEGATIVE_INFINITY;
+  const holder = new VipHolder({
+    async leads(term, signal) {
+      try {
+        await state.peer.call('readIndex', null, signal);
+        const status = await state.status(signal);
+        // A leader that steps down never leads again in the same term, so this node has led the whole time.
+        return status.role === 'leader' && status.term === term;
+      } catch {
+        // There is no quorum.
+        return false;
+      }
+    },
+    assigner,
+    async transferLeadership(ip) {
+      const nowMs = clock.monotonicMs();
+      if (nowMs - triedMs < transferPauseMs) return;
+      triedMs = nowMs;
+      const to = successorFor(ip, await state.status(), membersIn(state.local));
+      if (to === undefined) return;
+      logger.warn({ ip, to }, 'the leader is not in the subnet of the virtual IP: transferring leadership');
+      await state.peer.call('transferLeadership', to, timeoutSignal(clock, transferTimeoutMs));
+    },
+    serve: (ip) => api.serveAt(ip),
+    nodeName: config.nodeName,
+    clock: host.bootClock,
+    logger,
+  });
+  node.run(holder);
+  holder.share(shared.sharedAddress);
+  node.defer(shared.onChange(() => holder.share(shared.sharedAddress)));
+  node.defer(state.onRole((status) => holder.lead(status)));
+  node.defer(health.onChange(({ verdict }) => verdict === 'alive' && holder.announceAgain()));
+  return { addressTrouble: () => holder.trouble };
+}
+
+/** For `kontiki status`. Undefined if no virtual IP is set. */
+export function vipStatus(
+  { local, lastStatus }: Pick<StateReplica, 'local' | 'lastStatus'>,
+  { sharedAddress: address }: Pick<FollowedSettings, 'sharedAddress'>,
+  trouble: AddressTrouble | undefined,
+): VipStatus | undefined {
+  if (address === undefined) return undefined;
+  const leader = lastStatus?.leader === undefined ? undefined : memberRecords.at(lastStatus.leader).get(local);
+  return { address, ...(leader && { machine: leader.nodeName }), ...(trouble && { trouble }) };
+}

@@ -1,0 +1,207 @@
+/**
+ * Answers for the address that the machines share, while this one leads. Each term has one leader, so no two machines have it:
+ *
+ * - The leader has it for a second at a time, and only after a quorum has confirmed that it still leads, in a round that began at most
+ *   `lateMs` before.
+ * - Whoever leads next was elected after that round. It waits until the second is over, and until nobody answers for the address any more.
+ */
+import type { Link } from '../../agent/network/ip-tool.ts';
+import type { ConsensusStatus } from '../../consensus/types.ts';
+import { type Clock, timeoutSignal } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { type AddressTrouble, addressTroubleText } from '../../machinery/settings/address-trouble.ts';
+import { Reconciler } from '../part.ts';
+import type { VipAssigner } from './linux/assigner.ts';
+
+/** A confirmation that took longer is not used, since the address would last longer than the next leader waits. */
+const lateMs = 300;
+/**
+ * A leader asks who still answers this long after its election. That takes a quarter of a second, in which the rest of the former one's second
+ * passes.
+ */
+const waitMs = 1_300;
+/** Somebody who still answers then is no former leader. */
+const formerMsMax = 4_000;
+const confirmMsMax = 1_000;
+const pauseMs = { waiting: 50, held: 350, troubled: 5_000, idle: 60_000 };
+/** A machine that wakes up may have told its neighbours otherwise. */
+const announceForMs = 2_000;
+const announceIntervalMs = 700;
+
+export interface VipHolderOptions {
+  /** Resolves when a quorum has confirmed, after this call, that this machine leads in that term. False: it does not. */
+  leads: (term: number, signal: AbortSignal) => Promise<boolean>;
+  assigner: Pick<VipAssigner, 'prepare' | 'linkTo' | 'answererOf' | 'assign' | 'release' | 'announce'>;
+  /** Called while this machine leads and is not in the network of the address: another one should lead. */
+  transferLeadership: (ip: string) => Promise<void>;
+  /** Serves the API at the address, too. Resolves with the function that ends that. */
+  serve: (ip: string) => Promise<() => void>;
+  nodeName: string;
+  /** Its durations include the time in which the machine slept. */
+  clock: Clock;
+  logger: Logger;
+}
+
+interface Held {
+  ip: string;
+  term: number;
+  link: Link;
+  /** When the last confirmation was asked for. */
+  confirmedMs: number;
+  endServing?: () => void;
+}
+
+export class VipHolder {
+  readonly #options: VipHolderOptions;
+  readonly #task: Reconciler;
+  #ip: string | undefined;
+  #led: { term: number; sinceMs: number } | undefined;
+  #held: Held | undefined;
+  /**
+   * What was free for this leader. While it leads in the same term nobody else takes it, so when a confirmation came late, or the address has run
+   * out, the next confirmation is enough.
+   */
+  #found: Pick<Held, 'ip' | 'term' | 'link'> | undefined;
+  #trouble: AddressTrouble | undefined;
+  #announceUntilMs = 0;
+  #announcedMs = 0;
+
+  constructor(options: VipHolderOptions) {
+    this.#options = options;
+    const { clock, logger } = options;
+    this.#task = new Reconciler({
+      logger,
+      clock,
+      intervalMs: () => this.#pauseMs(),
+      reconcile: (signal) => this.#reconcile(signal),
+      failure: 'failed to renew the virtual IP; retrying',
+    });
+  }
+
+  start(): void {
+    this.#task.start();
+  }
+
+  /** Gives the address up. */
+  async stop(): Promise<void> {
+    await this.#task.stop();
+    await this.#release();
+  }
+
+  /** Undefined: the machines share none. */
+  share(ip: string | undefined): void {
+    if (ip === this.#ip) return;
+    this.#ip = ip;
+    this.#trouble = undefined;
+    this.#task.now();
+  }
+
+  lead({ role, term }: Pick<ConsensusStatus, 'role' | 'term'>): void {
+    const leads = role === 'leader';
+    if (leads ? this.#led?.term === term : this.#led === undefined) return;
+    this.#led = leads ? { term, sinceMs: this.#options.clock.monotonicMs() } : undefined;
+    this.#trouble = undefined;
+    if (leads && this.#ip !== undefined) this.#options.assigner.prepare();
+    this.#task.now();
+  }
+
+  /** Tells the neighbours again who has the address: another machine may just have woken up. */
+  announceAgain(): void {
+    if (this.#held) this.#announceUntilMs = this.#options.clock.monotonicMs() + announceForMs;
+  }
+
+  /** What keeps this machine, which leads, from answering for the address. */
+  get trouble(): AddressTrouble | undefined {
+    return this.#trouble;
+  }
+
+  #pauseMs(): number {
+    if (this.#ip === undefined || !this.#led) return pauseMs.idle;
+    if (this.#trouble) return pauseMs.troubled;
+    return this.#held ? pauseMs.held : pauseMs.waiting;
+  }
+
+  async #reconcile(signal: AbortSignal): Promise<void> {
+    const { clock, leads } = this.#options;
+    const [ip, led, held] = [this.#ip, this.#led, this.#held];
+    // A machine that has slept may still have the address for a moment, and another machine has it.
+    const isOver = held && clock.monotonicMs() - held.confirmedMs > waitMs;
+    if (held && (isOver || held.ip !== ip || held.term !== led?.term)) await this.#release();
+    if (ip === undefined || !led) return;
+    const confirmed = () => leads(led.term, timeoutSignal(clock, confirmMsMax, signal));
+    const { term } = led;
+    if (this.#found?.ip !== ip || this.#found.term !== term) {
+      const link = await this.#free(ip, led.sinceMs, confirmed);
+      this.#found = link && { ip, term, link };
+    }
+    const found = this.#found;
+    if (!found) return;
+    const askedMs = clock.monotonicMs();
+    if (!(await confirmed())) return;
+    // The next round may be quicker.
+    if (this.#isLate(askedMs)) return this.#task.now();
+    // A device that cannot get it is looked for anew.
+    if (!this.#held) this.#found = undefined;
+    await this.#assign({ ...this.#held, ...found, confirmedMs: askedMs });
+    this.#found = found;
+    // The kernel may have got it late, when another machine already had it.
+    if (this.#isLate(askedMs) && !(await confirmed())) await this.#release();
+  }
+
+  readonly #isLate = (askedMs: number) => this.#options.clock.monotonicMs() - askedMs > lateMs;
+
+  /** The device that leads to the address once nobody has it. */
+  async #free(ip: string, sinceMs: number, leads: () => Promise<boolean>): Promise<Link | undefined> {
+    const { clock, assigner, nodeName, transferLeadership, logger } = this.#options;
+    // One that was paused may not know yet that another machine leads and answers.
+    if (clock.monotonicMs() - sinceMs < waitMs || !(await leads())) return undefined;
+    const link = await assigner.linkTo(ip);
+    const by = link && (await assigner.answererOf(ip, link));
+    if (link && by === undefined) {
+      this.#trouble = undefined;
+      return link;
+    }
+    if (by !== undefined && clock.monotonicMs() - sinceMs < formerMsMax) return undefined;
+    const trouble: AddressTrouble =
+      by === undefined ? { type: 'elsewhere', machine: nodeName, networks: [] } : { type: 'taken', by };
+    if (trouble.type === 'elsewhere') await transferLeadership(ip);
+    if (!this.#trouble) logger.error({ ip, trouble }, `api.sharedAddress ${ip} ${addressTroubleText(trouble)}`);
+    this.#trouble = trouble;
+    return undefined;
+  }
+
+  async #assign(held: Held): Promise<void> {
+    const { assigner, serve, logger, clock } = this.#options;
+    const { ip, link } = held;
+    await assigner.assign(ip, link);
+    const isNew = !this.#held;
+    this.#held = held;
+    if (isNew) {
+      this.#announceUntilMs = clock.monotonicMs() + announceForMs;
+      this.#announcedMs = 0;
+      try {
+        held.endServing = await serve(ip);
+      } catch (error) {
+        await this.#release();
+        throw error;
+      }
+      logger.info({ ip, device: link.ifname }, 'acquired the virtual IP');
+    }
+    const nowMs = clock.monotonicMs();
+    if (nowMs > this.#announceUntilMs || nowMs - this.#announcedMs < announceIntervalMs) return;
+    this.#announcedMs = nowMs;
+    // It takes a while, and the address must be renewed meanwhile.
+    assigner
+      .announce(ip, link)
+      .catch((error: unknown) => logger.warn({ error, ip }, 'failed to announce the virtual IP to the local network'));
+  }
+
+  async #release(): Promise<void> {
+    const held = this.#held;
+    if (!held) return;
+    this.#held = undefined;
+    await this.#options.assigner.release(held.ip, held.link);
+    held.endServing?.();
+    this.#options.logger.info({ ip: held.ip }, 'released the virtual IP');
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Gives this machine an address for a second at a time. The kernel takes it away by itself, so a machine whose daemon hangs, is paused or was
+ * killed does not keep it.
+ */
+import { createExecutor } from '../../../agent/host/executor.ts';
+import type { Executor } from '../../../agent/host/types.ts';
+import { IpTool, type Link } from '../../../agent/network/ip-tool.ts';
+import { answererOf, linkTo, tellNeighbours } from '../../../agent/network/neighbours.ts';
+import { familyOf } from '../../../lib/addresses.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { letRunFirst } from '../../../lib/real-time.ts';
+
+/** What the kernel can measure. It may take it away a quarter of a second late. */
+const lifeSeconds = 1;
+
+/**
+ * The address goes on the loopback device: there no program takes it for the node's own, and network managers ignore its renewals. But with `arp_ignore` the
+ * kernel answers only for addresses of the interface that was asked. There the label hides it from the detection of the node's IP address.
+ */
+const assignIPv4 = `settings=/proc/sys/net/ipv4/conf
+read -r all <"$settings/all/arp_ignore"; read -r own <"$settings/$2/arp_ignore"
+[ "$all$own" != 00 ] || exec ip address replace "$1" dev lo valid_lft "$3" preferred_lft "$3" scope host
+exec ip address replace "$1" dev "$2" valid_lft "$3" preferred_lft "$3" label kontiki.vip`;
+
+export type Assigner = Pick<VipAssigner, keyof VipAssigner>;
+
+export class VipAssigner {
+  readonly #options: { clock: Clock; logger: Logger };
+  /** Only clusters that share an address need one. */
+  #executor: Promise<Executor> | undefined;
+  /** The process id of an executor of its own. */
+  #pid: number | undefined;
+
+  /** `executor`: left out, it starts its own. */
+  constructor({ executor, ...options }: { executor?: Executor; clock: Clock; logger: Logger }) {
+    this.#options = options;
+    if (executor) this.#executor = Promise.resolve(executor);
+  }
+
+  /** Starts what the others need, which takes a moment. From then on each step is quick on a busy computer, too. */
+  prepare(): void {
+    const { logger } = this.#options;
+    const favour = async () => {
+      if (this.#pid === undefined) return;
+      await letRunFirst(this.#pid).catch((error: unknown) =>
+        logger.debug({ error }, 'failed to raise the priority of the virtual IP helper process'),
+      );
+    };
+    this.#run()
+      .then(favour)
+      .catch((error: unknown) => logger.warn({ error }, 'failed to start the virtual IP helper process'));
+  }
+
+  /** The device that leads into the network of `ip`, if there is one. */
+  async linkTo(ip: string): Promise<Link | undefined> {
+    return linkTo(await new IpTool(await this.#run()).links(), ip);
+  }
+
+  /** The MAC address of another machine that answers for `ip`. */
+  async answererOf(ip: string, link: Link): Promise<string | undefined> {
+    return answererOf(await this.#run(), link, ip);
+  }
+
+  /** This machine has the address now, and for a second. */
+  async assign(ip: string, link: Link): Promise<void> {
+    const executor = await this.#run();
+    const lifetime = `valid_lft ${lifeSeconds}`;
+    // NDP is answered only for addresses of the interface that was asked. A deprecated address is no source of the node's connections.
+    if (familyOf(ip) === 'IPv6') {
+      return new IpTool(executor).batch([`address replace ${hostCidr(ip)} dev ${link.ifname} ${lifetime} preferred_lft 0 nodad`]);
+    }
+    await executor.check('sh', ['-c', assignIPv4, 'sh', hostCidr(ip), link.ifname, String(lifeSeconds)]);
+  }
+
+  async release(ip: string, link: Link): Promise<void> {
+    // It is on one of the two, or has expired.
+    const stdin = ['lo', link.ifname].map((device) => `address delete ${hostCidr(ip)} dev ${device}\n`).join('');
+    await (await this.#run()).run('ip', ['-force', '-batch', '-'], { stdin });
+  }
+
+  async announce(ip: string, link: Link): Promise<void> {
+    await tellNeighbours(await this.#run(), link, [ip]);
+  }
+
+  async close(): Promise<void> {
+    await (await this.#executor)?.close();
+  }
+
+  #run(): Promise<Executor> {
+    const prepare = async (pid: number) => {
+      this.#pid = pid;
+    };
+    const started: Promise<Executor> = this.#executor ?? createExecutor({ ...this.#options, prepare });
+    this.#executor = started;
+    // Whoever needs it next tries again.
+    started.catch(() => {
+      if (this.#executor === started) this.#executor = undefined;
+    });
+    return started;
+  }
+}
+
+const hostCidr = (ip: string) => `${ip}/${familyOf(ip) === 'IPv4' ? 32 : 128}`;

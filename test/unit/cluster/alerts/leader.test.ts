@@ -1,0 +1,313 @@
+/** Alerts from trouble to receiver: told once, and once more when it is over, whoever leads. */
+import { once } from 'node:events';
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { alertsText } from '../../../../src/cli/monitoring/alerts-command.ts';
+import { AlertReconciler } from '../../../../src/cluster/alerts/leader.ts';
+import { receiverIo } from '../../../../src/cluster/alerts/linux/index.ts';
+import { messageOf } from '../../../../src/cluster/alerts/messages.ts';
+import { Ledger, type Look } from '../../../../src/cluster/alerts/plan.ts';
+import { type NamedReceiver, receiversOf } from '../../../../src/cluster/alerts/receivers.ts';
+import { alertsIn } from '../../../../src/cluster/alerts/record.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { receiverProblems } from '../../../../src/machinery/settings/alert-receivers.ts';
+import { problemText } from '../../../../src/machinery/settings/schema-check.ts';
+import type { Alert, Trouble } from '../../../../src/rpc/messages/alerts.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryCluster } from '../../api/memory-cluster.ts';
+
+const test = suite('alerts');
+const minute = 60_000;
+const trouble: Trouble = {
+  ...{ id: 'machines/b', name: 'MachineLost', about: 'machine b', cause: 'b does not answer', cure: 'switch it on' },
+  afterMs: 2 * minute,
+};
+
+/** Two machines, of which the first leads; what the receiver of each has got. */
+async function cluster() {
+  const store = await MemoryCluster.open();
+  const clock = new ManualClock();
+  const now = { look: { machines: [] } as Look, leader: 'a', fails: false, lacksFile: '' };
+  const got: string[] = [];
+  const receiver: NamedReceiver = {
+    name: 'ntfy home',
+    async check() {
+      if (now.lacksFile === now.leader) throw new Error('no such file');
+    },
+    async send(news) {
+      if (now.fails) throw new Error('no way there');
+      got.push(...news.map(({ id, endedMs }) => `${id} ${endedMs === undefined ? 'begins' : 'is over'}`));
+    },
+  };
+  const keepers = ['a', 'b'].map(
+    (nodeName) =>
+      new AlertReconciler({
+        ...{ nodeName, store, clock, logger: silentLogger, receivers: () => [receiver] },
+        leads: async () => now.leader === nodeName,
+        look: async () => now.look,
+        explain: async (alert: Alert) => ({ ...alert, cause: `${alert.cause}: no power` }),
+      }),
+  );
+  for (const keeper of keepers) keeper.start();
+  const stop = () => Promise.all(keepers.map((keeper) => keeper.stop()));
+  return { store, clock, now, got, stop };
+}
+
+test('a trouble that lasts is told once, and once more when it is over, also by the next leader', async () => {
+  const { store, clock, now, got, stop } = await cluster();
+  now.look = { machines: [trouble] };
+  await clock.advance(1.5 * minute);
+  assert.equal(got, []);
+  await clock.advance(2 * minute);
+  assert.equal(got, ['machines/b begins']);
+  assert.match(alertsText(alertsIn(store)), /b does not answer: no power\n {2}→ switch it on\nreceivers: ntfy home\n$/);
+  now.leader = 'b';
+  await clock.advance(10 * minute);
+  // Nobody could look: that is no sign that it is over.
+  now.look = { machines: undefined };
+  await clock.advance(10 * minute);
+  assert.equal(got, ['machines/b begins']);
+  now.look = { machines: [] };
+  await clock.advance(5 * minute);
+  now.leader = 'a';
+  await clock.advance(10 * minute);
+  assert.equal(got, ['machines/b begins', 'machines/b is over']);
+  const { writes } = store;
+  await clock.advance(60 * minute);
+  assert.is(store.writes, writes, 'nothing is written while nothing changes');
+  await stop();
+});
+
+test('what could not be sent is tried again, and shown meanwhile; a short trouble is no news', async () => {
+  const { store, clock, now, got, stop } = await cluster();
+  now.look = { machines: [trouble] };
+  await clock.advance(minute);
+  now.look = { machines: [] };
+  await clock.advance(10 * minute);
+  now.look = { machines: [{ ...trouble, afterMs: 0 }] };
+  now.fails = true;
+  await clock.advance(5 * minute);
+  assert.match(alertsText(alertsIn(store)), /NOT SENT: no way there\n$/);
+  now.fails = false;
+  await clock.advance(minute);
+  assert.equal(got, ['machines/b begins']);
+  assert.not.match(alertsText(alertsIn(store)), /NOT SENT/);
+  await stop();
+});
+
+test("a leader that lacks a receiver's file says so before the first alert", async () => {
+  const { store, clock, now, got, stop } = await cluster();
+  now.lacksFile = 'b';
+  await clock.advance(minute);
+  assert.not.match(alertsText(alertsIn(store)), /NOT SENT/);
+  now.leader = 'b';
+  await clock.advance(minute);
+  assert.match(alertsText(alertsIn(store)), /^no active alerts\n.*\nNOT SENT: no such file\n$/);
+  const { writes } = store;
+  await clock.advance(10 * minute);
+  assert.equal([store.writes, got], [writes, []]);
+  now.lacksFile = '';
+  await clock.advance(minute);
+  assert.not.match(alertsText(alertsIn(store)), /NOT SENT/);
+  await stop();
+});
+
+test('leaders that come and go neither delay an alert nor its end, and all know since when it is', async () => {
+  const { store, clock, now, got, stop } = await cluster();
+  /** Each leads for three minutes. */
+  const change = async (times: number) => {
+    for (let time = 0; time < times; time++) {
+      now.leader = now.leader === 'a' ? 'b' : 'a';
+      await clock.advance(3 * minute);
+    }
+  };
+  await clock.advance(minute);
+  const beganMs = clock.wallMs();
+  now.look = { machines: [{ ...trouble, afterMs: 10 * minute }] };
+  await change(3);
+  assert.equal(got, []);
+  const { writes } = store;
+  await clock.advance(minute / 2);
+  assert.is(store.writes, writes, 'nothing is written while it waits');
+  await change(1);
+  assert.equal(got, ['machines/b begins']);
+  const lateMs = (alertsIn(store).alerts[0]?.sinceMs ?? 0) - beganMs;
+  assert.ok(lateMs >= 0 && lateMs <= minute, `${lateMs}`);
+  now.look = { machines: [] };
+  await clock.advance(minute);
+  now.leader = now.leader === 'a' ? 'b' : 'a';
+  await clock.advance(1.5 * minute);
+  assert.equal(got, ['machines/b begins', 'machines/b is over']);
+  await stop();
+});
+
+test('alerts that are over, or of another kind, keep no new one away', () => {
+  const ledger = new Ledger();
+  const troubles = (area: string, count: number) =>
+    Array.from({ length: count }, (_, n) => ({ ...trouble, id: `${area}/${n}`, afterMs: 0 }));
+  let alerts: readonly Alert[] = [];
+  const look = (atMs: number, found: Look) => {
+    alerts = ledger.after(alerts, found, { wallMs: 1e12 + atMs, monotonicMs: atMs });
+    return alerts.filter(({ endedMs }) => endedMs === undefined).length;
+  };
+  assert.is(look(0, { workloads: troubles('workloads', 150), machines: [] }), 100);
+  assert.is(look(minute, { workloads: troubles('workloads', 150), machines: troubles('machines', 1) }), 101);
+  look(2 * minute, { workloads: [], machines: [] });
+  assert.is(look(5 * minute, { workloads: [], machines: [] }), 0);
+  assert.is(look(6 * minute, { workloads: troubles('workloads', 150), machines: [] }), 100);
+  assert.ok(alerts.length <= 201, 'those that are over do not pile up');
+});
+
+test('a clock that is set while a trouble waits makes no alert of it, and the state gets the right time', () => {
+  const ledger = new Ledger();
+  const looks = (wallMs: number, monotonicMs: number) =>
+    ledger.after([], { machines: [trouble] }, { wallMs, monotonicMs }).length;
+  assert.equal([looks(0, 0), looks(1e12, minute)], [0, 0]);
+  assert.equal(ledger.waiting, [{ id: 'machines/b', sinceMs: 1e12 - minute }]);
+  const next = new Ledger(ledger.waiting);
+  assert.is(next.after([], { machines: [trouble] }, { wallMs: 1e12 + minute, monotonicMs: 7 }).length, 1);
+});
+
+const { afterMs: _, ...facts } = trouble;
+const alert: Alert = { ...facts, sinceMs: Date.UTC(2030, 0, 1), told: [], toldEnd: [] };
+
+test('a webhook gets what Alertmanager sends, with the secret from a file', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'alerts-'));
+  const tokenFile = join(folder, 'token');
+  writeFileSync(tokenFile, '\uFEFFsesame\r\n', { mode: 0o600 });
+  const asked: { authorization: string | undefined; body: string }[] = [];
+  const server = createServer(async (request, response) => {
+    let body = '';
+    for await (const chunk of request) body += chunk;
+    asked.push({ authorization: request.headers.authorization, body });
+    response.writeHead(asked.length > 1 ? 500 : 200).end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/hook/secret`;
+  const [receiver] = receiversOf([{ type: 'webhook', url, tokenFile }], receiverIo);
+  const signal = new AbortController().signal;
+  const problemOf = () =>
+    receiver!.send([alert], signal).then(
+      () => '',
+      ({ message }: Error) => message,
+    );
+  assert.is(await problemOf(), '');
+  assert.is(asked[0]?.authorization, 'Bearer sesame');
+  const { version, status, commonLabels, alerts } = JSON.parse(asked[0]!.body);
+  assert.equal([version, status, commonLabels.alertname], ['4', 'firing', 'MachineLost']);
+  assert.equal(alerts[0].annotations, { summary: 'b does not answer', description: 'switch it on' });
+  assert.equal([alerts[0].startsAt, alerts[0].endsAt], ['2030-01-01T00:00:00.000Z', '0001-01-01T00:00:00Z']);
+  assert.is(await problemOf(), `webhook ${new URL(url).host}: the server returned 500`);
+  chmodSync(tokenFile, 0o644);
+  assert.match(await problemOf(), /the secret in .* is world-readable: chmod 600/);
+  server.close();
+  await once(server, 'close');
+  chmodSync(tokenFile, 0o600);
+  assert.not.match(await problemOf(), /secret/);
+  rmSync(folder, { recursive: true });
+});
+
+test('each alert is a group of its own for a webhook: the end of one ends no other', async () => {
+  const bodies: { groupKey: string; status: string; alerts: object[] }[] = [];
+  const post = async ({ body }: { body: string }) => void bodies.push(JSON.parse(body));
+  const store = await MemoryCluster.open();
+  const clock = new ManualClock();
+  const other = { ...trouble, id: 'machines/c', about: 'machine c' };
+  let machines = [trouble, other];
+  const keeper = new AlertReconciler({
+    ...{ nodeName: 'a', store, clock, logger: silentLogger },
+    receivers: () => receiversOf([{ type: 'webhook', url: 'http://127.0.0.1/' }], { ...receiverIo, post }),
+    leads: async () => true,
+    look: async () => ({ machines }),
+    explain: async (alert) => alert,
+  });
+  keeper.start();
+  await clock.advance(5 * minute);
+  machines = [trouble];
+  await clock.advance(5 * minute);
+  await keeper.stop();
+  const [b, c, end] = bodies;
+  assert.equal([bodies.length, b?.status, c?.status, end?.status], [3, 'firing', 'firing', 'resolved']);
+  assert.is(end?.groupKey, c?.groupKey);
+  assert.is.not(end?.groupKey, b?.groupKey);
+});
+
+test('a receiver gets the credentials in its URL, may have moved, and says why it refuses', async () => {
+  const asked: string[] = [];
+  const answers: Record<string, [number, string, string?]> = {
+    '/moved': [308, '', '/topic'],
+    '/gone': [301, '', 'https://new.example.com/secret'],
+    '/telegram': [400, '{"ok":false,"description":"Bad Request: chat not found"}'],
+    '/slack': [403, 'invalid_token for /slack'],
+    '/page': [502, '<html>Bad Gateway</html>'],
+    '/long': [500, 'x'.repeat(1_000_000)],
+  };
+  const server = createServer(async (request, response) => {
+    for await (const _ of request);
+    const [code, text, location] = answers[request.url ?? ''] ?? [200, ''];
+    asked.push(`${request.method} ${request.url} ${request.headers.authorization}`);
+    response.writeHead(code, location ? { location } : {}).end(text);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const problemOf = (path: string) =>
+    receiversOf([{ type: 'webhook', url: `http://ann:se%20same@${host}${path}` }], receiverIo)[0]!
+      .send([alert], new AbortController().signal)
+      .then(
+        () => '',
+        ({ message }: Error) => message.replace(`webhook ${host}: the server returned `, ''),
+      );
+  assert.is(await problemOf('/moved'), '');
+  const basic = `Basic ${Buffer.from('ann:se same').toString('base64')}`;
+  assert.equal(asked, [`POST /moved ${basic}`, `POST /topic ${basic}`]);
+  assert.equal(await Promise.all(['/gone', '/telegram', '/slack', '/page', '/long'].map(problemOf)), [
+    '301: the endpoint has moved to https://new.example.com; update the URL',
+    '400: Bad Request: chat not found',
+    '403: invalid_token for …',
+    '502',
+    `500: ${'x'.repeat(200)}…`,
+  ]);
+  server.close();
+  server.closeAllConnections();
+});
+
+test('people get text: what is wrong, what mends it, and that it is over', () => {
+  const over = { ...alert, endedMs: alert.sinceMs + minute };
+  const url = 'https://example.com/x';
+  const bodyOf = (...[receiver, news]: Parameters<typeof messageOf>) => messageOf(receiver, news).body;
+  assert.is(bodyOf({ type: 'ntfy', url }, [alert]), 'b does not answer\n→ switch it on');
+  assert.is(messageOf({ type: 'ntfy', url }, [over]).headers.priority, 'default');
+  const textIn = (type: 'slack' | 'telegram', news: Alert[]): string => JSON.parse(bodyOf({ type, url }, news)).text;
+  assert.is(textIn('slack', [over]), 'Resolved: node b (b does not answer)');
+  const crafty = { ...alert, cause: '<!channel> a && b', cure: '[x](http://example.com)' };
+  assert.is(textIn('slack', [crafty]), '&lt;!channel&gt; a &amp;&amp; b\n→ [x](http://example.com)');
+  assert.match(JSON.parse(bodyOf({ type: 'discord', url }, [crafty])).content, '→ \\[x\\](http://example.com)');
+  for (let length = 1_880; length < 1_890; length++) {
+    const text = textIn('telegram', [{ ...alert, cause: `${'x'.repeat(length)}${'🔥'.repeat(20)}` }]);
+    assert.ok(text.isWellFormed(), `half a character after ${length}`);
+  }
+  assert.ok(JSON.parse(bodyOf({ type: 'discord', url }, Array(100).fill(alert))).content.length < 2_000);
+  const telegram = messageOf({ type: 'telegram', url, token: '1:a', chat: '-5' }, [alert]);
+  assert.equal([telegram.url, JSON.parse(telegram.body).chat_id], [`${url}/bot1:a/sendMessage`, '-5']);
+});
+
+test('a receiver that lacks something is refused, with its place', () => {
+  const problems = receiverProblems([
+    { type: 'slack' },
+    { type: 'ntfy', url: 'https://a/b', urlFile: '/c' },
+    { type: 'telegram', chat: '1' },
+    { type: 'webhook', url: 'https://a/b' },
+  ]);
+  assert.equal(problems.map(problemText), [
+    'alerts.receivers[0] requires url or urlFile',
+    'alerts.receivers[1] sets both url and urlFile: set only one',
+    'alerts.receivers[2].token is required, or tokenFile: the Telegram bot token',
+  ]);
+});
+
+test.run();

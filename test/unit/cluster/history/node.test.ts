@@ -1,0 +1,132 @@
+import { Readable } from 'node:stream';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { historyHandlers } from '../../../../src/cluster/history/calls.ts';
+import { HistoryReconciler, type RemoteHistory } from '../../../../src/cluster/history/node.ts';
+import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
+import { Archive, parseName } from '../../../../src/history/archive.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { Store } from '../../../../src/store/store.ts';
+import { ManualClock, settle } from '../../../support/manual-clock.ts';
+import { MemoryDirectory } from '../../history/memory-directory.ts';
+import { put, write } from '../../store/entries.ts';
+
+const gib = 2 ** 30;
+
+async function machine(id: string, open: (peer: string) => RemoteHistory) {
+  const store = await Store.open();
+  const folder = new MemoryDirectory();
+  const archive = await Archive.open(folder);
+  const clock = new ManualClock();
+  const disk = { state: { low: false, totalBytes: 100 * gib, freeBytes: 50 * gib, lowBytes: 0, reserveBytes: 0 } };
+  const status = { id, membership: { voters: ['a', 'b'], votersOutgoing: [], learners: [] } } as unknown as ConsensusStatus;
+  const settings = { keepMs: 7 * 86_400_000, bytesMax: gib };
+  const keeper = new HistoryReconciler({
+    ...{ store, archive, settings, disk, open, clock, missed: [], logger: silentLogger },
+    isTrusted: () => true,
+    status: () => status,
+  });
+  return { store, folder, archive, clock, disk, keeper };
+}
+
+const noOther = (): RemoteHistory => ({ files: async () => [], read: async () => assert.unreachable() as never });
+
+test('a machine that joined later gets the history from before', async () => {
+  const a = await machine('a', noOther);
+  for (let n = 1; n <= 20; n++) write(a.store, [put(`k${n % 3}`, `${n}`)]);
+  const other: RemoteHistory = {
+    async files() {
+      const { files } = await historyHandlers(a.keeper)['GET /past/files']({}, AbortSignal.timeout(240_000));
+      return files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []);
+    },
+    read: (name) => historyHandlers(a.keeper)['POST /past/file']({ name }, AbortSignal.timeout(240_000)),
+  };
+  const b = await machine('b', () => other);
+  const { index, term, chunks } = a.store.snapshot();
+  await b.store.restore({ index, term }, chunks);
+  write(a.store, [put('k1', 'last')]);
+  write(b.store, [put('k1', 'last')]);
+  b.keeper.start();
+  while (!b.archive.files.some(({ kind, from }) => kind === 'changes' && from === 1)) await settle();
+  await b.keeper.close();
+  for (const revision of [3, 12, 20, 21]) {
+    const [there, here] = [await a.keeper.reader.stateAt(revision), await b.keeper.reader.stateAt(revision)];
+    assert.equal(here.list('').records, there.list('').records);
+  }
+});
+
+test('what is damaged here comes from another machine while somebody reads', async () => {
+  const a = await machine('a', noOther);
+  const other: RemoteHistory = {
+    files: async () => a.archive.files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []),
+    read: async (name) => Readable.from([a.folder.files.get(name)]),
+  };
+  const b = await machine('b', () => other);
+  for (let n = 1; n <= 20; n++) for (const { store } of [a, b]) write(store, [put('k', `${n}`)]);
+  for (const { keeper } of [a, b]) await keeper.close();
+  const damage = ({ files }: MemoryDirectory) => {
+    const [name = ''] = [...files.keys()].filter((one) => one.startsWith('changes'));
+    const damaged = Buffer.from(files.get(name) ?? []);
+    damaged[20]! ^= 0x10;
+    files.set(name, damaged);
+  };
+  const values = async () => {
+    const found: string[] = [];
+    for await (const { value, missing } of b.keeper.reader.versionsOf('k')) found.push(missing ? 'missing' : `${value}`);
+    return found;
+  };
+  damage(b.folder);
+  assert.equal(
+    await values(),
+    Array.from({ length: 20 }, (_, n) => `${20 - n}`),
+  );
+  // The same is damaged everywhere.
+  for (const { folder } of [a, b]) damage(folder);
+  assert.equal(await values(), ['missing']);
+});
+
+test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
+  const { archive, clock, keeper } = await machine('a', noOther);
+  const day = 86_400_000;
+  /** The machine looks once after this time. */
+  const look = async (ms: number) => {
+    await clock.advance(ms);
+    keeper.start();
+    await keeper.close();
+    return archive.files.length;
+  };
+  for (let revision = 1; revision <= 6; revision++) {
+    const atMs = clock.wallMs() - (7 - revision) * day;
+    await archive.add(`state-${revision}-${revision}-${atMs}-${atMs}`, [Buffer.from('a state')]);
+  }
+  const count = await look(0);
+  assert.equal([await look(day / 48), await look(day / 48)], [count, count]);
+  const right = clock.wallMs.bind(clock);
+  clock.wallMs = () => right() + 30 * day;
+  assert.is(await look(10_000), count);
+  clock.wallMs = right;
+  assert.is(await look(10_000), count);
+  await look(3 * day);
+  assert.ok((await look(day / 24)) < count);
+});
+
+test('a full disk drops the history, which begins anew when there is room', async () => {
+  const { store, folder, clock, disk, keeper } = await machine('a', noOther);
+  write(store, [put('a', '1')]);
+  keeper.start();
+  await keeper.close();
+  assert.ok(folder.files.size > 0);
+  disk.state.low = true;
+  keeper.start();
+  await keeper.close();
+  assert.is(folder.files.size, 0);
+  write(store, [put('a', '2')]);
+  disk.state.low = false;
+  keeper.start();
+  await keeper.close();
+  write(store, [put('a', '3')]);
+  clock.advance(1);
+  assert.is(Buffer.from((await keeper.reader.stateAt(3)).get('a')?.value ?? []).toString(), '3');
+});
+
+test.run();

@@ -1,0 +1,175 @@
+/** A machine fetches a new program from the one that keeps it, and takes it only when it is whole and runs. */
+import { hash } from 'node:crypto';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { BinaryStore, headOf } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
+import { OwnProgram } from '../../../../src/cluster/upgrade/linux/own-program.ts';
+import { NodeUpgrade } from '../../../../src/cluster/upgrade/node.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { createLogger } from '../../../../src/lib/logger.ts';
+import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
+import type { UpgradeOrder } from '../../../../src/rpc/messages/upgrade.ts';
+
+const test = suite('upgrade of a machine');
+const folder = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
+test.after(() => rmSync(folder, { recursive: true }));
+
+const architecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
+const { signal } = new AbortController();
+const programOf = (version: string, code = `echo ${version}`) =>
+  Buffer.from(
+    `#!/bin/sh\n# Kontiki ${version} for ${architecture}: a script\n${code}\nexit\nA=1 KONTIKI_BUILD=${version}-b exec it\n`,
+  );
+
+async function kept(content: Buffer) {
+  const files = new BinaryStore(mkdtempSync(join(folder, 'kept-')), systemClock);
+  const sha256 = hash('sha256', content);
+  const half = content.length >> 1;
+  const add = (from: number, to?: number) => files.add({ sha256, from, data: content.subarray(from, to).toString('base64') });
+  assert.equal(
+    [await add(0, half), await add(0, half), await add(half), await add(0)],
+    [half, half, content.length, content.length],
+  );
+  return { files, sha256 };
+}
+
+/** `there`: a machine that runs already. */
+async function machine(
+  content: Buffer,
+  told?: Partial<UpgradeOrder['files']['amd64']>,
+  there?: { place: string; build: string },
+  /** The question about the order that nobody answers. */
+  silentAt = -1,
+) {
+  const { files, sha256 } = await kept(content);
+  const { version, architecture: _own, ...file } = await files.finish(sha256);
+  const place = there?.place ?? join(mkdtempSync(join(folder, 'machine-')), 'kontiki');
+  if (!there) writeFileSync(place, programOf('1'), { mode: 0o755 });
+  const order: UpgradeOrder = {
+    id: 'o',
+    version,
+    files: { [architecture]: { ...file, ...told } },
+    holder: 'h',
+    to: 'new',
+    turn: 'me',
+    changed: ['me'],
+  };
+  const seen: { facts?: ProgramFacts; restarts: number; fetches: number } = { restarts: 0, fetches: 0 };
+  let questions = 0;
+  const part = new NodeUpgrade({
+    id: 'me',
+    program: new OwnProgram({ KONTIKI_FILE: place, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' }, 'file:///x'),
+    channel: {
+      async order() {
+        if (questions++ === silentAt) throw new Error('no quorum');
+        return order;
+      },
+      async download(_holder, { from }) {
+        const first = seen.fetches++ === 0;
+        const all = files.read(sha256, from, signal);
+        return first ? cutOff(all) : all;
+      },
+      async report(facts) {
+        seen.facts = facts;
+      },
+    },
+    restart: () => void seen.restarts++,
+    clock: { ...systemClock, setTimer: (_ms, callback) => systemClock.setTimer(0, callback) },
+    logger: createLogger('test', 'fatal' as 'error'),
+  });
+  return { part, seen, place, order };
+}
+
+async function* cutOff(all: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of all) {
+    yield chunk.subarray(0, 10);
+    throw new Error('the connection broke');
+  }
+}
+
+test('it goes on where the connection broke, puts the program on trial and restarts once', async () => {
+  const { part, seen, place } = await machine(programOf('2'));
+  await part.reconcile(signal);
+  await part.reconcile(signal);
+  assert.equal([seen.restarts, seen.fetches, seen.facts], [1, 2, undefined]);
+  assert.equal(readFileSync(`${place}.next`), programOf('2'));
+  assert.equal(readFileSync(`${place}.old`), programOf('1'));
+  // The script waits in the background for a while; without this file it does nothing then.
+  rmSync(`${place}.starts`, { force: true });
+});
+
+test('a cluster that cannot tell for a while is no fault of the program, which is not fetched again', async () => {
+  const { part, seen, place } = await machine(programOf('2'), undefined, undefined, 1);
+  await part.reconcile(signal).then(
+    () => assert.unreachable(),
+    (error: Error) => assert.is(error.message, 'no quorum'),
+  );
+  assert.equal([seen.facts, seen.restarts, readFileSync(place, 'utf8')], [undefined, 0, String(programOf('1'))]);
+  const { fetches } = seen;
+  await part.reconcile(signal);
+  assert.equal([seen.fetches, seen.restarts], [fetches, 1]);
+});
+
+test('a version on trial is confirmed when its turn is over, or there is another order', async () => {
+  for (const change of [{ turn: undefined }, { id: 'next', turn: undefined, changed: [] }]) {
+    const { part, place, order } = await machine(programOf('2'));
+    await part.reconcile(signal);
+    const start = () => writeFileSync(`${place}.starts`, 'a start\n');
+    start();
+    const now = await machine(programOf('2'), undefined, { place, build: '2-b' });
+    await now.part.reconcile(signal);
+    assert.ok(existsSync(`${place}.starts`), 'it is still its turn');
+    Object.assign(now.order, change);
+    await now.part.reconcile(signal);
+    assert.equal(readFileSync(place), programOf('2'));
+    assert.equal([existsSync(`${place}.starts`), now.seen.restarts, order.id], [false, 0, 'o']);
+  }
+});
+
+test('what is damaged, or does not run here, is refused, and the daemon runs on', async () => {
+  for (const [content, told, why] of [
+    [programOf('2'), { sha256: 'f'.repeat(64) }, /checksum mismatch/],
+    [programOf('2', 'echo this machine has no room >&2; exit 1'), {}, /no room/],
+    [programOf('2', 'echo 3'), {}, /the binary reports 3/],
+  ] as const) {
+    const { part, seen, place } = await machine(content, told);
+    await part.reconcile(signal);
+    assert.is(seen.restarts, 0);
+    assert.equal([seen.facts?.failed?.order, seen.facts?.failed?.what], ['o', 'refused']);
+    assert.match(seen.facts?.failed?.detail ?? '', why);
+    assert.equal(readFileSync(place), programOf('1'));
+    await part.reconcile(signal);
+    assert.is(seen.fetches, 2, 'it does not try again');
+  }
+});
+
+test('nothing happens without its turn', async () => {
+  const { part, seen, place, order } = await machine(programOf('2'));
+  order.turn = 'other';
+  await part.reconcile(signal);
+  assert.equal([seen.fetches, existsSync(`${place}.next`)], [0, false]);
+});
+
+test('another file is no program of Kontiki, and a damaged one is refused', async () => {
+  const { files, sha256 } = await kept(Buffer.from('#!/bin/sh\necho something else\n'));
+  const refused = (name: string) =>
+    files.finish(name).then(
+      () => '',
+      ({ message }: Error) => message,
+    );
+  assert.match(await refused(sha256), /not a Kontiki release binary/);
+  const name = 'a'.repeat(64);
+  await files.add({ sha256: name, from: 0, data: 'AAAA' });
+  assert.match(await refused(name), /checksum mismatch/);
+  assert.match(await refused(name), /was not uploaded/);
+  assert.match(await refused('../../etc/passwd'), /SHA-256/);
+  const script = readFileSync('scripts/package/unpack.sh', 'utf8');
+  const values: Record<string, string> = { VERSION: '1', ARCHITECTURE: 'arm64', NAME: '1-abc' };
+  const head = script.replace(/@([A-Z_]+)@/g, (_, key: string) => values[key] ?? '0');
+  assert.equal(headOf(head), { version: '1', architecture: 'arm64', build: '1-abc' });
+});
+
+test.run();

@@ -1,0 +1,160 @@
+/** The address that the machines share, with simulated time: when a machine takes it, and that no two have it. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Link } from '../../../../src/agent/network/ip-tool.ts';
+import { VipHolder } from '../../../../src/cluster/vip/leader.ts';
+import { successorFor } from '../../../../src/cluster/vip/plan.ts';
+import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
+import { delay } from '../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const ip = '192.0.2.10';
+/** The kernel takes an address away up to a quarter of a second late. */
+const kernelMs = 1_250;
+
+/** One network with two machines. `term` is the quorum's; a machine that is cut off asks in vain. */
+class Network {
+  readonly clock = new ManualClock();
+  readonly log: string[] = [];
+  readonly until = { a: 0, b: 0, stranger: 0 };
+  readonly reaches = { a: true, b: true };
+  term = 0;
+  /** How long the kernel of a machine takes to get an address. */
+  busyMs = 0;
+  /** How long the quorum takes to confirm. */
+  confirmsMs = 0;
+  /** How often a machine has asked who answers. */
+  asked = 0;
+  readonly a = this.#machine('a');
+  readonly b = this.#machine('b');
+
+  #machine(name: 'a' | 'b'): VipHolder {
+    const { clock, until, reaches, log } = this;
+    const others = () => (['a', 'b', 'stranger'] as const).filter((one) => one !== name && until[one] > clock.monotonicMs());
+    const machine = new VipHolder({
+      leads: async (term) => {
+        await delay(clock, reaches[name] ? this.confirmsMs : 1_000);
+        return reaches[name] && term === this.term;
+      },
+      assigner: {
+        prepare() {},
+        linkTo: async () => ({ ifname: 'eth0' }) as Link,
+        answererOf: async () => {
+          this.asked++;
+          await delay(clock, 250);
+          return others().find((other) => other === 'stranger' || reaches[other]);
+        },
+        assign: async () => {
+          await delay(clock, this.busyMs);
+          const nowMs = clock.monotonicMs();
+          if (until[name] <= nowMs) log.push(`${name} after ${nowMs}`);
+          assert.equal(others(), [], `${name} takes it at ${nowMs}`);
+          until[name] = nowMs + kernelMs;
+        },
+        async release() {
+          until[name] = 0;
+          log.push(`not ${name}`);
+        },
+        async announce() {},
+      },
+      transferLeadership: async () => {},
+      serve: async () => () => log.push(`${name} serves no more`),
+      nodeName: name,
+      clock,
+      logger: silentLogger,
+    });
+    machine.share(ip);
+    machine.start();
+    return machine;
+  }
+
+  elect(machine: 'a' | 'b'): void {
+    this.term++;
+    this[machine].lead({ role: 'leader', term: this.term });
+  }
+
+  end = () => Promise.all([this.clock.advance(3_000), this.a.stop(), this.b.stop()]);
+}
+
+test('a leader that is cut off loses the address before the next one has it, within three seconds', async () => {
+  for (const electedMs of [0, 400, 800]) {
+    const network = new Network();
+    network.elect('a');
+    await network.clock.until(() => network.until.a > 0, 'a has it');
+    await network.clock.advance(5_000);
+    const brokenMs = network.clock.monotonicMs();
+    network.reaches.a = false;
+    await network.clock.advance(electedMs);
+    network.elect('b');
+    await network.clock.until(() => network.until.b > 0, 'b has it');
+    const tookMs = network.clock.monotonicMs() - brokenMs;
+    assert.ok(tookMs < 2_600, `${tookMs} ms`);
+    network.a.lead({ role: 'follower', term: network.term });
+    await network.end();
+  }
+});
+
+test('a leader that steps down gives it up at once, and what it served there ends', async () => {
+  const network = new Network();
+  network.elect('a');
+  await network.clock.until(() => network.until.a > 0, 'a has it');
+  network.log.length = 0;
+  network.term++;
+  network.a.lead({ role: 'follower', term: network.term });
+  await network.clock.advance(1);
+  assert.equal(network.log, ['not a', 'a serves no more']);
+  await network.end();
+});
+
+test('a machine that is too busy keeps it only while a quorum still confirms that it leads', async () => {
+  const network = new Network();
+  network.busyMs = 400;
+  network.elect('a');
+  await network.clock.until(() => network.until.a > 0, 'a has it');
+  await network.clock.advance(5_000);
+  assert.is(network.log.length, 1, 'without a break');
+  await network.end();
+});
+
+test('who leads on does not ask again who answers, after late confirmations and when the address has run out', async () => {
+  const network = new Network();
+  network.confirmsMs = 400;
+  network.elect('a');
+  await network.clock.advance(5_000);
+  assert.equal(network.log, [], 'no confirmation was in time');
+  network.confirmsMs = 100;
+  await network.clock.until(() => network.until.a > 0, 'a has it');
+  network.reaches.a = false;
+  await network.clock.advance(3_000);
+  assert.is(network.log.at(-1), 'a serves no more');
+  network.reaches.a = true;
+  await network.clock.until(() => network.until.a > 0, 'a has it again');
+  assert.is(network.asked, 1);
+  await network.end();
+});
+
+test('an address that somebody else has is left to them, and is taken when they are gone', async () => {
+  const network = new Network();
+  network.until.stranger = 20_000;
+  network.elect('a');
+  await network.clock.advance(10_000);
+  assert.equal([network.a.trouble, network.log], [{ type: 'taken', by: 'stranger' }, []]);
+  await network.clock.advance(16_000);
+  assert.equal([network.a.trouble, network.log.length], [undefined, 1]);
+  await network.end();
+});
+
+test('a leader in another network hands over to a living voter in that of the address', () => {
+  const members = [
+    { id: 'far', apiAddress: '198.51.100.1' },
+    ...['a', 'b', 'worker'].map((id, index) => ({ id, apiAddress: `192.0.2.${index + 1}` })),
+  ];
+  const progress = { a: { active: false, match: 9 }, b: { active: true, match: 7 } };
+  const status = { id: 'far', membership: { voters: ['far', 'a', 'b'] }, progress } as unknown as ConsensusStatus;
+  assert.is(successorFor(ip, status, members), 'b');
+  assert.is(successorFor('203.0.113.5', status, members), undefined, 'nobody is there');
+  assert.is(successorFor('2001:db8::5', status, members), undefined);
+});
+
+test.run();
