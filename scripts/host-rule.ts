@@ -17,6 +17,7 @@ const directories: string[] = [
   'cluster/settings/',
   'cluster/state/',
   'config/',
+  'data-dir/',
   'cluster/alerts/',
   'cluster/backup/',
   'cluster/gitops/',

@@ -1,7 +1,7 @@
 /** The parts that start and watch the daemon's other threads and processes. */
 import type { Joining } from '../cluster/membership/node.ts';
 import { type PartContext, Reconciler } from '../cluster/part.ts';
-import { showParts } from '../cluster/state/metrics.ts';
+import { showParts } from '../cluster/state/index.ts';
 import { silenceMsMax, type WatchedPart } from '../lib/watchdog.ts';
 import { agentOptions } from './agent/agent-options.ts';
 import type { AgentHandle, Platform } from './platform.ts';

@@ -6,14 +6,20 @@ import { backupPart, snapshotsPart, workerBackupPart } from '../cluster/backup/i
 import { gitopsPart } from '../cluster/gitops/index.ts';
 import { closeHistoryPart, historyPart, openHistoryPart } from '../cluster/history/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
-import { membershipCallsPart } from '../cluster/membership/calls.ts';
+import {
+  announcePart,
+  feedPart,
+  joinPart,
+  membershipCallsPart,
+  openClusterPart,
+  removalPart,
+  votersPart,
+  workerPeerPart,
+} from '../cluster/membership/index.ts';
 import type { Joining } from '../cluster/membership/node.ts';
-import { announcePart, joinPart, openClusterPart, votersPart } from '../cluster/membership/part.ts';
-import { feedPart, removalPart, workerPeerPart } from '../cluster/membership/worker-part.ts';
-import { pkiCallsPart } from '../cluster/pki/calls.ts';
-import { issuerPart, keyRotationPart, workerKeysPart } from '../cluster/pki/part.ts';
+import { issuerPart, keyRotationPart, pkiCallsPart, workerKeysPart } from '../cluster/pki/index.ts';
 import type { People } from '../cluster/pki/users/users.ts';
-import { settingsPart, workerSettingsPart } from '../cluster/settings/part.ts';
+import { settingsPart, workerSettingsPart } from '../cluster/settings/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { startUpgradePart, upgradePart, workerUpgradePart } from '../cluster/upgrade/index.ts';
 import { vipCheckPart, vipPart } from '../cluster/vip/index.ts';

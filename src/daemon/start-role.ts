@@ -1,6 +1,6 @@
 /** Starts and stops the parts of a control-plane node or a worker. */
 import type { DaemonContext } from '../cluster/context.ts';
-import { depart } from '../cluster/membership/leave/departure.ts';
+import { depart } from '../cluster/membership/index.ts';
 import type { Joining } from '../cluster/membership/node.ts';
 import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';

@@ -1,13 +1,9 @@
 /** The parts that hold a control-plane node's replica of the state. */
 
 import type { DaemonContext } from '../cluster/context.ts';
-import { HealthTable } from '../cluster/membership/health-table.ts';
-import { awayOf } from '../cluster/membership/planned-restart.ts';
-import { noteDamage } from '../cluster/membership/replace/log-damage.ts';
+import { awayOf, HealthTable, noteDamage } from '../cluster/membership/index.ts';
 import type { PartContext } from '../cluster/part.ts';
-import { DecisionJournal } from '../cluster/state/decision-journal.ts';
-import { watchDiskSpace } from '../cluster/state/disk-pressure.ts';
-import { StateReplica } from '../cluster/state/state-replica.ts';
+import { DecisionJournal, StateReplica, watchDiskSpace } from '../cluster/state/index.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { commonPeerOptions } from '../peer/peer-options.ts';
 import type { PeerRunner } from '../peer/peer-protocol.ts';

@@ -20,7 +20,7 @@ import { putOwnFacts } from '../../records/member-record.ts';
 import { authorityOf, createAuthority } from '../../records/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { DaemonContext } from '../context.ts';
-import { Encryption } from '../state/encryption.ts';
+import { Encryption } from '../state/index.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { rangeProblems, withSecondFamily } from './cidrs.ts';
 import { openClusterKey } from './join/cluster-key.ts';

@@ -10,7 +10,7 @@ import { NodeError } from '../../lib/node-error.ts';
 import type { AskPeer } from '../../rpc/questions.ts';
 import { decodeKeys, encryptionKeysKey } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { askForClusterKey } from '../membership/join/cluster-key.ts';
+import { askForClusterKey } from '../membership/index.ts';
 import { Reconciler, records } from '../part.ts';
 import { rotationRecord, storedKeyRecords } from './record.ts';
 

@@ -5,9 +5,9 @@ import { alertsIn, fillingText, fillingUp } from '../../cluster/alerts/index.ts'
 import { backupReport } from '../../cluster/backup/index.ts';
 import { manifestStatus } from '../../cluster/gitops/index.ts';
 import type { OpenedCluster } from '../../cluster/membership/bootstrap.ts';
-import { rangeProblems } from '../../cluster/membership/cidrs.ts';
+import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { PartContext } from '../../cluster/part.ts';
-import { rotationProgress } from '../../cluster/pki/progress.ts';
+import { rotationProgress } from '../../cluster/pki/index.ts';
 import type { FollowedSettings } from '../../cluster/settings/node.ts';
 import type { StateReplica } from '../../cluster/state/state-replica.ts';
 import { upgradeReport } from '../../cluster/upgrade/index.ts';

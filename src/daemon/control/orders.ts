@@ -2,11 +2,10 @@
 
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
-import type { SnapshotSource } from '../../cluster/backup/index.ts';
-import { backupKeyRoute } from '../../cluster/backup/index.ts';
-import { joinOffer } from '../../cluster/membership/calls.ts';
+import { backupKeyRoute, type SnapshotSource } from '../../cluster/backup/index.ts';
+import { joinOffer } from '../../cluster/membership/index.ts';
 import type { JoinService } from '../../cluster/membership/join/join.ts';
-import { accessHandlers } from '../../cluster/pki/calls.ts';
+import { accessHandlers } from '../../cluster/pki/index.ts';
 import type { People } from '../../cluster/pki/users/users.ts';
 import { upgradeReport } from '../../cluster/upgrade/index.ts';
 import type { NodeConfig } from '../../config/config.ts';

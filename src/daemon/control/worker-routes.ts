@@ -2,9 +2,9 @@
 
 import { type BackupScheduler, backupSettings } from '../../cluster/backup/index.ts';
 import { type GitopsPlatform, scanDirectory } from '../../cluster/gitops/index.ts';
-import { rangeProblems } from '../../cluster/membership/cidrs.ts';
+import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
-import { workerReport } from '../../cluster/settings/plan.ts';
+import { workerReport } from '../../cluster/settings/index.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Host } from '../../host/host.ts';
 import { timeoutSignal } from '../../lib/clock.ts';

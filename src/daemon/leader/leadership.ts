@@ -1,6 +1,6 @@
 /** Runs what only the leader runs, for one term at a time: the controllers, the bootstrap objects, and the parts' leader tasks. */
 import { isDeepStrictEqual } from 'node:util';
-import { keepSettings } from '../../cluster/settings/leader.ts';
+import { keepSettings } from '../../cluster/settings/index.ts';
 import type { FollowedSettings } from '../../cluster/settings/node.ts';
 import type { Encryption } from '../../cluster/state/encryption.ts';
 import type { StateReplica } from '../../cluster/state/state-replica.ts';

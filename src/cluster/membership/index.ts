@@ -1,0 +1,11 @@
+/** Who belongs to the cluster, and who votes. */
+export { joinOffer, membershipCallsPart } from './calls.ts';
+export { isWithin, rangeProblems } from './cidrs.ts';
+export { HealthTable } from './health-table.ts';
+export { askForClusterKey } from './join/cluster-key.ts';
+export { depart } from './leave/departure.ts';
+export { announcePart, joinPart, openClusterPart, votersPart } from './part.ts';
+export { awayOf } from './planned-restart.ts';
+export { noteDamage } from './replace/log-damage.ts';
+export { feedPart, removalPart, workerPeerPart } from './worker-part.ts';
+export { keepOwnCertificate } from './workers/own-certificate.ts';
