@@ -32,7 +32,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     {
       ...late,
       // Not one of the programs above: compiled code takes memory.
-      witness: 'src/daemon/witness/start.ts',
+      witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
       'volume-backup': 'src/agent/volumes/local/backup-process.ts',
       unpack: 'src/agent/images/layers/unpack-process.ts',
@@ -55,7 +55,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/streams/pod-connection.pl',
     'agent/volumes/local/disk-guard.pl',
     'agent/volumes/local/volume-room.pl',
-    'daemon/witness/return-pages.pl',
+    'daemon/witness/linux/return-pages.pl',
     'agent/ingress/body-limit.lua',
     'agent/ingress/error-pages.lua',
     'agent/ingress/mirror.lua',

@@ -15,7 +15,7 @@ const sources = {
   'peer-thread': '../peer/linux/peer-thread.ts',
   'control-loops': '../daemon/linux/controller-thread.ts',
   agent: '../agent/main.ts',
-  witness: '../daemon/witness/start.ts',
+  witness: '../daemon/witness/linux/start.ts',
   backup: '../cluster/backup/linux/backup-process.ts',
 };
 

@@ -127,7 +127,7 @@ async function up(options: UpOptions): Promise<void> {
   if (options.witness || config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness) {
     if (options.newCluster)
       throw new CliError('Usage', '--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
-    return (await import('../../daemon/witness/enter.ts')).startWitness({ ...config, witness: true }, joining);
+    return (await import('../../daemon/witness/linux/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
   // This comes after the changes of the environment, of which a thread gets a copy.

@@ -1,22 +1,22 @@
 /** What a witness needs other machines for before it can start: its place in the cluster, or another identity after its log was lost. */
 
-import { Joiner } from '../../cluster/membership/join/reverse-join.ts';
-import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
-import type { Joining } from '../../cluster/membership/node.ts';
-import { askForReplacement, finishReplacement } from '../../cluster/membership/replace/replacement.ts';
-import type { NodeConfig, NodePaths } from '../../config/config.ts';
-import { type Identity, saveIdentity } from '../../data-dir/identity.ts';
-import { writeDurably } from '../../host/linux/durable-file.ts';
-import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
-import { ownNetworks } from '../../host/linux/network.ts';
-import { peerAddress } from '../../lib/addresses.ts';
-import { systemClock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { NodeError } from '../../lib/node-error.ts';
-import type { Member } from '../../peer/peer-protocol.ts';
-import type { MemberRecord } from '../../records/cluster-records.ts';
-import type { AskPeer } from '../../rpc/questions.ts';
-import { createTransport } from '../../transport/index.ts';
+import { Joiner } from '../../../cluster/membership/join/reverse-join.ts';
+import { readGivenToken } from '../../../cluster/membership/linux/token-file.ts';
+import type { Joining } from '../../../cluster/membership/node.ts';
+import { askForReplacement, finishReplacement } from '../../../cluster/membership/replace/replacement.ts';
+import type { NodeConfig, NodePaths } from '../../../config/config.ts';
+import { type Identity, saveIdentity } from '../../../data-dir/identity.ts';
+import { writeDurably } from '../../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../../host/linux/index.ts';
+import { ownNetworks } from '../../../host/linux/network.ts';
+import { peerAddress } from '../../../lib/addresses.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import type { MemberRecord } from '../../../records/cluster-records.ts';
+import type { AskPeer } from '../../../rpc/questions.ts';
+import { createTransport } from '../../../transport/index.ts';
 
 const askMs = 10_000;
 

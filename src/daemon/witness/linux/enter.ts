@@ -3,23 +3,23 @@
  * identity (become-member.ts): what that needs is not kept in memory, and not read by other starts.
  */
 import { existsSync } from 'node:fs';
-import { demandDisk } from '../../cluster/membership/join/bootstrap-check.ts';
-import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
-import { noteWriter, readNote, returnBy } from '../../cluster/membership/membership-file.ts';
-import { multiaddrOf } from '../../cluster/membership/multiaddr.ts';
-import type { Joining } from '../../cluster/membership/node.ts';
-import { type NodeConfig, pathsOf } from '../../config/config.ts';
-import { chooseNodeIp } from '../../config/linux/node-ip.ts';
-import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
-import { makePrivate } from '../../data-dir/linux/private-directory.ts';
-import { readIfExists } from '../../host/linux/durable-file.ts';
-import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
-import { entryFile } from '../../lib/entry-points.ts';
-import { createLogger } from '../../lib/logger.ts';
-import { NodeError } from '../../lib/node-error.ts';
-import type { Member } from '../../peer/peer-protocol.ts';
-import type { WitnessOptions } from './witness-options.ts';
+import { demandDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
+import { checkStart } from '../../../cluster/membership/linux/start-checks.ts';
+import { noteWriter, readNote, returnBy } from '../../../cluster/membership/membership-file.ts';
+import { multiaddrOf } from '../../../cluster/membership/multiaddr.ts';
+import type { Joining } from '../../../cluster/membership/node.ts';
+import { type NodeConfig, pathsOf } from '../../../config/config.ts';
+import { chooseNodeIp } from '../../../config/linux/node-ip.ts';
+import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../../data-dir/identity.ts';
+import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
+import { makePrivate } from '../../../data-dir/linux/private-directory.ts';
+import { readIfExists } from '../../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../../host/linux/index.ts';
+import { entryFile } from '../../../lib/entry-points.ts';
+import { createLogger } from '../../../lib/logger.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import type { WitnessOptions } from '../witness-options.ts';
 
 /** A witness takes 7 MB less without compiled code and, as it has little to do, hardly more processor time. */
 const flags = ['--lite-mode', '--max-semi-space-size=1', '--disable-warning=ExperimentalWarning'];

@@ -20,7 +20,7 @@ const usualLimits = { bytesMin: 4 << 20, bytesMax: 16 << 20, entriesMax: 4_000 }
 /** The wait after a failure, as while no other machine can be reached. */
 const retryMs = 30_000;
 
-export interface KeptSnapshotOptions {
+export interface OpaqueSnapshotOptions {
   file: string;
   /** Asks another machine for its state. */
   fetch: () => Promise<OfferedSnapshot>;
@@ -29,8 +29,8 @@ export interface KeptSnapshotOptions {
   limits?: typeof usualLimits;
 }
 
-export class KeptSnapshot implements StateMachine {
-  readonly #options: KeptSnapshotOptions;
+export class OpaqueSnapshot implements StateMachine {
+  readonly #options: OpaqueSnapshotOptions;
   #kept: Position = { index: 0, term: 0 };
   #bytes = 0;
   #applied = 0;
@@ -41,7 +41,7 @@ export class KeptSnapshot implements StateMachine {
   #fetching = false;
   #failedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: KeptSnapshotOptions) {
+  constructor(options: OpaqueSnapshotOptions) {
     this.#options = options;
     rmSync(this.#newFile, { force: true });
     const found = headOf(options.file);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry } from '../../../../src/consensus/types.ts';
-import { KeptSnapshot, type KeptSnapshotOptions } from '../../../../src/daemon/witness/kept-snapshot.ts';
+import { OpaqueSnapshot, type OpaqueSnapshotOptions } from '../../../../src/daemon/witness/opaque-snapshot.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { Cluster, statusOf, text, until } from '../../consensus/cluster.ts';
@@ -22,12 +22,12 @@ async function* chunks(...parts: string[]): AsyncGenerator<Uint8Array> {
 const entries = (from: number, to: number): Entry[] =>
   Array.from({ length: to - from + 1 }, (_, at) => ({ index: from + at, term: 2, kind: 'normal', data: text('x') }));
 
-const kept = (fetch: KeptSnapshotOptions['fetch']) => {
+const kept = (fetch: OpaqueSnapshotOptions['fetch']) => {
   rmSync(file, { force: true });
-  return new KeptSnapshot({ file, fetch, clock: systemClock, logger: silentLogger, limits });
+  return new OpaqueSnapshot({ file, fetch, clock: systemClock, logger: silentLogger, limits });
 };
 
-async function contentOf(snapshot: KeptSnapshot): Promise<string> {
+async function contentOf(snapshot: OpaqueSnapshot): Promise<string> {
   const { chunks: parts } = await snapshot.snapshot(new AbortController().signal);
   let all = '';
   for await (const part of parts) all += Buffer.from(part);
@@ -40,7 +40,7 @@ test('what a leader has sent is there after a restart, byte for byte', async () 
   const snapshot = kept(never);
   assert.equal(snapshot.durable(), { index: 0, term: 0 });
   await snapshot.restore({ index: 7, term: 2 }, chunks('one ', 'two'));
-  const again = new KeptSnapshot({ file, fetch: never, clock: systemClock, logger: silentLogger });
+  const again = new OpaqueSnapshot({ file, fetch: never, clock: systemClock, logger: silentLogger });
   assert.equal(again.durable(), { index: 7, term: 2 });
   assert.is(await contentOf(again), 'one two');
 });

@@ -5,39 +5,39 @@
 
 import { execFile } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
-import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
-import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
-import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
-import { pollingChannel } from '../../cluster/upgrade/channels.ts';
-import { OwnProgram, replacedCode } from '../../cluster/upgrade/linux/own-program.ts';
-import { NodeUpgrade } from '../../cluster/upgrade/node.ts';
-import { AddressWatch } from '../../config/address-watch.ts';
-import { pathsOf } from '../../config/paths.ts';
-import { ConsensusNode, FileLogStorage } from '../../consensus/index.ts';
-import { readIdentity, removedMessage, saveIdentity } from '../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
-import { GossipLoop } from '../../gossip/gossip-loop.ts';
-import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
-import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
-import { peerAddress } from '../../lib/addresses.ts';
-import { daemonClock } from '../../lib/aligned-clock.ts';
-import { systemClock } from '../../lib/clock.ts';
-import { errorMessage } from '../../lib/errors.ts';
-import { createLogger } from '../../lib/logger.ts';
-import { systemRandom } from '../../lib/random.ts';
-import { RepeatingTask } from '../../lib/repeating-task.ts';
-import { version } from '../../lib/version.ts';
-import { LearnedAddresses } from '../../peer/learned-addresses.ts';
-import { readOffered } from '../../peer/log/snapshot-head.ts';
-import type { Member } from '../../peer/peer-protocol.ts';
-import { takenByte, VoterRelay } from '../../peer/voter-relay.ts';
-import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../rpc/questions.ts';
-import { createTransport } from '../../transport/index.ts';
-import { witnessClient } from './calls.ts';
-import { serveControl } from './control.ts';
-import { KeptSnapshot } from './kept-snapshot.ts';
+import { RemovalWatch } from '../../../cluster/membership/leave/removal-watch.ts';
+import { askConfirmed } from '../../../cluster/membership/replace/confirmed-index.ts';
+import { logDamage, noteDamage } from '../../../cluster/membership/replace/log-damage.ts';
+import { pollingChannel } from '../../../cluster/upgrade/channels.ts';
+import { OwnProgram, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
+import { NodeUpgrade } from '../../../cluster/upgrade/node.ts';
+import { AddressWatch } from '../../../config/address-watch.ts';
+import { pathsOf } from '../../../config/paths.ts';
+import { ConsensusNode, FileLogStorage } from '../../../consensus/index.ts';
+import { readIdentity, removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
+import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
+import { GossipLoop } from '../../../gossip/gossip-loop.ts';
+import { readIfExists, writeDurably } from '../../../host/linux/durable-file.ts';
+import { linuxFiles, linuxHost } from '../../../host/linux/index.ts';
+import { peerAddress } from '../../../lib/addresses.ts';
+import { daemonClock } from '../../../lib/aligned-clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import { createLogger } from '../../../lib/logger.ts';
+import { systemRandom } from '../../../lib/random.ts';
+import { RepeatingTask } from '../../../lib/repeating-task.ts';
+import { version } from '../../../lib/version.ts';
+import { LearnedAddresses } from '../../../peer/learned-addresses.ts';
+import { readOffered } from '../../../peer/log/snapshot-head.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import { takenByte, VoterRelay } from '../../../peer/voter-relay.ts';
+import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../../rpc/questions.ts';
+import { createTransport } from '../../../transport/index.ts';
+import { witnessClient } from '../calls.ts';
+import { serveControl } from '../control.ts';
+import { OpaqueSnapshot } from '../opaque-snapshot.ts';
+import type { WitnessOptions } from '../witness-options.ts';
 import { returnPages } from './return-pages.ts';
-import type { WitnessOptions } from './witness-options.ts';
 
 /** The tick is as in peer-thread.ts. */
 const tickMs = 50;
@@ -75,7 +75,7 @@ let members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
 
 let fetches = 0;
 mkdirSync(paths.store, { recursive: true, mode: 0o700 });
-const snapshot = new KeptSnapshot({
+const snapshot = new OpaqueSnapshot({
   file: `${paths.store}/snapshot`,
   async fetch() {
     const { leader } = node.status();
