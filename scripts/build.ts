@@ -16,7 +16,7 @@ export async function buildProgram(out: string): Promise<string[]> {
   const lines = new SourceLineTable();
   const { late, files } = await bundlePrograms(
     {
-      machine: 'src/daemon/daemon.ts',
+      daemon: 'src/daemon/linux/daemon.ts',
       'peer-thread': 'src/peer/linux/peer-thread.ts',
       'control-loops': 'src/daemon/linux/controller-thread.ts',
       agent: 'src/agent/main.ts',

@@ -95,7 +95,7 @@ const plugins = [builtInModules, unusedParts, addOns, oneCopy, ownVersion];
 const programsApart: Plugin = {
   name: 'programs apart',
   setup({ onResolve }) {
-    onResolve({ filter: /\/(node\/machine|frequent)\.ts$/ }, ({ path, kind }) =>
+    onResolve({ filter: /\/(daemon\/linux\/daemon|frequent)\.ts$/ }, ({ path, kind }) =>
       kind === 'dynamic-import' ? { path: `./${basename(path, '.ts')}.js`, external: true } : undefined,
     );
   },

@@ -17,6 +17,7 @@ const directories: string[] = [
   'cluster/settings/',
   'cluster/state/',
   'config/',
+  'daemon/',
   'data-dir/',
   'cluster/alerts/',
   'cluster/backup/',

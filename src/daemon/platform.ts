@@ -8,10 +8,12 @@ import type { AlertsPlatform } from '../cluster/alerts/index.ts';
 import type { BackupPlatform } from '../cluster/backup/index.ts';
 import type { GitopsPlatform } from '../cluster/gitops/index.ts';
 import type { HistoryPlatform } from '../cluster/history/index.ts';
+import type { checkStart } from '../cluster/membership/linux/start-checks.ts';
 import type { UpgradePlatform } from '../cluster/upgrade/index.ts';
 import type { VipPlatform } from '../cluster/vip/index.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { openAudit } from '../config/linux/audit.ts';
+import type { chooseNodeIp } from '../config/linux/node-ip.ts';
 import type { Host, Listener } from '../host/host.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
@@ -40,6 +42,11 @@ export interface Platform
   /** Of the daemon's process. */
   pid: number;
   listenApiSocket(server: Pick<Api, 'listenSocket'>, path: string, user: User): Promise<void>;
+  chooseNodeIp: typeof chooseNodeIp;
+  /** Refuses a host that cannot run this node. */
+  checkStart: typeof checkStart;
+  /** Reads the term from a closed Raft log. */
+  readTerm(directory: string): Promise<number>;
   programFacts(): ProgramFacts;
   /** Reads a join token from a file. `-` is standard input. */
   readToken(file: string): Promise<string>;

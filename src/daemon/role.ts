@@ -1,9 +1,8 @@
 /** A role is a list of parts. They start from first to last and stop in reverse. */
-import type { DaemonContext } from '../cluster/context.ts';
-import type { Lifecycle, Part, PartContext, Task } from '../cluster/part.ts';
+import type { PartContext, Task } from '../cluster/part.ts';
 
-/** What the daemon gives to all parts of a role. */
-export interface RoleContext extends PartContext {
+/** The lifetime of a role's parts. */
+export interface Scope extends Pick<PartContext, 'signal' | 'defer' | 'run' | 'whileLeading'> {
   /** What the parts have registered with `whileLeading`. */
   leaderTasks: (() => readonly Task[])[];
   /** Aborts `signal`. */
@@ -12,16 +11,18 @@ export interface RoleContext extends PartContext {
   close(): Promise<void>;
 }
 
+export type RoleContext = PartContext & Scope;
+
 type With<Have, Provides> = [Provides] extends [object] ? Have & Provides : Have;
 
 /**
  * `Have` is what the parts so far provide, so a part that needs anything else does not compile. `Later` is what parts may read from
  * `later` once the node serves requests. It breaks the few cycles: the API serves calls that themselves use the API.
  */
-export class Role<Given, Later = unknown, Have = RoleContext & Given & { later: Later }> {
-  readonly #parts: readonly Part<never, unknown>[];
+export class Role<Given, Later = unknown, Have = Given & { later: Later }> {
+  readonly #parts: readonly ((node: never) => unknown)[];
 
-  constructor(parts: readonly Part<never, unknown>[] = []) {
+  constructor(parts: readonly ((node: never) => unknown)[] = []) {
     this.#parts = parts;
   }
 
@@ -29,8 +30,8 @@ export class Role<Given, Later = unknown, Have = RoleContext & Given & { later: 
     return new Role([...this.#parts, part]);
   }
 
-  /** When a part fails, the caller must `close` the context. */
-  async start(this: Role<Given, Later, Have & Later>, given: RoleContext & Given): Promise<Have> {
+  /** When a part fails, the caller must `close` the scope. */
+  async start(this: Role<Given, Later, Have & Later>, given: Given): Promise<Have> {
     const node = { ...given, handlers: {}, later: {} };
     node.later = node;
     for (const part of this.#parts) {
@@ -42,23 +43,22 @@ export class Role<Given, Later = unknown, Have = RoleContext & Given & { later: 
   }
 }
 
-export function roleContext<Base extends DaemonContext & Lifecycle>(base: Base, parent?: AbortSignal): Base & RoleContext {
+export function createScope(parent?: AbortSignal): Scope {
   const cleanups = new AsyncDisposableStack();
   const stopping = new AbortController();
-  const leaderTasks: RoleContext['leaderTasks'] = [];
+  const leaderTasks: Scope['leaderTasks'] = [];
   const defer = (cleanup: () => unknown) => cleanups.defer(async () => void (await cleanup()));
   return {
-    ...base,
     signal: parent ? AbortSignal.any([stopping.signal, parent]) : stopping.signal,
     defer,
-    run<T extends Task>(task: T): T {
+    run(task) {
       defer(() => task.stop());
       task.start();
       return task;
     },
     leaderTasks,
-    whileLeading: (create: () => readonly Task[]) => void leaderTasks.push(create),
-    abort: (reason: Error) => stopping.abort(reason),
+    whileLeading: (create) => void leaderTasks.push(create),
+    abort: (reason) => stopping.abort(reason),
     close: () => cleanups.disposeAsync(),
   };
 }

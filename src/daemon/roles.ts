@@ -31,13 +31,13 @@ import { statusCallsPart } from './control/machine-routes.ts';
 import { leadershipPart } from './leader/leadership.ts';
 import type { Platform } from './platform.ts';
 import { agentPart, heapPart, loadAgentPart, loadPeerPart, progressPart } from './process-parts.ts';
-import { Role } from './role.ts';
+import { Role, type RoleContext } from './role.ts';
 import { remotePart, rpcPart, workerRpcPart } from './rpc-parts.ts';
 import { diskPressurePart, journalPart, replicaPart, stateCheckPart, storePart } from './state-parts.ts';
 import { whyPart } from './why-part.ts';
 import { agentApiPart, apiProxyPart } from './worker-api.ts';
 
-interface ControlPlaneGiven extends Platform {
+interface ControlPlaneGiven extends RoleContext, Platform {
   join?: Joining;
   disk: DiskSpace;
   demote(index: number): void;
@@ -96,7 +96,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
 
 /** A node that holds no log and no state. It takes part in transport and gossip, and runs pods. */
 export const worker = new Role<
-  Platform & { join?: Joining; promote(): void },
+  RoleContext & Platform & { join?: Joining; promote(): void },
   Partial<ReturnType<typeof apiProxyPart> & ReturnType<typeof leadershipPart>>
 >()
   .add(workerPeerPart)

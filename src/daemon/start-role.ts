@@ -6,7 +6,7 @@ import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { NodeError } from '../lib/node-error.ts';
 import type { Platform } from './platform.ts';
-import { type RoleContext, roleContext } from './role.ts';
+import { createScope, type RoleContext } from './role.ts';
 import { controlPlane, worker } from './roles.ts';
 
 export interface NodeOptions extends DaemonContext, Platform, Omit<Lifecycle, 'leaveCluster'> {
@@ -78,7 +78,7 @@ function contextOf<Options extends NodeOptions>(options: Options, parent?: Abort
     departure = depart({ ...options, stop: context.close }).then(options.onRemoved);
     await departure;
   }
-  const context = roleContext({ ...options, leaveCluster }, parent);
+  const context = { ...options, ...createScope(parent), leaveCluster };
   return { context, departed: () => departure };
 }
 

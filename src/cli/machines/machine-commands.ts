@@ -132,7 +132,7 @@ async function up(options: UpOptions): Promise<void> {
   const manager = takeNotifySocket();
   // This comes after the changes of the environment, of which a thread gets a copy.
   const peerThread = loadAhead();
-  const { createLogger, setDaemonOptions, startDaemon } = await import('../../daemon/daemon.ts');
+  const { createLogger, setDaemonOptions, startDaemon } = await import('../../daemon/linux/daemon.ts');
   setDaemonOptions();
   const logger = createLogger('node', config.log.level);
   if (options.token !== undefined) {

@@ -4,12 +4,15 @@ import { receiverIo } from '../../cluster/alerts/linux/index.ts';
 import { BackupRunner } from '../../cluster/backup/linux/backup-runner.ts';
 import { linuxGitops } from '../../cluster/gitops/linux/index.ts';
 import { endContainers } from '../../cluster/membership/linux/reset.ts';
+import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
 import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
 import { openState } from '../../cluster/membership/replace/replacement.ts';
 import { BinaryStore } from '../../cluster/upgrade/linux/binary-store.ts';
 import { OwnProgram } from '../../cluster/upgrade/linux/own-program.ts';
 import { VipAssigner } from '../../cluster/vip/linux/assigner.ts';
 import { openAudit } from '../../config/linux/audit.ts';
+import { chooseNodeIp } from '../../config/linux/node-ip.ts';
+import { readTerm } from '../../consensus/index.ts';
 import { readOfflineLog } from '../../consensus/offline-log.ts';
 import { DiskDirectory } from '../../history/linux/directory.ts';
 import { linuxHost } from '../../host/linux/index.ts';
@@ -34,6 +37,9 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     listenTcp,
     pid: process.pid,
     listenApiSocket: (server, path, user) => server.listenSocket(path, user),
+    chooseNodeIp,
+    checkStart,
+    readTerm,
     programFacts: () => new OwnProgram().facts,
     readToken: readGivenToken,
     endContainers: (config) => endContainers(config, host.clock),

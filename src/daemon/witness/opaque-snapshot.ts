@@ -1,30 +1,36 @@
 /**
- * What a witness has in place of the state: a snapshot as bytes, which it cannot read, and from which its log goes on. Together they are all that
- * the cluster knows, so a machine that lacks something gets it from here. When the log has grown, another machine gives a newer snapshot.
+ * A witness' state machine: a snapshot that it stores but cannot read. With the log after it, it can bring another node up to date.
+ * When the log has grown, the witness downloads a newer snapshot from another node.
  */
-
-import { closeSync, createReadStream, openSync, readSync, renameSync, rmSync, statSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Entry, StateMachine } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/clock.ts';
+import type { Host } from '../../host/host.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { syncNow } from '../../lib/sync.ts';
-import { type OfferedSnapshot, readHead, snapshotHead, snapshotHeadBytes } from '../../peer/log/snapshot-head.ts';
 
 type Position = { index: number; term: number };
+type Snapshot = Position & { chunks: AsyncIterable<Uint8Array> };
 
-/** The log is in memory. A newer snapshot is worth its way when so much has come since the last: as much as that, within these bounds. */
+/** The log is in memory. A download is worth it once the log is as large as the snapshot, within these bounds. */
 const usualLimits = { bytesMin: 4 << 20, bytesMax: 16 << 20, entriesMax: 4_000 };
-/** The wait after a failure, as while no other machine can be reached. */
+/** After a failed download. */
 const retryMs = 30_000;
+
+export interface SnapshotFiles {
+  /** Throws ENOENT if the file does not exist. */
+  stat(file: string): Position & { bytes: number };
+  /** A newer file may take the name while the chunks are read. */
+  read(file: string, signal: AbortSignal): Promise<Snapshot>;
+  /** Resolves with the size when the content is durable. The directory is not synced. */
+  write(file: string, snapshot: Snapshot): Promise<number>;
+}
 
 export interface OpaqueSnapshotOptions {
   file: string;
-  /** Asks another machine for its state. */
-  fetch: () => Promise<OfferedSnapshot>;
-  clock: Clock;
+  /** From another node. */
+  download: () => Promise<Snapshot>;
+  snapshotFiles: SnapshotFiles;
+  host: Host;
   logger: Logger;
   limits?: typeof usualLimits;
 }
@@ -36,19 +42,22 @@ export class OpaqueSnapshot implements StateMachine {
   #applied = 0;
   /** What came since the snapshot. */
   #since = { entries: 0, bytes: 0 };
-  /** Newer than the log may be. */
+  /** It may be ahead of the log. */
   #fetched: (Position & { bytes: number }) | undefined;
   #fetching = false;
   #failedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: OpaqueSnapshotOptions) {
     this.#options = options;
-    rmSync(this.#newFile, { force: true });
-    const found = headOf(options.file);
-    if (!found) return;
-    this.#kept = found;
-    this.#bytes = statSync(options.file).size;
-    this.#applied = found.index;
+    options.host.files.remove(this.#newFile);
+    try {
+      const { index, term, bytes } = options.snapshotFiles.stat(options.file);
+      this.#kept = { index, term };
+      this.#bytes = bytes;
+      this.#applied = index;
+    } catch (error) {
+      if (errorCode(error) !== 'ENOENT') throw error;
+    }
   }
 
   get #newFile(): string {
@@ -75,36 +84,28 @@ export class OpaqueSnapshot implements StateMachine {
     if (this.#since.entries > entriesMax || this.#since.bytes > enough) void this.#renew();
   }
 
-  async snapshot(signal: AbortSignal): Promise<Position & { chunks: AsyncIterable<Uint8Array> }> {
-    const { file } = this.#options;
-    const kept = this.#kept;
-    if (kept.index === 0) throw new Error('this witness has no snapshot yet');
-    // Opened now, so that a newer one may take its name meanwhile.
-    const handle = await open(file);
-    const { index, term } = await readHeadOf(handle);
-    const chunks = createReadStream(file, { fd: handle, start: snapshotHeadBytes, signal });
-    // Whoever reads it learns of an error, but a transfer may end before anybody does.
-    chunks.on('error', () => undefined);
-    return { index, term, chunks };
+  async snapshot(signal: AbortSignal): Promise<Snapshot> {
+    if (this.#kept.index === 0) throw new Error('this witness has no snapshot yet');
+    return await this.#options.snapshotFiles.read(this.#options.file, signal);
   }
 
   async restore({ index, term }: Position, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const bytes = await writeSnapshot(this.#restoredFile, { index, term, chunks });
+    const bytes = await this.#options.snapshotFiles.write(this.#restoredFile, { index, term, chunks });
     this.#take(this.#restoredFile, { index, term, bytes });
     this.#applied = index;
   }
 
   async #renew(): Promise<void> {
-    const { fetch, clock, logger } = this.#options;
-    if (this.#fetching || this.#fetched || clock.monotonicMs() - this.#failedMs < retryMs) return;
+    const { download, host, logger } = this.#options;
+    if (this.#fetching || this.#fetched || host.clock.monotonicMs() - this.#failedMs < retryMs) return;
     this.#fetching = true;
     try {
-      const offered = await fetch();
-      const bytes = await writeSnapshot(this.#newFile, offered);
+      const offered = await download();
+      const bytes = await this.#options.snapshotFiles.write(this.#newFile, offered);
       this.#fetched = { index: offered.index, term: offered.term, bytes };
       this.#adopt();
     } catch (error) {
-      this.#failedMs = clock.monotonicMs();
+      this.#failedMs = host.clock.monotonicMs();
       logger.warn({ error: errorMessage(error) }, 'failed to fetch a newer snapshot from any node; retrying');
     } finally {
       this.#fetching = false;
@@ -123,50 +124,11 @@ export class OpaqueSnapshot implements StateMachine {
   }
 
   #take(written: string, { index, term, bytes }: Position & { bytes: number }): void {
-    const { file } = this.#options;
-    renameSync(written, file);
-    syncNow(dirname(file));
+    const { file, host } = this.#options;
+    host.files.rename(written, file);
+    host.files.sync(dirname(file));
     this.#kept = { index, term };
     this.#bytes = bytes;
     this.#since = { entries: 0, bytes: 0 };
   }
-}
-
-/** Returns how large it is. Durable when it resolves, but for its name. */
-async function writeSnapshot(file: string, { index, term, chunks }: Omit<OfferedSnapshot, 'from'>): Promise<number> {
-  const handle = await open(file, 'w', 0o600);
-  let bytes = 0;
-  try {
-    await handle.writeFile(snapshotHead(index, term));
-    for await (const chunk of chunks) {
-      await handle.writeFile(chunk);
-      bytes += chunk.byteLength;
-    }
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-  return bytes;
-}
-
-function headOf(file: string): Position | undefined {
-  let handle: number;
-  try {
-    handle = openSync(file, 'r');
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
-  try {
-    const head = Buffer.alloc(snapshotHeadBytes);
-    readSync(handle, head, 0, snapshotHeadBytes, 0);
-    return readHead(head);
-  } finally {
-    closeSync(handle);
-  }
-}
-
-async function readHeadOf(handle: FileHandle): Promise<Position> {
-  const { buffer } = await handle.read(Buffer.alloc(snapshotHeadBytes), 0, snapshotHeadBytes, 0);
-  return readHead(buffer);
 }

@@ -10,7 +10,7 @@ import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { diskPressure, nextDiskLookMs, voterDisks, watchDiskSpace } from '../../../src/cluster/state/disk-pressure.ts';
 import { parseConfig } from '../../../src/config/linux/load.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
-import { startDaemon } from '../../../src/daemon/daemon.ts';
+import { startDaemon } from '../../../src/daemon/linux/daemon.ts';
 import { type DiskSpace, planDisk } from '../../../src/data-dir/disk-space.ts';
 import { LinuxDiskSpace } from '../../../src/data-dir/linux/disk-space.ts';
 import { errorMessage } from '../../../src/lib/errors.ts';

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry } from '../../../../src/consensus/types.ts';
+import { snapshotFiles } from '../../../../src/daemon/witness/linux/snapshot-files.ts';
 import { OpaqueSnapshot, type OpaqueSnapshotOptions } from '../../../../src/daemon/witness/opaque-snapshot.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { Cluster, statusOf, text, until } from '../../consensus/cluster.ts';
 
@@ -22,9 +23,9 @@ async function* chunks(...parts: string[]): AsyncGenerator<Uint8Array> {
 const entries = (from: number, to: number): Entry[] =>
   Array.from({ length: to - from + 1 }, (_, at) => ({ index: from + at, term: 2, kind: 'normal', data: text('x') }));
 
-const kept = (fetch: OpaqueSnapshotOptions['fetch']) => {
+const kept = (download: OpaqueSnapshotOptions['download']) => {
   rmSync(file, { force: true });
-  return new OpaqueSnapshot({ file, fetch, clock: systemClock, logger: silentLogger, limits });
+  return new OpaqueSnapshot({ file, download, snapshotFiles, host: linuxHost(), logger: silentLogger, limits });
 };
 
 async function contentOf(snapshot: OpaqueSnapshot): Promise<string> {
@@ -40,7 +41,7 @@ test('what a leader has sent is there after a restart, byte for byte', async () 
   const snapshot = kept(never);
   assert.equal(snapshot.durable(), { index: 0, term: 0 });
   await snapshot.restore({ index: 7, term: 2 }, chunks('one ', 'two'));
-  const again = new OpaqueSnapshot({ file, fetch: never, clock: systemClock, logger: silentLogger });
+  const again = new OpaqueSnapshot({ file, download: never, snapshotFiles, host: linuxHost(), logger: silentLogger });
   assert.equal(again.durable(), { index: 7, term: 2 });
   assert.is(await contentOf(again), 'one two');
 });

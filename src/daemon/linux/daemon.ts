@@ -1,0 +1,71 @@
+/** The entry point of a control-plane node or a worker: prepares the data directory, and runs the daemon on the real platform. */
+import { finishStaging, isStaged } from '../../cluster/backup/recovery/linux/staging.ts';
+import { demandDisk } from '../../cluster/membership/join/bootstrap-check.ts';
+import { readNote } from '../../cluster/membership/membership-file.ts';
+import { pathsOf } from '../../config/config.ts';
+import { readIdentity } from '../../data-dir/identity.ts';
+import { LinuxDiskSpace } from '../../data-dir/linux/disk-space.ts';
+import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
+import { makePrivate, refuseTakenNames } from '../../data-dir/linux/private-directory.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { createLogger } from '../../lib/logger.ts';
+import { NodeError } from '../../lib/node-error.ts';
+import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
+import { Daemon, type DaemonOptions } from '../daemon.ts';
+import { linuxPlatform } from './platform.ts';
+
+/** They are exported from here, so no other command loads them. */
+export { createLogger } from '../../lib/logger.ts';
+export { setDaemonOptions } from '../../lib/v8-options.ts';
+
+interface Options extends Pick<DaemonOptions, 'config' | 'join' | 'newCluster' | 'onFatal' | 'onRemoved' | 'onReplaced'> {
+  /** Gives a peer thread that has not begun, another one at each call. Default: each is started when it is needed. */
+  peerThread?: () => LoadingThread;
+}
+
+/** Resolves when the node works. Throws NodeError when it cannot. */
+export async function startDaemon(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>> {
+  try {
+    return await start(options);
+  } catch (error) {
+    if (errorCode(error) !== 'ENOSPC') throw error;
+    const { dataDir } = options.config;
+    const advice = 'free up space outside this directory, then start the daemon again';
+    throw new NodeError('DiskFull', `the disk of ${dataDir} is full: ${advice}`, { dataDir }, error);
+  }
+}
+
+async function start(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>> {
+  const { config, newCluster, peerThread } = options;
+  const { dataDir } = config;
+  const paths = pathsOf(dataDir);
+  const platform = linuxPlatform(peerThread);
+  const { files, clock } = platform.host;
+  const nodeLogger = createLogger('node', config.log.level).child({ node: config.nodeName });
+  const logger = nodeLogger.child({ part: 'machine' });
+  for (const warning of config.warnings) logger.warn({}, warning);
+  const note = readNote(files, config);
+  if (!newCluster) demandDisk(files, config, note, readIdentity(files, paths));
+  if (!note && !readIdentity(files, paths) && !isStaged(dataDir)) refuseTakenNames(dataDir);
+  try {
+    const foreign = makePrivate(dataDir);
+    if (foreign.length > 0) {
+      const advice = 'use a dedicated directory, so that Kontiki can deny other users of the host access to it';
+      logger.warn({ dataDir, foreign: foreign.slice(0, 5) }, `dataDir contains unrelated files: ${advice}`);
+    }
+  } catch (error) {
+    throw new NodeError('InvalidConfig', `cannot use dataDir ${dataDir}: ${errorMessage(error)}`, { dataDir }, error);
+  }
+  // This comes first: on a full disk nothing can be written before the reserve is released.
+  const disk = new LinuxDiskSpace(dataDir, logger.child({ part: 'disk' }));
+  takeLock(paths);
+  try {
+    finishStaging(dataDir);
+    const daemon = new Daemon({ ...options, ...platform, paths, disk, clock, logger: nodeLogger });
+    await daemon.start(note);
+    return { endPods: () => daemon.endPods(), stop: () => daemon.stop().finally(() => releaseLock(paths)) };
+  } catch (error) {
+    releaseLock(paths);
+    throw error;
+  }
+}

@@ -1,0 +1,240 @@
+/** The parts of a witness. */
+
+import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
+import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
+import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
+import { Reconciler } from '../../cluster/part.ts';
+import { pollingChannel } from '../../cluster/upgrade/channels.ts';
+import type { Program } from '../../cluster/upgrade/linux/own-program.ts';
+import { NodeUpgrade } from '../../cluster/upgrade/node.ts';
+import { AddressWatch } from '../../config/address-watch.ts';
+import type { NodePaths } from '../../config/config.ts';
+import { type Identity, removedMessage, saveIdentity } from '../../data-dir/identity.ts';
+import type { Host } from '../../host/host.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { RepeatingTask } from '../../lib/repeating-task.ts';
+import { version } from '../../lib/version.ts';
+import { readOffered } from '../../peer/log/snapshot-head.ts';
+import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
+import type { Member } from '../../peer/peer-protocol.ts';
+import { takenByte } from '../../peer/voter-relay.ts';
+import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../rpc/questions.ts';
+import type { RpcClient } from '../../rpc/table.ts';
+import type { Transport } from '../../transport/types.ts';
+import type { Scope } from '../role.ts';
+import { witnessClient } from './calls.ts';
+import { serveControl } from './control.ts';
+import { OpaqueSnapshot, type SnapshotFiles } from './opaque-snapshot.ts';
+import type { WitnessOptions } from './witness-options.ts';
+
+/** The log is in memory, too. */
+const limits = { logEntriesMax: 4_000, logBytesMax: 4 << 20, logFullBytes: 32 << 20 };
+const membersIntervalMs = 10_000;
+const askTimeoutMs = 3_000;
+/** For a forwarded question. The caller waits for 10 s. */
+const forwardTimeoutMs = 8_000;
+/** After this, the status is returned without the latest upgrade. */
+const upgradeReportTimeoutMs = 2_000;
+const releaseMemoryMs = { first: 5_000, interval: 3_600_000 };
+
+export interface WitnessContext extends Scope {
+  options: WitnessOptions;
+  paths: NodePaths;
+  identity: Identity;
+  host: Host;
+  logger: Logger;
+  pid: number;
+  /** The witness closes it. */
+  transport: Transport;
+  openLog(): ReturnType<RaftOptions['openLog']>;
+  snapshotFiles: SnapshotFiles;
+  program: Program;
+  releaseMemory(): Promise<void>;
+  /** Stops all parts and ends the process. */
+  exit(cause: 'removed' | 'replaced' | 'failed'): Promise<void>;
+  /** Stops all parts and runs `kontiki up` again. */
+  restart(reason: string): Promise<void>;
+}
+
+export interface WitnessLater {
+  memberList?: Reconciler;
+}
+
+type Node = WitnessContext & { later: WitnessLater; peer: Peer; ask: AskPeer; remote(id?: string): RpcClient };
+
+/** Starts Raft and gossip. */
+export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
+  const { options, paths, identity, transport, later, host, logger } = node;
+  const { clock, files } = host;
+  const members = JSON.parse(files.read(paths.members) ?? '[]') as Member[];
+  let fetches = 0;
+  files.makeDirectory(paths.store);
+  const stateMachine: OpaqueSnapshot = new OpaqueSnapshot({
+    file: `${paths.store}/snapshot`,
+    async download() {
+      const { leader } = peer.consensus().status();
+      const sources = transport.connected().filter((id) => peer.members().some((one) => one.id === id && one.log !== 'called'));
+      // The leader comes last because it is busy. It is needed when another node's state is damaged.
+      sources.sort((a, b) => Number(a === leader) - Number(b === leader));
+      const from = sources[fetches++ % sources.length];
+      if (from === undefined) throw new Error('no other node is connected');
+      return await readOffered(from, await transport.openStream(from, 'state', timeoutSignal(clock, askTimeoutMs)));
+    },
+    snapshotFiles: node.snapshotFiles,
+    host,
+    logger,
+  });
+  const log = await node.openLog();
+  const ask: AskPeer = (address, request, id) => transport.ask(address, request, timeoutSignal(clock, askTimeoutMs), id);
+  const expectsLog = identity.logged === true;
+  const confirmed = expectsLog ? await askConfirmed(identity.id, members, ask, clock) : undefined;
+
+  /** A witness whose log is lost or damaged must not vote under its identity any more. Its next start asks for a new one. */
+  async function fail(error: unknown): Promise<void> {
+    logger.error({ error }, 'this witness cannot continue');
+    const damage = logDamage(error);
+    if (damage === undefined) return node.exit('failed');
+    await noteDamage(host, paths, identity, damage);
+    await node.restart(damage);
+  }
+  const peer = createPeer(host, {
+    nodeName: identity.nodeName,
+    incarnation: identity.incarnation,
+    transport,
+    version,
+    raft: { openLog: async () => log, stateMachine, limits },
+    onChanged: () => later.memberList?.now(),
+    onFatal: (error) => void fail(error),
+    logger,
+  });
+  node.defer(() => peer.stop());
+  if (options.hint) peer.hint(options.hint);
+  try {
+    await peer.start({ members, bootstrap: false, expectsLog, confirmed });
+    if (!identity.logged) saveIdentity(files, paths, Object.assign(identity, { logged: true }));
+  } catch (error) {
+    await fail(error);
+    throw error;
+  }
+  /** Calls that node, or any control-plane node. */
+  const remote = (id?: string) =>
+    witnessClient(async (signal) => {
+      if (id === undefined) return peer.relay.open('door-control', signal);
+      const stream = await transport.openStream(id, 'door-control', signal);
+      await takenByte(stream, signal);
+      return stream;
+    });
+  return { peer, ask, remote };
+}
+
+/** A witness cannot read the state, so it polls other nodes for the members that hold the log. */
+export function memberListPart({ paths, transport, peer, host, logger, run }: Node) {
+  async function reconcile(): Promise<void> {
+    for (const id of transport.connected()) {
+      const reply = await transport
+        .askMember(id, encodeQuestion({ type: 'log-members' }), timeoutSignal(host.clock, askTimeoutMs))
+        .catch(() => undefined);
+      const members = reply && decodeAnswer('log-members', reply)?.members;
+      if (!members) continue;
+      const text = JSON.stringify(members);
+      if (text === host.files.read(paths.members)) return;
+      host.files.write(paths.members, text);
+      return peer.setMembers(members);
+    }
+  }
+  const failure = 'failed to read the member list; retrying';
+  return {
+    memberList: run(new Reconciler({ clock: host.alignedClock, logger, intervalMs: membersIntervalMs, reconcile, failure })),
+  };
+}
+
+/** Answers nodes that join or restart. */
+export function questionsPart({ identity, transport, peer, remote, memberList, host }: Node & { memberList: Reconciler }): void {
+  const encode = (value: object) => Buffer.from(JSON.stringify(value));
+  const refusal = (why: string) =>
+    encode({ type: 'refused', message: `${identity.nodeName} is a witness, which ${why}: use another node of the cluster` });
+
+  /** As a worker does. The witness may be the only member that another site can reach. */
+  async function forward(from: string, request: Uint8Array): Promise<Uint8Array> {
+    const body = { asked: identity.id, from, request: Buffer.from(request).toString('base64') };
+    const { answer } = await remote().call('POST /cluster/ask', body, timeoutSignal(host.clock, forwardTimeoutMs));
+    memberList.now();
+    return Buffer.from(answer, 'base64');
+  }
+
+  transport.onAsk(async (from, request) => {
+    switch (readQuestion(request)?.type) {
+      case 'hello':
+        return encode({ type: 'hello', knowsWitness: true });
+      case 'logged':
+        return encode({ type: 'logged', index: peer.gossip.loggedBy(from) });
+      case 'progress': {
+        const { role, lastIndex, progress } = peer.consensus().status();
+        return encode({ type: 'progress', ...(role === 'leader' && { leader: { lastIndex, progress } }) });
+      }
+      case 'join':
+      case 'standing':
+        return forward(from, request).catch((error: unknown) => refusal(`could not ask a node (${errorMessage(error)})`));
+      default:
+        return refusal('only votes');
+    }
+  });
+}
+
+export function removalPart({ paths, identity, transport, peer, ask, host, logger, run, exit }: Node): void {
+  const refusers = async () => peer.members().filter(({ id }) => transport.refusedBy().includes(id));
+  function onRemoved(toldBy: string): void {
+    saveIdentity(host.files, paths, { ...identity, removed: true });
+    logger.error({ toldBy }, removedMessage(identity.nodeName));
+    void exit('removed');
+  }
+  run(new RemovalWatch({ clock: host.alignedClock, logger, refusers, ask, onRemoved }));
+}
+
+export function addressPart({ options, host, logger, run, restart }: Node): void {
+  if (options.isNodeIpGiven) return;
+  const { nodeIp: address, nodeInterface: device } = options;
+  const onMoved = () => void restart("the node's IP address changed");
+  run(new AddressWatch({ network: host.network, address, device, onMoved, clock: host.alignedClock, logger }));
+}
+
+export async function controlPart({ paths, identity, transport, peer, remote, pid, host, logger, defer }: Node): Promise<void> {
+  const control = await serveControl({
+    host,
+    path: paths.controlSocket,
+    async status() {
+      const isConnected = transport.connected().length > 0;
+      const report = isConnected
+        ? remote().call('GET /upgrade', undefined, timeoutSignal(host.clock, upgradeReportTimeoutMs))
+        : undefined;
+      const upgrade = (await report?.catch(() => undefined))?.upgrade;
+      return {
+        nodeName: identity.nodeName,
+        pid,
+        witness: true,
+        consensus: peer.consensus().status(),
+        ...(upgrade && { upgrade }),
+      };
+    },
+    open: () => peer.relay.open('door-control', timeoutSignal(host.clock, askTimeoutMs)),
+    onBroken: (error) => logger.debug({ error: errorMessage(error) }, 'control API request aborted'),
+  });
+  defer(() => control.close());
+}
+
+export function upgradePart({ identity: { id }, program, remote, host: { alignedClock: clock }, logger, run, exit }: Node): void {
+  const channel = pollingChannel(remote, clock);
+  const restart = () => void exit('replaced');
+  run(new NodeUpgrade({ id, program, channel, restart, clock, logger: logger.child({ part: 'upgrade' }) }));
+}
+
+/** Much of what the start has read of Node.js is not needed again. */
+export function memoryPart({ releaseMemory, host: { alignedClock: clock }, logger, defer }: Node): void {
+  const onError = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'failed to release unused memory');
+  const task = new RepeatingTask({ clock, intervalMs: releaseMemoryMs.interval, run: releaseMemory, onError });
+  const timer = clock.setTimer(releaseMemoryMs.first, () => task.start());
+  defer(() => task.stop());
+  defer(() => timer.cancel());
+}

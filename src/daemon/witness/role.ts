@@ -1,0 +1,24 @@
+/** A witness votes and holds the log, but has no state, API or pods. It must fit on the smallest computers, so import little here. */
+import { Role } from '../role.ts';
+import {
+  addressPart,
+  controlPart,
+  memberListPart,
+  memoryPart,
+  peerPart,
+  questionsPart,
+  removalPart,
+  upgradePart,
+  type WitnessContext,
+  type WitnessLater,
+} from './parts.ts';
+
+export const witness = new Role<WitnessContext, WitnessLater>()
+  .add(peerPart)
+  .add(memberListPart)
+  .add(questionsPart)
+  .add(removalPart)
+  .add(addressPart)
+  .add(controlPart)
+  .add(upgradePart)
+  .add(memoryPart);
