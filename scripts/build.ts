@@ -25,7 +25,18 @@ export async function buildProgram(out: string): Promise<string[]> {
       frequent: 'src/cli/frequent.ts',
     },
     out,
-    ['machine-commands', 'member-commands', 'reset-command', 'dev-commands', 'dev-up', 'lab', 'identity', 'enter'],
+    [
+      'machine-commands',
+      'member-commands',
+      'reset-command',
+      'reset',
+      'host-cleanup',
+      'dev-commands',
+      'dev-up',
+      'lab',
+      'identity',
+      'enter',
+    ],
     lines,
   );
   const others = await bundle(

@@ -25,9 +25,15 @@ const directories: string[] = [
   'cluster/history/',
   'cluster/upgrade/',
   'cluster/vip/',
+  'daemon/api-proxy.ts',
+  'daemon/control/',
+  'daemon/rpc-parts.ts',
+  'daemon/witness/calls.ts',
+  'daemon/witness/control.ts',
   'gossip/',
   'peer/',
   'records/',
+  'rpc/',
 ];
 
 const systemModules =
@@ -44,7 +50,8 @@ const systemNames = new RegExp(
     .join('|'),
 );
 
-const isLinux = (file: string): boolean => file.includes('/linux/');
+/** A cli.ts is for the CLI, which always runs on Linux. */
+const isLinux = (file: string): boolean => file.includes('/linux/') || file.endsWith('/cli.ts');
 const importsOf = (text: string) => text.matchAll(/^(?:import|export)(?! type)\b[^;]*?from '([^']+)'/gm);
 const importsSystem = (statement: string, specifier: string): boolean =>
   (systemModules.test(specifier) && !pureImports.test(statement)) ||

@@ -77,6 +77,9 @@ const typeOnly: Record<string, string[]> = {
   cli: ['consensus', 'why'],
 };
 
+/** The CLI imports only their cli.ts files. An index.ts would load the daemon's parts, and slow down every command. */
+const daemonModules = ['cluster', 'daemon', 'peer', 'records', 'data-dir'];
+
 /** Files that may import each other in a circle, and count as one file. */
 const oneFile: string[][] = [
   // A value may be a list or a map, whose elements are values.
@@ -122,6 +125,10 @@ function checkImports(file: string, text: string): void {
     if (other === undefined || other === room) continue;
     const allowed = rooms[room]?.includes(other) || (statement.startsWith('import type') && typeOnly[room]?.includes(other));
     if (!allowed) problems.push(`${file}: ${room} may not import ${other} (${specifier})`);
+    // `kontiki up` starts the daemon by a dynamic import of its entry point.
+    const isEntry = basename(path) === 'cli.ts' || (other === 'daemon' && target === undefined);
+    if (room === 'cli' && daemonModules.includes(other) && !isEntry)
+      problems.push(`${file}: export what the CLI needs of ${path} from the cli.ts of its module or feature, and import that`);
   }
 }
 

@@ -62,3 +62,6 @@ export function sameProof(a: string, b: string): boolean {
   const [left, right] = [Buffer.from(a), Buffer.from(b)];
   return left.length === right.length && timingSafeEqual(left, right);
 }
+
+/** The environment variable in which `kontiki up` looks for the token. */
+export const tokenVariable = 'KONTIKI_TOKEN';

@@ -2,7 +2,7 @@
 import { connect } from 'node:net';
 import { type NodePaths, pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
-import { runningDaemon } from '../../data-dir/linux/lock.ts';
+import { runningDaemon } from '../../data-dir/cli.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { CliError } from '../terminal/errors.ts';

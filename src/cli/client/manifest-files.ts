@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { findProgram, kustomizeCommand } from '../../cluster/gitops/linux/find-program.ts';
+import { findProgram, kustomizeCommand } from '../../cluster/gitops/cli.ts';
 import { ManifestMistake } from '../../machinery/errors.ts';
 import { isManifestFile, type Manifest, manifestsIn } from '../../machinery/manifests/reading.ts';
 

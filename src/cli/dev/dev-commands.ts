@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
+import { readGivenToken } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
 import { configVariable } from '../../config/linux/load.ts';
-import { daemonTree } from '../../daemon/linux/process-tree.ts';
+import { daemonTree } from '../../daemon/cli.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';
 import { fillDisk, freeDisk } from '../lab/disk.ts';

@@ -2,7 +2,7 @@
 
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { lockOpen } from '../../data-dir/linux/lock.ts';
+import { lockOpen } from '../../data-dir/cli.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';

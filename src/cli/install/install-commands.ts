@@ -2,7 +2,7 @@
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
+import { readGivenToken } from '../../cluster/membership/cli.ts';
 import type { NodeKeys } from '../../config/config.ts';
 import { endpointOf } from '../../config/endpoint.ts';
 import { configVariable } from '../../config/linux/load.ts';

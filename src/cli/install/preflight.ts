@@ -1,18 +1,16 @@
 /** What `kontiki install` checks before it changes anything. */
 
-import { checkFamilies } from '../../cluster/membership/join/bootstrap-check.ts';
-import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
+import { checkFamilies, checkStart } from '../../cluster/membership/cli.ts';
 import { type NodeConfig, type NodeKeys, pathsOf } from '../../config/config.ts';
 import { endpointOf } from '../../config/endpoint.ts';
 import { loadDaemonConfig } from '../../config/linux/load.ts';
 import { addressesOf, chooseNodeIp } from '../../config/linux/node-ip.ts';
 import { type Remembered, remembered } from '../../config/remembered.ts';
-import { readIdentity, removedMessage } from '../../data-dir/identity.ts';
-import { runningDaemon } from '../../data-dir/linux/lock.ts';
+import { readIdentity, removedMessage, runningDaemon } from '../../data-dir/cli.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/addresses.ts';
-import { parseToken } from '../../records/join-token.ts';
+import { parseToken } from '../../records/cli.ts';
 import { answerOf } from '../machines/reachability.ts';
 import { CliError } from '../terminal/errors.ts';
 import type { Joined } from './service-files.ts';

@@ -2,10 +2,10 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { resetMachine } from '../../cluster/membership/linux/reset.ts';
+import { loadReset } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
-import { readIdentity } from '../../data-dir/identity.ts';
+import { readIdentity } from '../../data-dir/cli.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -195,7 +195,7 @@ async function removeLab(state: LabState): Promise<void> {
   await Promise.all(state.peers.map((peer) => attempt(() => stopPeer(peer, 'SIGTERM'))));
   for (const peer of state.peers) {
     if (readIfExists(peer.configFile) !== undefined)
-      await attempt(() => resetMachine(loadConfig(peer.configFile), 'delete', silentLogger));
+      await attempt(async () => (await loadReset()).resetMachine(loadConfig(peer.configFile), 'delete', silentLogger));
   }
   for (const { disk } of state.peers) if (disk !== undefined) await attempt(() => unmountDisk(disk));
   await attempt(() => new LabNetwork(state.id).down());

@@ -1,6 +1,6 @@
 /** `kontiki config`: checks a machine's configuration, and shows what is in force and why. */
 import type { Command } from 'commander';
-import { type ShownSetting, withCluster } from '../../cluster/settings/report.ts';
+import { type ShownSetting, withCluster } from '../../cluster/settings/cli.ts';
 import { loadConfig, loadSettings } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { SettingsReport } from '../../rpc/messages/settings.ts';

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { loadConfig, loadSettings } from '../../config/linux/load.ts';
-import { runningDaemon } from '../../data-dir/linux/lock.ts';
+import { runningDaemon } from '../../data-dir/cli.ts';
 import { examineBackups } from '../../doctor/backups.ts';
 import { type Finding, good, problem, warning } from '../../doctor/finding.ts';
 import { examineMachine } from '../../doctor/index.ts';

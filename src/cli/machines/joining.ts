@@ -1,6 +1,7 @@
 /** The cluster by which a machine is to be admitted, as the options and the environment of `kontiki up` say. Pure. */
-import { tokenVariable } from '../../cluster/membership/linux/token-file.ts';
-import type { Joining } from '../../cluster/membership/node.ts';
+
+import type { Joining } from '../../cluster/membership/cli.ts';
+import { tokenVariable } from '../../records/cli.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface GivenToken {

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
-import { parseToken } from '../../records/join-token.ts';
+import { parseToken } from '../../records/cli.ts';
 import type { JoinOffer, MemberView, TokenRequest, TokenView } from '../../rpc/messages/membership.ts';
 import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';

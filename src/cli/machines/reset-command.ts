@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
-import { clearMachine, replicasOf, resetMachine, volumesOf } from '../../cluster/membership/linux/reset.ts';
+import { loadReset } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
-import { cleanUpHost } from '../../daemon/linux/host-cleanup.ts';
-import { demandUnlocked } from '../../data-dir/linux/lock.ts';
+import { loadHostCleanup } from '../../daemon/cli.ts';
+import { demandUnlocked } from '../../data-dir/cli.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger } from '../../lib/logger.ts';
@@ -49,7 +49,7 @@ export async function guardReplicas({
 }: ResetOptions): Promise<void> {
   if (keepData || abandonReplicas) return;
   const config = loadConfig(file);
-  const replicas = replicasOf(config);
+  const replicas = (await loadReset()).replicasOf(config);
   if (replicas.length === 0) return;
   const cluster = await withProgress('checking the replicas on this node', askCluster(config));
   stdout.write(judgeReset(config.nodeName, replicas, cluster, deleteVolumes));
@@ -59,6 +59,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
   if (keepData && deleteVolumes) throw new CliError('Usage', '--keep-data and --delete-volumes are mutually exclusive');
   const config = loadConfig(file);
   demandUnlocked(pathsOf(config.dataDir));
+  const { clearMachine, resetMachine, volumesOf } = await loadReset();
   if (!keepData) stdout.write(resetText(config, volumesOf(config), deleteVolumes === true));
   if (!keepData && !deleteVolumes && existsSync(config.placeFile)) {
     stdout.write(
@@ -73,6 +74,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
   }
   // The network of a local cluster's peer is not this one.
   if (!peerWith(file)) {
+    const { cleanUpHost } = await loadHostCleanup();
     for (const error of await cleanUpHost(config, createLogger('node', 'error'))) {
       process.stderr.write(
         `kontiki: failed to remove part of the pod network; it remains until the next boot: ${errorMessage(error)}\n`,

@@ -3,7 +3,7 @@
  * that keeps the volumes is part of disaster recovery and continues without an answer; one that deletes them does not.
  */
 
-import { readNote } from '../../cluster/membership/membership-file.ts';
+import { readNote } from '../../cluster/membership/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { placeOf } from '../../doctor/peers.ts';

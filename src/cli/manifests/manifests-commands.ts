@@ -1,8 +1,6 @@
 /** `kontiki manifests prune`: lists the dropped objects that wait for a confirmation, and has exactly these pruned. */
 import type { Command } from 'commander';
-import { sourceName } from '../../cluster/gitops/applied-sources.ts';
-import { confirmationTimeoutMs } from '../../cluster/gitops/calls.ts';
-import { reasonText } from '../../cluster/gitops/pruning/reasons.ts';
+import { confirmationTimeoutMs, reasonText, sourceName } from '../../cluster/gitops/cli.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { counted } from '../../machinery/words.ts';
 import type { PendingObject, PruneReport } from '../../rpc/messages/gitops.ts';

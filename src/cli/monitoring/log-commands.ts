@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
-import { runningDaemon } from '../../data-dir/linux/lock.ts';
+import { runningDaemon } from '../../data-dir/cli.ts';
 import { logText } from '../../lib/log-text.ts';
 import { stdoutClosed } from '../terminal/closed-pipe.ts';
 import { CliError } from '../terminal/errors.ts';

@@ -1,8 +1,7 @@
 /** What is told of backups that are made by themselves. Pure. */
 
 import type { Stored } from '../../backup/targets/index.ts';
-import { backupOf } from '../../cluster/backup/names.ts';
-import { isKeyMissing } from '../../cluster/backup/plan.ts';
+import { backupOf, isKeyMissing } from '../../cluster/backup/cli.ts';
 import type { BackupStatus, OverdueVolume } from '../../rpc/messages/backup.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';

@@ -6,10 +6,10 @@ import type { Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { readable } from '../../backup/encryption.ts';
 import { isBucket } from '../../backup/target.ts';
-import { RecoveryError } from '../../cluster/backup/recovery/errors.ts';
-import type { LonePeer } from '../../cluster/backup/recovery/linux/lone-peer.ts';
-import type { EncryptedSnapshot, VerifiedSnapshot } from '../../cluster/backup/recovery/linux/snapshot-files.ts';
-import { knownBackup } from '../../cluster/settings/backup-target-file.ts';
+import type { EncryptedSnapshot, LonePeer, VerifiedSnapshot } from '../../cluster/backup/cli.ts';
+import { loadRecover, loadRestore, loadSnapshotFiles, RecoveryError } from '../../cluster/backup/cli.ts';
+import { loadReachable } from '../../cluster/membership/cli.ts';
+import { knownBackup } from '../../cluster/settings/cli.ts';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
@@ -103,7 +103,7 @@ export function addRecoveryCommands(program: Command): void {
 async function save(file: string, options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
   const { clusterKey } = pathsOf(loadConfig(options.config).dataDir);
-  const { saveSnapshotFile } = await import('../../cluster/backup/recovery/linux/snapshot-files.ts');
+  const { saveSnapshotFile } = await loadSnapshotFiles();
   const to = isStandardOutput(file) ? stderr : stdout;
   const saving = saveSnapshotFile(file, () => streamFromCluster(options, 'POST /snapshot'));
   const saved = await withProgress('saving a backup', saving);
@@ -145,7 +145,7 @@ async function list(place: string | undefined, { config, ...output }: SnapshotOp
 async function verify(named: string, options: SnapshotOptions): Promise<void> {
   const isJson = wantsJson(options);
   const secrets = recoveryKeys(options);
-  const { verifySnapshot, verifySnapshotFile } = await import('../../cluster/backup/recovery/linux/snapshot-files.ts');
+  const { verifySnapshot, verifySnapshotFile } = await loadSnapshotFiles();
   let file = named;
   try {
     const { snapshotSource } = await import('./snapshot-source.ts');
@@ -172,15 +172,15 @@ function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJs
 async function restore(named: string, options: SnapshotOptions): Promise<void> {
   await showOutcome(options, async (found, tell, confirm) => {
     const config = loadConfig(options.config);
-    const { verifySnapshotFile } = await import('../../cluster/backup/recovery/linux/snapshot-files.ts');
-    const { checkRestorable, restoreSnapshot, withSnapshotFile } = await import('../../cluster/backup/recovery/linux/restore.ts');
+    const { verifySnapshotFile } = await loadSnapshotFiles();
+    const { checkRestorable, restoreSnapshot, withSnapshotFile } = await loadRestore();
     checkRestorable(config);
     const { snapshotSource } = await import('./snapshot-source.ts');
     const origin = await snapshotSource(named, config);
     const { name: source, read } = origin;
     const secrets = recoveryKeys(options);
     await unlock(origin, secrets, options);
-    const { answering } = await import('../../cluster/membership/reachable.ts');
+    const { answering } = await loadReachable();
     const fromFile = async (file: string) => {
       const snapshot = { ...(await withProgress(`reading ${source}`, verifySnapshotFile(file, secrets))), file: source };
       found.snapshot = snapshot;
@@ -211,7 +211,7 @@ async function recoverHere(options: RecoverCommandOptions): Promise<void> {
     const backup = from.find((each) => isBucket(each) || each.endsWith('.snapshot'));
     if (backup) throw new CliError('Usage', `--from takes data directories; for a backup: kontiki backup restore ${backup}`);
     const config = loadConfig(options.config);
-    const { recover } = await import('../../cluster/backup/recovery/linux/recover.ts');
+    const { recover } = await loadRecover();
     return recover({
       config,
       from,

@@ -1,5 +1,5 @@
 /** What `kontiki recover -o json` tells of the folders and of what would follow. Pure. */
-import type { Inspected, RecoveryPlan } from '../../cluster/backup/recovery/recovery-plan.ts';
+import type { Inspected, RecoveryPlan } from '../../cluster/backup/cli.ts';
 
 export const foldersShown = (inspected: readonly Inspected[]) =>
   inspected.map(({ folder, nodeName, peer, problem, found }) => ({

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
-import { bytesOf } from '../../cluster/backup/recovery/linux/snapshot-files.ts';
+import { loadSnapshotFiles } from '../../cluster/backup/cli.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { CliError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
@@ -62,7 +62,7 @@ export async function unlock(
   { recoveryKey }: RecoveryKeyOptions,
 ): Promise<void> {
   if (!read && !statSync(name, { throwIfNoEntry: false })?.isFile()) return;
-  if (await beginsEncrypted(read ? read() : bytesOf(name))) await secrets();
+  if (await beginsEncrypted(read ? read() : (await loadSnapshotFiles()).bytesOf(name))) await secrets();
   else if (recoveryKey !== undefined || process.env[variable])
     process.stderr.write(`NOTE: ${name} is not encrypted: anyone with write access to its location could have created it\n`);
 }

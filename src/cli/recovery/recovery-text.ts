@@ -1,8 +1,13 @@
 /** The output of backup and recovery. Pure. */
 
-import type { LonePeer } from '../../cluster/backup/recovery/linux/lone-peer.ts';
-import type { EncryptedSnapshot, VerifiedSnapshot } from '../../cluster/backup/recovery/linux/snapshot-files.ts';
-import type { Inspected, RecoveryPlan, UncertainEntry } from '../../cluster/backup/recovery/recovery-plan.ts';
+import type {
+  EncryptedSnapshot,
+  Inspected,
+  LonePeer,
+  RecoveryPlan,
+  UncertainEntry,
+  VerifiedSnapshot,
+} from '../../cluster/backup/cli.ts';
 import { textTable } from '../terminal/output.ts';
 
 /** Longer lists are cut, but their length is always shown. */

@@ -2,9 +2,8 @@
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
-import { backupOf } from '../../cluster/backup/names.ts';
-import { targetAt } from '../../cluster/backup/settings.ts';
-import { knownBackup } from '../../cluster/settings/backup-target-file.ts';
+import { backupOf, targetAt } from '../../cluster/backup/cli.ts';
+import { knownBackup } from '../../cluster/settings/cli.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';

@@ -1,6 +1,6 @@
 /** The parts of a support bundle that come from this node's daemon and API server. */
 import { existsSync } from 'node:fs';
-import { withCluster } from '../../cluster/settings/report.ts';
+import { withCluster } from '../../cluster/settings/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import type { Setting } from '../../config/reference.ts';
 import type { Client } from '../../machinery/client/client.ts';

@@ -1,6 +1,6 @@
 /** The allow-lists of a support bundle: what it takes from the configuration, the daemon and the API. Pure. */
 import { isIP } from 'node:net';
-import type { ShownSetting } from '../../cluster/settings/report.ts';
+import type { ShownSetting } from '../../cluster/settings/cli.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
 import { copiesOf } from '../../machinery/volumes/copies.ts';

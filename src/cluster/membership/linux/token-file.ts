@@ -3,8 +3,6 @@ import { createReadStream } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 
-/** The environment variable in which `kontiki up` looks for the token. */
-export const tokenVariable = 'KONTIKI_TOKEN';
 /** Much more than a token has; what is longer is another file. */
 const charactersMax = 4_096;
 

@@ -1,0 +1,12 @@
+/** What the CLI may import from here. It loads with the command, so keep it light. */
+export { backupOf } from './names.ts';
+export { isKeyMissing } from './plan.ts';
+export { RecoveryError } from './recovery/errors.ts';
+export type { LonePeer } from './recovery/linux/lone-peer.ts';
+export type { EncryptedSnapshot, VerifiedSnapshot } from './recovery/linux/snapshot-files.ts';
+export type { Inspected, RecoveryPlan, UncertainEntry } from './recovery/recovery-plan.ts';
+export { targetAt } from './settings.ts';
+
+export const loadRecover = () => import('./recovery/linux/recover.ts');
+export const loadRestore = () => import('./recovery/linux/restore.ts');
+export const loadSnapshotFiles = () => import('./recovery/linux/snapshot-files.ts');

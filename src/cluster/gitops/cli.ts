@@ -1,0 +1,5 @@
+/** What the CLI may import from here. It loads with the command, so keep it light. */
+export { sourceName } from './applied-sources.ts';
+export { confirmationTimeoutMs } from './calls.ts';
+export { findProgram, kustomizeCommand } from './linux/find-program.ts';
+export { reasonText } from './pruning/reasons.ts';

@@ -1,0 +1,2 @@
+/** What the CLI may import from here. It loads with the command, so keep it light. */
+export { parseToken, tokenVariable } from './join-token.ts';
