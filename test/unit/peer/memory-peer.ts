@@ -91,7 +91,7 @@ function portTo(handlers: Promise<object>, { immediate }: Host): Port {
   };
 }
 
-function inThisThread(host: Host, transport: Transport, log: MemoryLog): PeerRunner {
+export function inThisThread(host: Host, transport: Transport, log: MemoryLog): PeerRunner {
   const start: PeerRunner['start'] = (options, mainHandlers, onExit) => {
     const peerHandlers = Promise.withResolvers<object>();
     const connect = (handlers: object) => {
