@@ -140,8 +140,9 @@ export function memberListPart({ paths, transport, peer, host, logger, run }: No
       if (!members) continue;
       const text = JSON.stringify(members);
       if (text === host.files.read(paths.members)) return;
-      host.files.write(paths.members, text);
-      return peer.setMembers(members);
+      // The transport needs the members even if the disk is full. The next run retries the write.
+      peer.setMembers(members);
+      return host.files.write(paths.members, text);
     }
   }
   const failure = 'failed to read the member list; retrying';
@@ -186,7 +187,12 @@ export function questionsPart({ identity, transport, peer, remote, memberList, h
 export function removalPart({ paths, identity, transport, peer, ask, host, logger, run, exit }: Node): void {
   const refusers = async () => peer.members().filter(({ id }) => transport.refusedBy().includes(id));
   function onRemoved(toldBy: string): void {
-    saveIdentity(host.files, paths, { ...identity, removed: true });
+    try {
+      saveIdentity(host.files, paths, { ...identity, removed: true });
+    } catch (error) {
+      // The members report the removal again after the next start.
+      logger.warn({ code: 'FileWriteFailed', file: paths.identity, error }, 'failed to record that this node was removed');
+    }
     logger.error({ toldBy }, removedMessage(identity.nodeName));
     void exit('removed');
   }
