@@ -107,6 +107,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   scale?: ScaleMapping<T>;
   /** No field manager owns the spec, because the server fills it in and it never changes. */
   unownedSpec?: true;
+  /** By subresource: a field of the status that a write through it does not own. */
+  unownedStatus?: Record<string, string>;
   /** A PUT to a name that does not exist creates it. */
   createOnUpdate?: boolean;
   /** A PUT must name the resourceVersion that it follows. */
@@ -141,7 +143,7 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   warnings?(next: T, previous: T | undefined): string[];
   /** Changes the object before `validateStatusUpdate`: restores fields that this subresource cannot change. */
   prepareStatus?(next: T, previous: T, context: StatusWriteContext): void;
-  validateStatusUpdate?(next: T, previous: T): FieldError[];
+  validateStatusUpdate?(next: T, previous: T, subresource?: string): FieldError[];
 
   /** Changes an object when its deletion begins, and not for repeated requests. */
   prepareDelete?(object: T, context: { nowMs: number }): void;

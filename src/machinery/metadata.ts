@@ -34,7 +34,7 @@ export function validateLabels(labels: Record<string, string> | null | undefined
   return errors;
 }
 
-function validateAnnotations(annotations: Record<string, string> | null | undefined, path: string): FieldError[] {
+export function validateAnnotations(annotations: Record<string, string> | null | undefined, path: string): FieldError[] {
   const errors: FieldError[] = [];
   let bytes = 0;
   for (const [key, value] of Object.entries(annotations ?? {})) {
@@ -46,6 +46,17 @@ function validateAnnotations(annotations: Record<string, string> | null | undefi
     errors.push({ type: 'TooLong', field: path, detail: `may not be more than ${annotationsBytesMax} bytes` });
   }
   return errors;
+}
+
+/** The metadata of a template for claims: only labels and annotations. `path` is that of the metadata. */
+export function validateTemplateMetadata(
+  { labels, annotations, ...others }: Partial<ObjectMeta> = {},
+  path: string,
+): FieldError[] {
+  const forbidden = Object.keys(others).map(
+    (name): FieldError => ({ type: 'Forbidden', field: `${path}.${name}`, detail: 'cannot be set', externalOnly: true }),
+  );
+  return [...validateAnnotations(annotations, `${path}.annotations`), ...validateLabels(labels, `${path}.labels`), ...forbidden];
 }
 
 function validateOwner(owner: OwnerReference, path: string): FieldError[] {

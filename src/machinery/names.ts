@@ -162,3 +162,9 @@ export function isConfigMapKey(value: string): string[] {
   else if (value.startsWith('..')) complaints.push("must not start with '..'");
   return complaints;
 }
+
+/** The rule for roles and bindings, whose names may contain other characters (`system:node`) but must fit into a URL path. */
+export function isPathSegment(name: string): string[] {
+  if (name === '.' || name === '..') return [`may not be '${name}'`];
+  return ['/', '%'].filter((character) => name.includes(character)).map((character) => `may not contain '${character}'`);
+}

@@ -56,6 +56,8 @@ export interface FieldError {
   /** The wrong value. Left out for Required and Forbidden. */
   value?: unknown;
   detail: string;
+  /** Earlier releases lacked the rule. It spares Kontiki's own programs, so that a stored template still gets its pods. */
+  externalOnly?: true;
 }
 
 /** The group and plural name of a resource, for error messages and keys. */

@@ -8,11 +8,12 @@ import { pruneCustom } from '../../machinery/custom/pruning.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { invalidValue } from '../objects/field-errors.ts';
+import { embeddedErrorsAt } from './embedded.ts';
 import { compileValueRules } from './rules.ts';
 import { validateCustom } from './value-validation.ts';
 
 /** Defaults must be valid, and pruning must not change them. */
-export function defaultErrors(schema: JsonSchema, path: string): FieldError[] {
+export function defaultErrors(schema: JsonSchema, path: string, isRoot = true): FieldError[] {
   const errors: FieldError[] = [];
   if (schema.default !== undefined) {
     const at = `${path}.default`;
@@ -21,11 +22,12 @@ export function defaultErrors(schema: JsonSchema, path: string): FieldError[] {
       errors.push(invalidValue(at, schema.default, 'must not have unknown fields'));
     }
     defaultCustom(value, schema);
+    errors.push(...embeddedErrorsAt(value, isRoot ? { ...schema, 'x-kubernetes-embedded-resource': true } : schema, at));
     for (const error of validateCustom(value, schema, undefined, at)) {
       errors.push({ ...error, field: error.field === '<nil>' ? at : error.field });
     }
   }
-  for (const [step, part] of parts(schema)) errors.push(...defaultErrors(part, `${path}.${step}`));
+  for (const [step, part] of parts(schema)) errors.push(...defaultErrors(part, `${path}.${step}`, false));
   return errors;
 }
 

@@ -19,16 +19,17 @@ export function embeddedErrors(object: JsonObject, schema: JsonSchema): FieldErr
 function visit(value: unknown, schema: JsonSchema, path: string): FieldError[] {
   if (Array.isArray(value)) {
     const item = itemSchema(schema);
-    return item ? value.flatMap((member, index) => inside(member, item, `${path}[${index}]`)) : [];
+    return item ? value.flatMap((member, index) => embeddedErrorsAt(member, item, `${path}[${index}]`)) : [];
   }
   if (!isObject(value)) return [];
   return Object.entries(value).flatMap(([name, member]) => {
     const known = propertyOf(schema, name) ?? memberSchema(schema);
-    return known ? inside(member, known, path === '' ? name : `${path}.${name}`) : [];
+    return known ? embeddedErrorsAt(member, known, path === '' ? name : `${path}.${name}`) : [];
   });
 }
 
-function inside(value: unknown, schema: JsonSchema, path: string): FieldError[] {
+/** Also checks `value` itself, if its schema makes it a resource. */
+export function embeddedErrorsAt(value: unknown, schema: JsonSchema, path: string): FieldError[] {
   const errors = schema['x-kubernetes-embedded-resource'] && isObject(value) ? resourceErrors(value, path) : [];
   return [...errors, ...visit(value, schema, path)];
 }

@@ -66,7 +66,7 @@ const checks: Record<string, (value: string) => boolean> = {
   hexcolor: shape(/^#?([0-9a-f]{3}|[0-9a-f]{6})$/i),
   rgbcolor: shape(/^rgb\(\s*(\d|[1-9]\d|1\d\d|2[0-4]\d|25[0-5])(\s*,\s*(\d|[1-9]\d|1\d\d|2[0-4]\d|25[0-5])){2}\s*\)$/),
   ssn: shape(/^\d{3}[- ]?\d{2}[- ]?\d{4}$/),
-  byte: isBase64,
+  byte: (text) => text !== '' && isBase64(text),
   date: isDate,
   duration: (value) => goDuration.test(value) || durationInWords.test(value),
   datetime: isDateTime,

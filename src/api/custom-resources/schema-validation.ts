@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { isObject } from '../../lib/json.ts';
 import type { DefinitionVersion } from '../../machinery/custom/definition.ts';
-import { itemSchema, type JsonSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
+import { itemSchema, type JsonSchema, memberSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';
-import { invalidValue, notPermitted, required } from '../objects/field-errors.ts';
+import { externalOnly, invalidValue, notPermitted, required } from '../objects/field-errors.ts';
 import { defaultErrors, defaultRuleErrors } from './default-validation.ts';
 import { ruleErrors } from './rule-validation.ts';
 import { structuralErrors } from './structural.ts';
@@ -172,6 +172,7 @@ function forbiddenWords(schema: JsonSchema, path: string, place: Place): FieldEr
       errors.push(notPermitted(`${path}.${word}`, `${word} is not supported`));
     }
   }
+  if (schema.$schema) errors.push(invalidValue(path, '', "OpenAPIV3Schema 'schema' is not supported"));
   if (type === 'null') {
     errors.push(notPermitted(`${path}.type`, 'type cannot be set to null, use nullable as an alternative'));
   }
@@ -305,6 +306,25 @@ function validationErrors(schema: JsonSchema, path: string): FieldError[] {
     } else if (fieldPath && /[\r\n]/.test(fieldPath)) {
       errors.push(invalidValue(`${at}.fieldPath`, fieldPath, 'must not contain line breaks'));
     }
+    if (fieldPath && !leadsToField(fieldPath, schema)) {
+      errors.push(...externalOnly([invalidValue(`${at}.fieldPath`, fieldPath, 'must be a valid path')]));
+    }
     return errors;
   });
+}
+
+/** Each step of `fieldPath` is `.name` or `['name']`. */
+function leadsToField(fieldPath: string, schema: JsonSchema): boolean {
+  let place: JsonSchema | undefined = schema;
+  let read = 0;
+  for (const [step, plain, quoted = ''] of fieldPath.matchAll(/\.([^.[\]]+)|\['((?:[^'\\]|\\.)*)'\]/gy)) {
+    if (!place) return false;
+    place = place.properties ? propertyOf(place, plain ?? quoted.replace(/\\(.)/g, '$1')) : anyMember(place);
+    read += step.length;
+  }
+  return place !== undefined && read === fieldPath.length;
+}
+
+function anyMember(schema: JsonSchema): JsonSchema | undefined {
+  return schema.additionalProperties === undefined ? undefined : (memberSchema(schema) ?? {});
 }

@@ -9,7 +9,7 @@ import { isObject } from '../../lib/json.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
-import { invalidValue, notPermitted, required } from '../objects/field-errors.ts';
+import { externalOnly, invalidValue, notPermitted, required } from '../objects/field-errors.ts';
 
 type Level = 'root' | 'field' | 'item';
 
@@ -23,7 +23,7 @@ const emptyType: Record<Level, string> = {
 
 /** Why the schema is not structural. `path` is its place in the definition. */
 export function structuralErrors(schema: JsonSchema, path: string): FieldError[] {
-  return invariants(schema, 'root', path);
+  return [...invariants(schema, 'root', path), ...externalOnly(undeclared(schema, schema, path, path))];
 }
 
 function invariants(schema: JsonSchema, level: Level, path: string): FieldError[] {
@@ -45,6 +45,27 @@ function invariants(schema: JsonSchema, level: Level, path: string): FieldError[
   };
   errors.push(...extensionErrors(schema, path), ...restrictions(schema, skip, path), ...typeErrors(schema, level, path));
   if (level === 'root' || schema['x-kubernetes-embedded-resource']) errors.push(...resourceErrors(schema, level, path));
+  return errors;
+}
+
+/** The fields that allOf, anyOf, oneOf and not restrict must be declared. Kubernetes checks only the restrictions of the root. */
+function undeclared(check: JsonSchema, schema: JsonSchema, checkPath: string, path: string): FieldError[] {
+  const checks = (['allOf', 'anyOf', 'oneOf'] as const).flatMap((word) =>
+    (check[word] ?? []).map((one, index): [string, JsonSchema] => [`${word}[${index}]`, one]),
+  );
+  if (isObject(check.not)) checks.push(['not', check.not]);
+  return checks.flatMap(([step, one]) => undeclaredWithin(one, schema, `${checkPath}.${step}`, path));
+}
+
+function undeclaredWithin(check: JsonSchema, schema: JsonSchema | undefined, checkPath: string, path: string): FieldError[] {
+  if (!schema) return [required(path, `because it is defined in ${checkPath}`)];
+  const errors = undeclared(check, schema, checkPath, path);
+  const item = itemSchema(check);
+  if (item) errors.push(...undeclaredWithin(item, itemSchema(schema), `${checkPath}.items`, `${path}.items`));
+  for (const [name, property] of Object.entries(check.properties ?? {})) {
+    const step = `.properties[${name}]`;
+    errors.push(...undeclaredWithin(property, propertyOf(schema, name), checkPath + step, path + step));
+  }
   return errors;
 }
 

@@ -1,12 +1,14 @@
 /** Validates a claim's spec, in claims and in StatefulSets. Source: API reference, "PersistentVolumeClaimSpec v1 core". */
+
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../machinery/metadata.ts';
-import { isDns1123Subdomain } from '../../machinery/names.ts';
+import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../machinery/pods/pod-defaults.ts';
 import { isQuantity, quantityComplaint, quantityMilli } from '../../machinery/quantity.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { LabelSelector } from '../../machinery/types.ts';
-import { invalidValue, invalidWhen, notPermitted, required, unsupported } from './field-errors.ts';
+import { checkOptional, externalOnly, invalidValue, invalidWhen, notPermitted, required, unsupported } from './field-errors.ts';
 
 export type ClaimSpec = NonNullable<PersistentVolumeClaim['spec']>;
 
@@ -14,7 +16,7 @@ export const accessModes = ['ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOnce', 'R
 export const volumeModes = ['Block', 'Filesystem'];
 
 export function setClaimSpecDefaults(spec: ClaimSpec): void {
-  spec.volumeMode ||= 'Filesystem';
+  spec.volumeMode ??= 'Filesystem';
   canonicalizeQuantities(spec.resources?.requests);
   canonicalizeQuantities(spec.resources?.limits);
 }
@@ -28,13 +30,35 @@ export function validateClaimSpec(spec: ClaimSpec, path: string): FieldError[] {
   if (storage === undefined) errors.push(required(`${path}.resources[storage]`));
   else errors.push(...checkPositive(`${path}.resources[storage]`, storage));
   if (spec.storageClassName) errors.push(...invalidWhen(`${path}.storageClassName`, spec.storageClassName, isDns1123Subdomain));
-  if (spec.volumeMode && !volumeModes.includes(spec.volumeMode)) {
-    errors.push(unsupported(`${path}.volumeMode`, spec.volumeMode, volumeModes));
-  }
-  const { dataSource } = spec;
+  errors.push(...checkOptional(`${path}.volumeMode`, spec.volumeMode, volumeModes));
+  const { dataSource, dataSourceRef, volumeAttributesClassName: attributes } = spec;
   if (dataSource && !dataSource.name) errors.push(required(`${path}.dataSource.name`));
   if (dataSource && !dataSource.kind) errors.push(required(`${path}.dataSource.kind`));
-  return errors;
+  const ofClass = attributes ? invalidWhen(`${path}.volumeAttributesClassName`, attributes, isDns1123Subdomain) : [];
+  const ofSources = [
+    ...validateDataSource(dataSource, `${path}.dataSource`),
+    ...validateDataSource(dataSourceRef, `${path}.dataSourceRef`),
+  ];
+  return [...errors, ...externalOnly([...ofSources, ...validateBothSources(spec, path), ...ofClass])];
+}
+
+function validateDataSource(source: ClaimSpec['dataSourceRef'], path: string): FieldError[] {
+  if (!source) return [];
+  const { apiGroup, kind = '', namespace } = source;
+  const errors = (['name', 'kind'] as const).flatMap((field) => (source[field] ? [] : [required(`${path}.${field}`)]));
+  if (apiGroup) errors.push(...invalidWhen(`${path}.apiGroup`, apiGroup, isDns1123Subdomain));
+  else if (kind !== 'PersistentVolumeClaim') {
+    errors.push(invalidValue(path, kind, "must be 'PersistentVolumeClaim' when referencing the default apiGroup"));
+  }
+  return namespace ? [...errors, ...invalidWhen(`${path}.namespace`, namespace, isDns1123Label)] : errors;
+}
+
+function validateBothSources({ dataSource, dataSourceRef }: ClaimSpec, path: string): FieldError[] {
+  if (!dataSource || !dataSourceRef) return [];
+  const { namespace, ...local } = dataSourceRef;
+  if (!namespace && sameJson(dataSource, local)) return [];
+  const detail = namespace ? 'may not be specified when dataSourceRef.namespace is specified' : 'must match dataSourceRef';
+  return [invalidValue(path, `${path}.dataSource`, detail)];
 }
 
 export function validateAccessModes(modes: string[] | undefined, path: string): FieldError[] {
@@ -50,19 +74,6 @@ export function checkPositive(field: string, value: string): FieldError[] {
   const complaint = quantityComplaint(value);
   if (complaint) return [invalidValue(field, value, complaint)];
   return isQuantity(value) && quantityMilli(value) > 0 ? [] : [invalidValue(field, value, 'must be greater than zero')];
-}
-
-const attributesPath = 'spec.volumeAttributesClassName';
-
-/** Validates the class of claims and volumes. What is stored already stays valid: earlier releases did not look at it. */
-export function validateAttributesClass(name: string | undefined, previous: string | undefined): FieldError[] {
-  return name && name !== previous ? invalidWhen(attributesPath, name, isDns1123Subdomain) : [];
-}
-
-/** Checks changes of claims and volumes: they can get another class, but not lose it. */
-export function checkAttributesKept(name: string | undefined, previous: string | undefined): FieldError[] {
-  const isLost = name == null && previous != null;
-  return isLost ? [notPermitted(attributesPath, 'update from non-nil value to nil is forbidden')] : [];
 }
 
 const shortModes = { ReadWriteOnce: 'RWO', ReadOnlyMany: 'ROX', ReadWriteMany: 'RWX', ReadWriteOncePod: 'RWOP' };

@@ -1,5 +1,6 @@
 /** Field errors with Kubernetes' messages, and small checks for the validation of kinds. */
 
+import { isDns1123Subdomain } from '../../machinery/names.ts';
 import { quantityComplaint, quantityMilli } from '../../machinery/quantity.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
@@ -42,6 +43,27 @@ export function checkName(field: string, value: string | undefined, check: (valu
 export function checkOneOf(field: string, value: string | undefined, supported: readonly string[]): FieldError[] {
   if (!value) return [required(field)];
   return supported.includes(value) ? [] : [unsupported(field, value, supported)];
+}
+
+/** For optional fields in which Go tells "" from unset: only the latter is valid. */
+export function checkOptional(field: string, value: string | undefined, supported: readonly string[]): FieldError[] {
+  if (value == null || supported.includes(value)) return [];
+  const errors = [unsupported(field, value, supported)];
+  return value === '' ? externalOnly(errors) : errors;
+}
+
+/** See `FieldError.externalOnly`. */
+export const externalOnly = (errors: FieldError[]): FieldError[] => errors.map((error) => ({ ...error, externalOnly: true }));
+
+/** A name such as `example.com/controller`. */
+export function checkDomainPath(field: string, value = ''): FieldError[] {
+  if (value === '') return [required(field)];
+  const [, domain, path = ''] = /^([^/]+)\/(.+)$/s.exec(value) ?? [];
+  if (!domain) return [invalidValue(field, value, 'must be a domain-prefixed path (such as "acme.io/foo")')];
+  const errors = invalidWhen(field, domain, isDns1123Subdomain);
+  if (/^[\w/\-.~%!$&'()*+,;=:]+$/.test(path)) return errors;
+  const detail = "Invalid path (regex used for validation is '[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+')";
+  return [...errors, ...externalOnly([invalidValue(field, path, detail)])];
 }
 
 /** A missing value is valid. */

@@ -1,4 +1,5 @@
 /** Prepares field errors for the caller. */
+import { copyJson } from '../../machinery/copy.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { validateMetadata } from '../../machinery/metadata.ts';
 import { isDns1123Subdomain } from '../../machinery/names.ts';
@@ -34,9 +35,39 @@ export function objectErrors(kind: KindDefinition, object: KubeObject, previous?
 export function errorsOfChange(kind: KindDefinition, next: KubeObject, previous: KubeObject): FieldError[] {
   const errors = objectErrors(kind, next, previous);
   // Definitions of custom resources have rules of their own for this.
+  return kind.definitionKey === undefined ? withoutOld(errors, () => objectErrors(kind, previous, previous)) : errors;
+}
+
+/** The same for the status. Only rules that are newer than a stored status may find fault with it. */
+export function errorsOfStatus(kind: KindDefinition, next: KubeObject, previous: KubeObject, subresource: string): FieldError[] {
+  const of = (object: KubeObject) => kind.validateStatusUpdate?.(object, previous, subresource) ?? [];
+  return withoutOld(of(next), () => of(previous).filter((error) => error.externalOnly));
+}
+
+/** Forbidden changes. A stored object may lack a default that is newer than it, and getting that is no change. */
+export function errorsOfUpdate(kind: KindDefinition, next: KubeObject, previous: KubeObject): FieldError[] {
+  const errors = kind.validateUpdate?.(next, previous) ?? [];
   if (errors.length === 0 || kind.definitionKey !== undefined) return errors;
-  const known = new Set(objectErrors(kind, previous, previous).map(complaint));
+  const defaulted = copyJson(previous);
+  kind.setDefaults?.(defaulted);
+  return kind.validateUpdate?.(next, defaulted) ?? [];
+}
+
+function withoutOld(errors: FieldError[], old: () => FieldError[]): FieldError[] {
+  if (errors.length === 0) return errors;
+  const known = new Set(old().map(complaint));
   return errors.filter((error) => !known.has(complaint(error)));
+}
+
+/** StatusError 422 if any of the errors applies to this caller. */
+export function refuseInvalid(
+  kind: KindDefinition,
+  name: string,
+  { external }: { external?: boolean },
+  errors: FieldError[],
+): void {
+  const applying = external ? errors : errors.filter((error) => !error.externalOnly);
+  if (applying.length > 0) throw invalidObject(kind, name, applying);
 }
 
 /** Values may have moved. */

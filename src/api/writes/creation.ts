@@ -8,7 +8,7 @@ import { admitIntoNamespace } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { stampNew } from '../objects/object-metadata.ts';
-import { invalidObject, objectErrors, uniqueErrors, withEarlier } from '../objects/refused-object.ts';
+import { objectErrors, refuseInvalid, uniqueErrors, withEarlier } from '../objects/refused-object.ts';
 import { demandAccess } from '../requests/authorization.ts';
 import type { NamedTarget, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
@@ -63,7 +63,7 @@ export async function planCreation(
     kind.validateCreate?.(next) ?? [],
     target.resolved.version.validate?.(next, undefined) ?? [],
   );
-  if (errors.length > 0) throw invalidObject(kind, target.name, errors);
+  refuseInvalid(kind, target.name, options, errors);
   options.warnings.push(...(kind.warnings?.(next, undefined) ?? []));
   await context.admission.validate(request, context);
   const plan = { next, conditions: [...conditions, ...(claims?.conditions ?? [])], operations: claims?.operations ?? [] };

@@ -87,6 +87,7 @@ export function writeFacts(
     form: all.stored,
     owner: { manager, operation, apiVersion: apiVersionOf(target.resolved), ...(subresource ? { subresource } : {}) },
     now: timestamp(context.clock.wallMs()),
+    unownedStatus: status ? kind.unownedStatus?.[subresource] : undefined,
     inScope(field) {
       if (status) return field === 'status' || (field === 'metadata' && kind.statusKeeps !== 'all');
       return !(field === 'status' && kind.hasStatus) && !(field === 'spec' && kind.unownedSpec);

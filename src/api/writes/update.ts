@@ -22,7 +22,14 @@ import {
   newUid,
   versionMissing,
 } from '../objects/object-metadata.ts';
-import { errorsOfChange, invalidObject, uniqueErrors, withEarlier } from '../objects/refused-object.ts';
+import {
+  errorsOfChange,
+  errorsOfStatus,
+  errorsOfUpdate,
+  refuseInvalid,
+  uniqueErrors,
+  withEarlier,
+} from '../objects/refused-object.ts';
 import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
 import { checkNamed, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
@@ -113,10 +120,10 @@ async function planMain(
   const errors = uniqueErrors(
     withEarlier(claims?.errors, errorsOfChange(kind, next, current)),
     validateMetadataUpdate(next.metadata, current.metadata),
-    kind.validateUpdate?.(next, current) ?? [],
+    errorsOfUpdate(kind, next, current),
     target.resolved.version.validate?.(next, current) ?? [],
   );
-  if (errors.length > 0) throw invalidObject(kind, target.name, errors);
+  refuseInvalid(kind, target.name, options, errors);
   options.warnings.push(...(kind.warnings?.(next, current) ?? []));
   await context.admission.validate(request, context);
   return withAdmitted(finished(context, kind, next) ?? { next, ...claims }, request);
@@ -143,9 +150,9 @@ async function planStatus(
   const errors = uniqueErrors(
     validateMetadata(next.metadata, { namespaced: kind.namespaced, nameCheck: () => [], anyFinalizers: true }),
     validateMetadataUpdate(next.metadata, current.metadata),
-    kind.validateStatusUpdate?.(next, current) ?? [],
+    errorsOfStatus(kind, next, current, subresource),
   );
-  if (errors.length > 0) throw invalidObject(kind, target.name, errors);
+  refuseInvalid(kind, target.name, options, errors);
   await context.admission.validate(request, context);
   return withAdmitted(finished(context, kind, next) ?? { next }, request);
 }

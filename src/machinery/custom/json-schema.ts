@@ -43,6 +43,7 @@ export interface JsonSchema {
   /** Keywords that structural schemas must not use. */
   id?: string;
   $ref?: string;
+  $schema?: string;
   additionalItems?: unknown;
   patternProperties?: unknown;
   definitions?: unknown;

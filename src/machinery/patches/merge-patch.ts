@@ -6,6 +6,8 @@ import { copyJson } from '../copy.ts';
 import { badRequest } from '../status.ts';
 
 function merge(target: unknown, patch: unknown): unknown {
+  // Beyond the RFC, Kubernetes also removes the nulls from objects in a list.
+  if (Array.isArray(patch)) return patch.map((item) => merge(undefined, item));
   if (!isObject(patch)) return patch;
   const merged = new Map(isObject(target) ? Object.entries(target) : []);
   for (const [key, value] of Object.entries(patch)) {

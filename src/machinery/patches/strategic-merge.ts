@@ -48,12 +48,15 @@ function retain(target: JsonObject, patch: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(target).filter(([name]) => kept.has(name)));
 }
 
-function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined): JsonObject {
+function directiveOf(patch: JsonObject): unknown {
   const what = patch[directive];
+  if (what === undefined || what === 'delete' || what === 'replace' || what === 'merge') return what;
+  throw unexpected(`unknown patch type: ${String(what)} in map: ${goShape(patch)}`);
+}
+
+function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined): JsonObject {
+  const what = directiveOf(patch);
   if (what === 'delete') return {};
-  if (what !== undefined && what !== 'replace' && what !== 'merge') {
-    throw unexpected(`unknown patch type: ${String(what)} in map: ${goShape(patch)}`);
-  }
   const merged = new Map(Object.entries(what === 'replace' ? {} : retain(target, patch)));
   const ordered = new Map<string, unknown[]>();
   for (const [name, value] of Object.entries(patch)) {
@@ -92,8 +95,11 @@ function mergeValue(target: unknown, patch: unknown, field: FieldSchema | undefi
     const replaces = field?.strategy?.includes('replace') || !isObject(target);
     return mergeMap(replaces ? {} : target, patch, field?.type === 'object' ? schema(field.ref!) : undefined);
   }
-  if (Array.isArray(patch)) return mergeList(Array.isArray(target) ? target : [], patch, listRule(field));
-  return patch;
+  if (!Array.isArray(patch)) return patch;
+  const rule = listRule(field);
+  if (Array.isArray(target)) return mergeList(target, patch, rule);
+  // A new list is taken as it is, also with repeated or missing keys.
+  return patch.filter((item) => !isObject(item) || directiveOf(item) === undefined).map((item) => plain(item, rule.of));
 }
 
 function mergeMembers(target: unknown, patch: JsonObject, field: FieldSchema): JsonObject {
@@ -134,11 +140,7 @@ function plain(item: unknown, of: Schema | undefined): unknown {
 
 function keyed(item: unknown, key: string): JsonObject {
   if (!isObject(item)) throw unprocessable('cannot merge a plain value into a list of objects');
-  const what = item[directive];
-  if (what !== undefined && what !== 'delete' && what !== 'replace' && what !== 'merge') {
-    throw unexpected(`unknown patch type: ${String(what)} in map: ${goShape(item)}`);
-  }
-  if (what !== 'replace' && (item[key] === undefined || item[key] === null)) {
+  if (directiveOf(item) !== 'replace' && item[key] === undefined) {
     throw unexpected(`map: ${goShape(item)} does not contain declared merge key: ${key}`);
   }
   return item;

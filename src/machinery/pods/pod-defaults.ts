@@ -67,6 +67,7 @@ function setContainerDefaults(container: Container): void {
     const from = variable.valueFrom;
     if (from?.fieldRef) from.fieldRef.apiVersion ||= 'v1';
     if (from?.resourceFieldRef) setDivisor(from.resourceFieldRef);
+    if (from?.fileKeyRef) from.fileKeyRef.optional ??= false;
   }
   for (const probe of [container.livenessProbe, container.readinessProbe, container.startupProbe]) {
     if (probe) setProbeDefaults(probe);
@@ -84,13 +85,24 @@ function forgetStopSignal(container: Container): void {
   if (Object.keys(lifecycle).length === 0) delete container.lifecycle;
 }
 
-/** Always for `latest` (explicit or implied), IfNotPresent for other tags and for digests. */
+const registryHost = /^([a-z0-9]+(-+[a-z0-9]+)*(\.[a-z0-9]+(-+[a-z0-9]+)*)*|\[[0-9a-f:]+\])(:\d+)?$/i;
+const repositoryPart = /^[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*$/;
+const repositoryLengthMax = 255;
+
+function isRepository(reference: string): boolean {
+  const parts = reference.replace(/:[^:/]*$/, '').split('/');
+  const hasHost = parts.length > 1 && /[.:A-Z]/.test(parts[0] ?? '') && registryHost.test(parts[0] ?? '');
+  const path = parts.slice(hasHost ? 1 : 0).join('/');
+  const full = path.includes('/') ? path : `library/${path}`;
+  return full.length <= repositoryLengthMax && full.split('/').every((part) => repositoryPart.test(part));
+}
+
+/** Always for `latest` (explicit or implied). IfNotPresent for other tags, for digests, and for names that do not parse. */
 function pullPolicyFor(image: string): string {
-  if (image === '') return 'IfNotPresent';
   const [reference = '', digest] = image.split('@');
   const lastPart = reference.slice(reference.lastIndexOf('/') + 1);
   const tag = lastPart.includes(':') ? lastPart.slice(lastPart.indexOf(':') + 1) : digest ? '' : 'latest';
-  return tag === 'latest' ? 'Always' : 'IfNotPresent';
+  return tag === 'latest' && isRepository(reference) ? 'Always' : 'IfNotPresent';
 }
 
 /** Zero counts as missing, since the reference implementation cannot distinguish them here. */
@@ -140,10 +152,10 @@ function setVolumeDefaults(volume: Volume): void {
   if (!Object.values(sources).some((source) => source != null)) volume.emptyDir = {};
   if (volume.secret) volume.secret.defaultMode ??= fileMode;
   if (volume.configMap) volume.configMap.defaultMode ??= fileMode;
-  if (volume.hostPath) volume.hostPath.type ??= '';
+  setSourceDefaults(volume);
   if (volume.emptyDir?.sizeLimit) volume.emptyDir.sizeLimit = canonical(volume.emptyDir.sizeLimit);
   if (volume.image) volume.image.pullPolicy ||= pullPolicyFor(volume.image.reference ?? '');
-  if (volume.ephemeral?.volumeClaimTemplate?.spec) volume.ephemeral.volumeClaimTemplate.spec.volumeMode ||= 'Filesystem';
+  if (volume.ephemeral?.volumeClaimTemplate?.spec) volume.ephemeral.volumeClaimTemplate.spec.volumeMode ??= 'Filesystem';
   if (volume.downwardAPI) {
     volume.downwardAPI.defaultMode ??= fileMode;
     setDownwardDefaults(volume.downwardAPI.items);
@@ -155,11 +167,17 @@ function setVolumeDefaults(volume: Volume): void {
 }
 
 /** `holder` has sources among its members: it is a pod's volume, or the spec of a PersistentVolume. */
-export function setSourceDefaults({ hostPath, iscsi, rbd, scaleIO }: Omit<Volume, 'name'>): void {
+export function setSourceDefaults({ hostPath, iscsi, rbd, scaleIO, azureDisk }: Omit<Volume, 'name'>): void {
   if (hostPath) hostPath.type ??= '';
   if (iscsi) iscsi.iscsiInterface ||= 'default';
   if (rbd)
     Object.assign(rbd, { pool: rbd.pool || 'rbd', user: rbd.user || 'admin', keyring: rbd.keyring || '/etc/ceph/keyring' });
+  if (azureDisk) {
+    azureDisk.cachingMode ??= 'ReadWrite';
+    azureDisk.kind ??= 'Shared';
+    azureDisk.fsType ??= 'ext4';
+    azureDisk.readOnly ??= false;
+  }
   if (scaleIO) {
     scaleIO.storageMode ||= 'ThinProvisioned';
     scaleIO.fsType ||= 'xfs';

@@ -8,7 +8,16 @@ import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkImmutable, duplicate, invalidValue, repetition, required, unsupported } from '../../objects/field-errors.ts';
+import {
+  checkImmutable,
+  checkOneOf,
+  duplicate,
+  invalidValue,
+  notPermitted,
+  repetition,
+  required,
+  unsupported,
+} from '../../objects/field-errors.ts';
 import { validateSignerName } from './signer-name.ts';
 
 type Spec = CertificateSigningRequest['spec'];
@@ -52,12 +61,9 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
   versions: [{ name: 'v1', schema: 'certificates.v1.CertificateSigningRequest' }],
   hasStatus: true,
   unownedSpec: true,
+  unownedStatus: { status: 'conditions', approval: 'certificate' },
   statusSubresources: ['approval'],
   generationFields: [],
-
-  setDefaults({ status }) {
-    for (const condition of status?.conditions ?? []) condition.status ||= 'True';
-  },
 
   prepare(next, previous, { creating, user }) {
     if (!creating) {
@@ -72,14 +78,17 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
 
   /** Approvals can only be changed through `/approval`, and certificates only through `/status`. */
   prepareStatus(next, previous, { nowMs, subresource }) {
-    const { certificate, conditions = [] } = next.status ?? {};
-    const decided = (of: Condition[]) => of.filter(({ type }) => decisions.includes(type));
+    const { conditions = [] } = next.status ?? {};
+
     const before = previous.status?.conditions ?? [];
     if (subresource === 'approval') {
       next.status = { ...previous.status, conditions };
     } else {
-      const others = conditions.filter(({ type }) => !decisions.includes(type));
-      next.status = { ...(certificate === undefined ? {} : { certificate }), conditions: [...decided(before), ...others] };
+      // A signer cannot change a decision. To add or remove one is an error.
+      const kept = conditions.map(
+        (each) => (decisions.includes(each.type) && before.find(({ type }) => type === each.type)) || each,
+      );
+      next.status = { ...next.status, conditions: copyJson(kept) };
     }
     const now = timestamp(nowMs);
     for (const condition of next.status.conditions ?? []) {
@@ -94,8 +103,13 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
 
   validateUpdate: (next, previous) => checkImmutable('spec', next.spec, previous.spec),
 
-  validateStatusUpdate({ status }, previous) {
+  validateStatusUpdate({ status }, previous, subresource) {
     const errors = validateConditions(status?.conditions ?? []);
+    for (const type of subresource === 'approval' ? [] : decisions) {
+      const has = (of: typeof status) => of?.conditions?.some((condition) => condition.type === type);
+      if (has(status) && !has(previous.status))
+        errors.push(notPermitted('status.conditions', `updates may not add a condition of type "${type}"`));
+    }
     const before = previous.status?.certificate;
     if (before && !sameJson(status?.certificate, before)) {
       errors.push(
@@ -178,7 +192,7 @@ function validateConditions(conditions: Condition[]): FieldError[] {
     const path = `status.conditions[${index}]`;
     if (!type) errors.push(required(`${path}.type`));
     const fixed = decisions.includes(type) || type === 'Failed';
-    if (fixed && status !== 'True') errors.push(unsupported(`${path}.status`, status, ['True']));
+    errors.push(...checkOneOf(`${path}.status`, status, fixed ? ['True'] : ['False', 'True', 'Unknown']));
     if (isRepeated(type)) errors.push(duplicate(`${path}.type`, type));
   }
   if (has('Approved') && has('Denied')) {

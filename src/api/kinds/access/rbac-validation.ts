@@ -1,7 +1,7 @@
 /** Shared by the four kinds of role-based access control: rules, subjects, references. Source: the API reference, RBAC. */
 
 import type { KindVersion } from '../../../machinery/kind.ts';
-import { isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { PolicyRule, RoleRef, Subject } from '../../../machinery/types.ts';
@@ -13,12 +13,6 @@ export const rbacGroup = 'rbac.authorization.k8s.io';
 export const firstRbac = (kind: string): KindVersion => oldVersion(`${rbacGroup}/v1beta1 ${kind}`, ['1.17', '1.22']);
 
 const subjectKinds = ['ServiceAccount', 'User', 'Group'];
-
-/** Names of roles and bindings may contain characters that other names may not (`system:node`), but must fit into a path. */
-export function isPathSegment(name: string): string[] {
-  if (name === '.' || name === '..') return [`may not be '${name}'`];
-  return ['/', '%'].filter((character) => name.includes(character)).map((character) => `may not contain '${character}'`);
-}
 
 export function validateRules(rules: PolicyRule[] | undefined, options: { namespaced: boolean }): FieldError[] {
   return (rules ?? []).flatMap((rule, index) => validateRule(rule, `rules[${index}]`, options));

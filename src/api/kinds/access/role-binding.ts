@@ -1,10 +1,11 @@
 /** RoleBinding and ClusterRoleBinding: grant a role, in one namespace or cluster-wide. */
+
 import type { Column, KindDefinition } from '../../../machinery/kind.ts';
+import { isPathSegment } from '../../../machinery/names.ts';
 import type { ClusterRoleBinding, RoleBinding } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import {
   firstRbac,
-  isPathSegment,
   rbacGroup,
   roleText,
   setBindingDefaults,

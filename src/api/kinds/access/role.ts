@@ -1,11 +1,13 @@
 /** Role and ClusterRole: permissions in one namespace or cluster-wide. */
+
 import type { Column, KindDefinition } from '../../../machinery/kind.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
+import { isPathSegment } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { ClusterRole, KubeObject, Role } from '../../../machinery/types.ts';
 import { nameColumn } from '../../objects/columns.ts';
 import { required } from '../../objects/field-errors.ts';
-import { firstRbac, isPathSegment, rbacGroup, validateRules } from './rbac-validation.ts';
+import { firstRbac, rbacGroup, validateRules } from './rbac-validation.ts';
 
 const columns: Column<KubeObject>[] = [
   nameColumn,
@@ -27,7 +29,7 @@ export const roleKind: KindDefinition<Role> = {
   versions: [{ name: 'v1', schema: 'rbac.v1.Role' }, firstRbac('Role')],
   createOnUpdate: true,
   generationFields: [],
-  setDefaults(role) {
+  prepare(role) {
     role.rules ??= [];
   },
   validate: ({ rules }) => validateRules(rules, { namespaced: true }),
@@ -43,7 +45,7 @@ export const clusterRoleKind: KindDefinition<ClusterRole> = {
   versions: [{ name: 'v1', schema: 'rbac.v1.ClusterRole' }, firstRbac('ClusterRole')],
   createOnUpdate: true,
   generationFields: [],
-  setDefaults(role) {
+  prepare(role) {
     role.rules ??= [];
   },
   validate: (role) => [...validateRules(role.rules, { namespaced: false }), ...validateAggregation(role)],

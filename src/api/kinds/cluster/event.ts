@@ -1,12 +1,12 @@
 /** Event: something that happened to an object, for people. Programs must not rely on events. */
+
 import { ageOf } from '../../../machinery/duration.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { isDns1123Label } from '../../../machinery/names.ts';
+import { isDns1123Label, isPathSegment } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Event } from '../../../machinery/types.ts';
 import { column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { invalidValue, invalidWhen } from '../../objects/field-errors.ts';
-import { isPathSegment } from '../access/rbac-validation.ts';
 import { validateEventsV1, validateTimedEvent } from './event-validation.ts';
 import { fromCoreEvent, toCoreEvent } from './event-versions.ts';
 
@@ -18,6 +18,7 @@ export const eventKind: KindDefinition<Event> = {
   plural: 'events',
   shortNames: ['ev'],
   namespaced: true,
+  anyFinalizers: true,
   // Names may hold what those of objects may, such as colons.
   nameCheck: isPathSegment,
   versions: [

@@ -10,6 +10,7 @@ export const leaseKind: KindDefinition<Lease> = {
   kind: 'Lease',
   plural: 'leases',
   namespaced: true,
+  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'coordination.v1.Lease' }],
   needsVersion: true,
   createOnUpdate: true,
@@ -17,6 +18,11 @@ export const leaseKind: KindDefinition<Lease> = {
 
   setDefaults(lease) {
     lease.spec ??= {};
+  },
+
+  prepare({ spec }, previous) {
+    // Coordinated leader election is off, as it is by default in Kubernetes.
+    for (const name of ['strategy', 'preferredHolder'] as const) if (previous?.spec?.[name] == null) delete spec?.[name];
   },
 
   validate({ spec }) {

@@ -1,10 +1,12 @@
 /** Namespace: a scope for names. It is removed after its content, when its finalizers are gone. */
+
 import { copyJson } from '../../../machinery/copy.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { isDns1123Label } from '../../../machinery/names.ts';
+import { isShortFinalizer } from '../../../machinery/metadata.ts';
+import { isDns1123Label, isQualifiedName } from '../../../machinery/names.ts';
 import type { Namespace } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkName, invalidValue } from '../../objects/field-errors.ts';
+import { invalidValue, invalidWhen } from '../../objects/field-errors.ts';
 
 const nameLabel = 'kubernetes.io/metadata.name';
 const contentFinalizer = 'kubernetes';
@@ -36,7 +38,8 @@ export const namespaceKind: KindDefinition<Namespace> = {
     next.spec ??= {};
     if (creating) {
       next.status = { phase: 'Active' };
-      next.spec.finalizers = [...new Set([...(next.spec.finalizers ?? []), contentFinalizer])];
+      const { finalizers = [] } = next.spec;
+      if (!finalizers.includes(contentFinalizer)) next.spec.finalizers = [...finalizers, contentFinalizer];
     } else {
       // Finalizers change only through `/finalize`.
       next.spec = copyJson(previous?.spec ?? {});
@@ -67,9 +70,6 @@ export const namespaceKind: KindDefinition<Namespace> = {
 };
 
 function checkFinalizer(finalizer: string, path: string) {
-  if (finalizer === contentFinalizer) return [];
-  const errors = checkName(path, finalizer, (value) =>
-    value.includes('/') ? [] : ['name is neither a standard finalizer name nor is it fully qualified'],
-  );
-  return errors;
+  const short = isShortFinalizer(finalizer) ? ['name is neither a standard finalizer name nor is it fully qualified'] : [];
+  return invalidWhen(path, finalizer, (name) => [...isQualifiedName(name), ...short]);
 }

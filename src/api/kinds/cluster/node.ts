@@ -6,9 +6,11 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Node } from '../../../machinery/types.ts';
+import { checkCidr } from '../../objects/addresses.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
-import { checkQuantity, duplicate, invalidValue, notPermitted } from '../../objects/field-errors.ts';
+import { duplicate, externalOnly, invalidValue, notPermitted } from '../../objects/field-errors.ts';
 import { validateTaints } from '../pods/placement-validation.ts';
+import { checkAmount } from '../pods/resource-validation.ts';
 
 const rolePrefix = 'node-role.kubernetes.io/';
 const roleLabel = 'kubernetes.io/role';
@@ -117,13 +119,12 @@ function address({ status }: Node, wanted: string): string {
   return status?.addresses?.find(({ type }) => type === wanted)?.address || '<none>';
 }
 
-const cidr = /^(\d{1,3}\.){3}\d{1,3}\/([0-9]|[12][0-9]|3[0-2])$|^[0-9a-fA-F:.]+\/([0-9]|[1-9][0-9]|1[01][0-9]|12[0-8])$/;
-
 function validatePodCidrs(cidrs: string[]): FieldError[] {
   const seen = new Set<string>();
   return cidrs.flatMap((range, index) => {
     const path = `spec.podCIDRs[${index}]`;
-    if (!cidr.test(range)) return [invalidValue(path, range, 'must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)')];
+    const errors = checkCidr(range, path);
+    if (errors.length > 0) return errors;
     if (seen.has(range)) return [duplicate(path, range)];
     const isSecond = [...seen].some((other) => familyOf(other) === familyOf(range));
     seen.add(range);
@@ -135,9 +136,12 @@ function validateStatus({ status }: Node): FieldError[] {
   const errors: FieldError[] = [];
   for (const list of ['capacity', 'allocatable'] as const) {
     for (const [name, quantity] of Object.entries(status?.[list] ?? {})) {
-      errors.push(...checkQuantity(`status.${list}[${name}]`, quantity));
+      errors.push(...checkAmount(name, quantity, `status.${list}[${name}]`));
     }
   }
+  const swap = status?.nodeInfo?.swap?.capacity;
+  if (swap != null && swap <= 0)
+    errors.push(...externalOnly([invalidValue('metadata.nodeSwapStatus.capacity', swap, 'must be greater than zero')]));
   const seen = new Set<string>();
   for (const [index, { type, address: value }] of (status?.addresses ?? []).entries()) {
     const identity = `${type}/${value}`;

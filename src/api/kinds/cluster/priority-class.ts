@@ -28,7 +28,7 @@ export const priorityClassKind: KindDefinition<PriorityClass> = {
 
   setDefaults(priorityClass) {
     priorityClass.value ??= 0;
-    priorityClass.preemptionPolicy ||= 'PreemptLowerPriority';
+    priorityClass.preemptionPolicy ??= 'PreemptLowerPriority';
     if (priorityClass.globalDefault === false) delete priorityClass.globalDefault;
   },
 

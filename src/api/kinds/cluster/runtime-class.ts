@@ -1,13 +1,15 @@
 /** RuntimeClass: a container runtime, by the name of its handler on the machines. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { RuntimeClass } from '../../../machinery/kind-types.ts';
 import { validateLabels } from '../../../machinery/metadata.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkImmutable, checkName } from '../../objects/field-errors.ts';
+import { checkImmutable, checkName, duplicate, repetition } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateTolerations } from '../pods/placement-validation.ts';
+import { labelWarnings } from '../pods/pod-warnings.ts';
 import { validateOverhead } from '../pods/resource-validation.ts';
 
 export const runtimeClassKind: KindDefinition<RuntimeClass> = {
@@ -18,6 +20,7 @@ export const runtimeClassKind: KindDefinition<RuntimeClass> = {
   versions: [{ name: 'v1', schema: 'node.v1.RuntimeClass' }, oldVersion('node.k8s.io/v1beta1 RuntimeClass', ['1.20', '1.25'])],
   createOnUpdate: true,
   needsVersion: true,
+  anyFinalizers: true,
   generationFields: [],
 
   setDefaults({ overhead }) {
@@ -25,13 +28,23 @@ export const runtimeClassKind: KindDefinition<RuntimeClass> = {
   },
 
   validate({ handler, overhead, scheduling }) {
+    const isRepeated = repetition<string>();
     return [
       ...checkName('handler', handler, isDns1123Label),
-      ...validateOverhead(overhead?.podFixed, 'overhead.podFixed'),
+      ...validateOverhead(overhead?.podFixed, 'overhead'),
       ...validateLabels(scheduling?.nodeSelector, 'scheduling.nodeSelector'),
       ...validateTolerations(scheduling?.tolerations, 'scheduling.tolerations'),
+      ...(scheduling?.tolerations ?? []).flatMap((toleration, index) => {
+        const { key, operator, value, effect } = toleration;
+        return isRepeated([key, operator, value, effect].join(' '))
+          ? [duplicate(`scheduling.tolerations[${index}]`, toleration)]
+          : [];
+      }),
     ];
   },
+
+  warnings: ({ scheduling }) =>
+    Object.keys(scheduling?.nodeSelector ?? {}).flatMap((key) => labelWarnings(key, 'scheduling.nodeSelector')),
 
   validateUpdate: (next, previous) => checkImmutable('handler', next.handler, previous.handler),
 

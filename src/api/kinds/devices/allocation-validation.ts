@@ -1,11 +1,14 @@
 /** The status of a ResourceClaim: its devices, who uses them, and what drivers tell about them. */
+
 import { isIP } from 'node:net';
 import type { AllocatedDevice, Allocation, ResourceClaim } from '../../../machinery/device-types.ts';
 import { isDns1123Label, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
+import { validateConditions } from '../../objects/conditions.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import {
   bytesOf,
+  checkCount,
   checkImmutable,
   checkName,
   checkOneOf,
@@ -148,18 +151,8 @@ function validateDeviceStatus(status: DeviceStatus, allocated: ReadonlySet<strin
     errors.push(invalidValue(path, identityOf(status), 'must be an allocated device in the claim'));
   }
   errors.push(
-    ...validateItems(
-      conditions,
-      conditionsMax,
-      `${path}.conditions`,
-      (condition, at) => [
-        ...checkName(`${at}.type`, condition.type, isQualifiedName),
-        ...checkOneOf(`${at}.status`, condition.status, ['False', 'True', 'Unknown']),
-        ...(condition.lastTransitionTime ? [] : [required(`${at}.lastTransitionTime`, 'must be set')]),
-        ...(condition.reason ? [] : [required(`${at}.reason`, 'must be set')]),
-      ],
-      ({ type }) => type,
-    ),
+    ...checkCount(`${path}.conditions`, conditions?.length ?? 0, conditionsMax),
+    ...validateConditions(conditions, `${path}.conditions`),
   );
   if (data != null) errors.push(...validateObject(data, `${path}.data`, parametersBytesMax));
   const network = `${path}.networkData`;

@@ -2,8 +2,9 @@
 
 import type { DeviceClaim, ResourceClaim, ResourceClaimTemplate } from '../../../machinery/device-types.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { validateMetadata } from '../../../machinery/metadata.ts';
+import { validateTemplateMetadata } from '../../../machinery/metadata.ts';
 import { devicesGroup } from '../../../machinery/resources.ts';
+import type { ObjectMeta } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable } from '../../objects/field-errors.ts';
 import { validateClaimStatus } from './allocation-validation.ts';
@@ -53,11 +54,7 @@ export const resourceClaimTemplateKind: KindDefinition<ResourceClaimTemplate> = 
     setRequestDefaults(template.spec.spec.devices);
   },
 
-  validate({ spec }) {
-    const { labels, annotations } = spec.metadata ?? {};
-    const copied = { name: 'template', ...(labels ? { labels } : {}), ...(annotations ? { annotations } : {}) };
-    return validateMetadata(copied, { namespaced: false, nameCheck: () => [], path: 'spec.metadata' });
-  },
+  validate: ({ spec }) => validateTemplateMetadata(spec.metadata as Partial<ObjectMeta>, 'spec.metadata'),
 
   validateCreate: ({ spec }) => validateDeviceClaim(spec.spec.devices as DeviceClaim, 'spec.spec.devices'),
 

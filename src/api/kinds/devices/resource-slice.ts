@@ -39,6 +39,11 @@ export const resourceSliceKind: KindDefinition<ResourceSlice> = {
     ...checkImmutable('spec.nodeName', next.spec?.nodeName, previous.spec.nodeName),
   ],
 
+  warnings: ({ spec: { driver } }) =>
+    driver === driver.toLowerCase()
+      ? []
+      : [`spec.driver: driver names should be lowercase; ${JSON.stringify(driver)} contains uppercase characters`],
+
   columns: [
     nameColumn,
     column('Node', ({ spec }) => spec.nodeName ?? '', 'The node that provides these devices.'),

@@ -37,7 +37,7 @@ function validateResources(resources: string[], path: string): FieldError[] {
     ...resources.flatMap((resource, index) => {
       const [name, part] = resource.split('/');
       const wider = part === undefined ? [] : [`*/${part}`, `${name}/*`];
-      const including = wider.find((one) => one !== resource && one !== '*/*' && resources.slice(0, index).includes(one));
+      const including = wider.find((one) => one !== '*/*' && resources.slice(0, index).includes(one));
       if (!including) return [];
       return [invalidValue(`${path}[${index}]`, resource, `if '${including}' is present, must not specify ${resource}`)];
     }),

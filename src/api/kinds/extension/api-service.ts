@@ -2,12 +2,11 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ApiService } from '../../../machinery/kind-types.ts';
-import { isDns1035Label, isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1035Label, isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { checkPortNumber, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
-import { isPathSegment } from '../access/rbac-validation.ts';
 import { oldVersion } from '../old-versions.ts';
 
 const group = 'apiregistration.k8s.io';
@@ -21,6 +20,7 @@ export const apiServiceKind: KindDefinition<ApiService> = {
   plural: 'apiservices',
   categories: ['api-extensions'],
   namespaced: false,
+  anyFinalizers: true,
   nameCheck: isPathSegment,
   versions: [
     { name: 'v1', schema: 'apiregistration.v1.APIService' },

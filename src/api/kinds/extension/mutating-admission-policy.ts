@@ -20,6 +20,7 @@ export const mutatingAdmissionPolicyKind: KindDefinition<MutatingAdmissionPolicy
   plural: 'mutatingadmissionpolicies',
   categories: ['api-extensions'],
   namespaced: false,
+  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.MutatingAdmissionPolicy' }],
   needsVersion: true,
 
@@ -54,6 +55,7 @@ export const mutatingAdmissionPolicyBindingKind: KindDefinition<MutatingAdmissio
   plural: 'mutatingadmissionpolicybindings',
   categories: ['api-extensions'],
   namespaced: false,
+  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.MutatingAdmissionPolicyBinding' }],
   needsVersion: true,
 

@@ -1,22 +1,35 @@
 /** What validating and mutating admission policies and their bindings have in common. */
+
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding } from '../../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
-import { isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1035Label, isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
-import { checkName, checkOneOf, duplicate, invalidValue, notPermitted, required } from '../../objects/field-errors.ts';
+import {
+  checkName,
+  checkOneOf,
+  duplicate,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  repetition,
+  required,
+} from '../../objects/field-errors.ts';
 import { validateMatchConditions, validateOperations } from './admission-rules.ts';
 
 type Spec = Omit<NonNullable<ValidatingAdmissionPolicy['spec']>, 'validations' | 'auditAnnotations'>;
 type BindingSpec = Partial<Omit<NonNullable<ValidatingAdmissionPolicyBinding['spec']>, 'validationActions'>>;
 type Match = NonNullable<Spec['matchConstraints']>;
 
+const reservedWords =
+  /^(true|false|null|in|as|break|const|continue|else|for|function|if|import|let|loop|package|namespace|return|var|void|while)$/;
+
 export function setMatchDefaults(match: Match): void {
-  match.matchPolicy ||= 'Equivalent';
+  match.matchPolicy ??= 'Equivalent';
   match.namespaceSelector ??= {};
   match.objectSelector ??= {};
-  for (const rule of [...(match.resourceRules ?? []), ...(match.excludeResourceRules ?? [])]) rule.scope ||= '*';
+  for (const rule of [...(match.resourceRules ?? []), ...(match.excludeResourceRules ?? [])]) rule.scope ??= '*';
 }
 
 export function paramKindCell(kind: Spec['paramKind']): string {
@@ -37,8 +50,7 @@ export function validateShared({
   variables = [],
 }: Spec): FieldError[] {
   const errors = checkOneOf('spec.failurePolicy', failurePolicy, ['Fail', 'Ignore']);
-  if (paramKind && !paramKind.apiVersion) errors.push(required('spec.paramKind.apiVersion'));
-  if (paramKind && !paramKind.kind) errors.push(required('spec.paramKind.kind'));
+  if (paramKind) errors.push(...validateParamKind(paramKind));
   if (!matchConstraints) errors.push(required('spec.matchConstraints'));
   else {
     errors.push(...validateMatch(matchConstraints, 'spec.matchConstraints'));
@@ -49,8 +61,8 @@ export function validateShared({
   for (const [index, { name, expression }] of variables.entries()) {
     const path = `spec.variables[${index}]`;
     if (!name) errors.push(required(`${path}.name`, 'name is not specified'));
-    else if (!/^[_a-zA-Z][_a-zA-Z0-9]*$/.test(name)) {
-      errors.push(invalidValue(`${path}.name`, name, 'name is not a valid CEL identifier'));
+    else if (!/^[_a-zA-Z][_a-zA-Z0-9]*$/.test(name) || reservedWords.test(name)) {
+      errors.push(invalidValue(`${path}.name`, name, 'must be a valid CEL identifier'));
     } else if (names.has(name)) errors.push(duplicate(`${path}.name`, name));
     names.add(name);
     if (!expression?.trim()) errors.push(required(`${path}.expression`, 'expression is not specified'));
@@ -58,14 +70,35 @@ export function validateShared({
   return errors;
 }
 
+function validateParamKind({ apiVersion, kind }: NonNullable<Spec['paramKind']>): FieldError[] {
+  const path = 'spec.paramKind';
+  const ofKind = (name: string) =>
+    isDns1035Label(name.toLowerCase()).map((why) => `may have mixed case, but should otherwise match: ${why}`);
+  const ofVersion = (text: string) => {
+    const [version = '', group, ...more] = text.split('/').reverse();
+    if (more.length > 0) return [`unexpected GroupVersion string: ${text}`];
+    return [...(group ? isDns1123Subdomain(group) : []), ...(version ? isDns1035Label(version) : ['version must be specified'])];
+  };
+  return [...checkName(`${path}.apiVersion`, apiVersion, ofVersion), ...checkName(`${path}.kind`, kind, ofKind)];
+}
+
+function validateNamedRule(rule: NonNullable<Match['resourceRules']>[number], path: string): FieldError[] {
+  const isRepeated = repetition<string>();
+  const ofNames = (rule.resourceNames ?? []).flatMap((name, index) => {
+    const at = `${path}.resourceNames[${index}]`;
+    return isRepeated(name) ? [duplicate(at, name)] : invalidWhen(at, name, isPathSegment);
+  });
+  return [...ofNames, ...validateOperations(rule, path)];
+}
+
 function validateMatch(match: Match, path: string): FieldError[] {
   return [
     ...checkOneOf(`${path}.matchPolicy`, match.matchPolicy, ['Equivalent', 'Exact']),
     ...validateLabelSelector(match.namespaceSelector as LabelSelector, `${path}.namespaceSelector`),
     ...validateLabelSelector(match.objectSelector as LabelSelector, `${path}.objectSelector`),
-    ...(match.resourceRules ?? []).flatMap((rule, index) => validateOperations(rule, `${path}.resourceRules[${index}]`)),
+    ...(match.resourceRules ?? []).flatMap((rule, index) => validateNamedRule(rule, `${path}.resourceRules[${index}]`)),
     ...(match.excludeResourceRules ?? []).flatMap((rule, index) =>
-      validateOperations(rule, `${path}.excludeResourceRules[${index}]`),
+      validateNamedRule(rule, `${path}.excludeResourceRules[${index}]`),
     ),
   ];
 }
@@ -74,6 +107,8 @@ export function validateSharedBinding({ policyName, paramRef, matchResources }: 
   const errors = checkName('spec.policyName', policyName, isDns1123Subdomain);
   if (paramRef) {
     const { name, selector, parameterNotFoundAction: action } = paramRef;
+    errors.push(...invalidWhen('spec.paramRef.name', name ?? '', isPathSegment));
+    errors.push(...validateLabelSelector(selector as LabelSelector | undefined, 'spec.paramRef.selector'));
     if (name && selector) errors.push(notPermitted('spec.paramRef.name', 'name and selector are mutually exclusive'));
     if (!name && !selector) errors.push(required('spec.paramRef', 'one of name or selector must be specified'));
     errors.push(...checkOneOf('spec.paramRef.parameterNotFoundAction', action, ['Allow', 'Deny']));

@@ -1,11 +1,21 @@
 /** ValidatingAdmissionPolicy and its binding: expressions that decide whether a write is allowed. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding } from '../../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { compilePolicy } from '../../expressions/expressions.ts';
 import { ageColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
-import { checkName, checkOneOf, duplicate, invalidValue, repetition, required } from '../../objects/field-errors.ts';
+import { validateConditions } from '../../objects/conditions.ts';
+import {
+  checkName,
+  checkOneOf,
+  checkOptional,
+  duplicate,
+  invalidValue,
+  repetition,
+  required,
+} from '../../objects/field-errors.ts';
 import { paramKindCell, paramRefCell, setMatchDefaults, validateShared, validateSharedBinding } from './policy-parts.ts';
 
 type Spec = NonNullable<ValidatingAdmissionPolicy['spec']>;
@@ -22,6 +32,7 @@ export const validatingAdmissionPolicyKind: KindDefinition<ValidatingAdmissionPo
   plural: 'validatingadmissionpolicies',
   categories: ['api-extensions'],
   namespaced: false,
+  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.ValidatingAdmissionPolicy' }],
   hasStatus: true,
   statusKeeps: 'all',
@@ -29,7 +40,7 @@ export const validatingAdmissionPolicyKind: KindDefinition<ValidatingAdmissionPo
 
   setDefaults({ spec }) {
     if (!spec) return;
-    spec.failurePolicy ||= 'Fail';
+    spec.failurePolicy ??= 'Fail';
     if (spec.matchConstraints) setMatchDefaults(spec.matchConstraints);
   },
 
@@ -38,6 +49,7 @@ export const validatingAdmissionPolicyKind: KindDefinition<ValidatingAdmissionPo
   },
 
   validate: ({ spec }) => [...validatePolicy(spec ?? {}), ...compilePolicy(spec ?? {}).errors],
+  validateStatusUpdate: ({ status }) => validateConditions(status?.conditions, 'status.conditions'),
 
   columns: [
     nameColumn,
@@ -53,6 +65,7 @@ export const validatingAdmissionPolicyBindingKind: KindDefinition<ValidatingAdmi
   plural: 'validatingadmissionpolicybindings',
   categories: ['api-extensions'],
   namespaced: false,
+  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.ValidatingAdmissionPolicyBinding' }],
   needsVersion: true,
 
@@ -86,7 +99,7 @@ function validatePolicy(spec: Spec): FieldError[] {
     if (/[\r\n]/.test(message?.trim() ?? '')) {
       errors.push(invalidValue(`${path}.message`, message, 'message must not contain line breaks'));
     }
-    if (reason) errors.push(...checkOneOf(`${path}.reason`, reason, reasons));
+    errors.push(...checkOptional(`${path}.reason`, reason, reasons));
     if (messageExpression && messageExpression.trim() === '') {
       errors.push(invalidValue(`${path}.messageExpression`, messageExpression, 'must be non-empty if specified'));
     }
@@ -101,7 +114,8 @@ function validateAnnotations(annotations: NonNullable<Spec['auditAnnotations']>)
   }
   const keys = new Set<string>();
   return annotations.flatMap(({ key, valueExpression }, index) => {
-    const errors = checkName(`${path}[${index}].key`, key, isQualifiedName);
+    // The audit log has the key behind the policy's name.
+    const errors = checkName(`${path}[${index}].key`, key, (name) => isQualifiedName(`policy/${name}`));
     if (keys.has(key)) errors.push(duplicate(`${path}[${index}].key`, key));
     keys.add(key);
     if (!valueExpression?.trim()) errors.push(required(`${path}[${index}].valueExpression`, 'valueExpression is not specified'));

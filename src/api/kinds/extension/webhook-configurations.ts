@@ -28,6 +28,7 @@ const shared = {
   group,
   categories: ['api-extensions'],
   namespaced: false,
+  anyFinalizers: true,
   needsVersion: true,
   generationFields: ['webhooks'],
   validate: validateConfiguration,

@@ -1,4 +1,5 @@
 /** EndpointSlice: some of the addresses behind a Service, with their conditions. */
+
 import { isIP } from 'node:net';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
@@ -7,9 +8,12 @@ import type { EndpointSlice } from '../../../machinery/types.ts';
 import { checkIp, ipWarnings } from '../../objects/addresses.ts';
 import { ageColumn, column, firstOf, nameColumn } from '../../objects/columns.ts';
 import {
+  checkCount,
   checkImmutable,
   checkOneOf,
+  checkOptional,
   duplicate,
+  externalOnly,
   invalidValue,
   invalidWhen,
   repetition,
@@ -24,6 +28,7 @@ const addressTypes = ['FQDN', 'IPv4', 'IPv6'];
 const endpointsMax = 1000;
 const addressesMax = 100;
 const portsMax = 20_000;
+const hintsMax = 8;
 const shownMax = 3;
 
 export const endpointSliceKind: KindDefinition<EndpointSlice> = {
@@ -35,16 +40,16 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
   generationFields: ['endpoints', 'ports', 'addressType', 'metadata.labels'],
 
   setDefaults(slice) {
-    slice.endpoints ??= [];
     for (const port of slice.ports ?? []) {
       port.name ??= '';
-      port.protocol ||= 'TCP';
+      port.protocol ??= 'TCP';
     }
   },
 
-  prepare({ endpoints = [] }) {
+  prepare(slice) {
+    slice.endpoints ??= [];
     // Only v1beta1 could write it.
-    for (const endpoint of endpoints) delete endpoint.deprecatedTopology;
+    for (const endpoint of slice.endpoints) delete endpoint.deprecatedTopology;
   },
 
   validate(slice) {
@@ -57,9 +62,11 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
 
   validateUpdate: (next, previous) => checkImmutable('addressType', next.addressType, previous.addressType),
 
-  warnings: ({ addressType, endpoints = [] }) =>
+  warnings: ({ addressType, endpoints = [] }, previous) =>
     addressType === 'FQDN'
-      ? []
+      ? previous
+        ? []
+        : ['spec.addressType: FQDN endpoints are deprecated']
       : endpoints.flatMap(({ addresses = [] }, index) =>
           addresses.flatMap((address, at) => ipWarnings(address, `endpoints[${index}].addresses[${at}]`)),
         ),
@@ -100,6 +107,7 @@ function validateEndpoint(endpoint: Endpoint, addressType: string, path: string)
 }
 
 function validateHints(hints: { name: string }[] = [], path: string, check: (name: string) => string[]): FieldError[] {
+  if (hints.length > hintsMax) return externalOnly(checkCount(path, hints.length, hintsMax));
   const isRepeated = repetition<string>();
   return hints.flatMap(({ name = '' }, index) => {
     const at = `${path}[${index}].name`;
@@ -108,12 +116,20 @@ function validateHints(hints: { name: string }[] = [], path: string, check: (nam
 }
 
 function validateAddress(address: string, addressType: string, path: string): FieldError[] {
-  if (addressType === 'FQDN') return invalidWhen(path, address.replace(/\.$/, ''), isDns1123Subdomain);
+  if (addressType === 'FQDN') return invalidWhen(path, address.replace(/\.$/, ''), isDomainName);
   if (addressType !== 'IPv4' && addressType !== 'IPv6') return [];
   if (isIP(address) && isIP(address) !== (addressType === 'IPv4' ? 4 : 6)) {
     return [invalidValue(path.replace(/\[\d+\]$/, ''), address, `must be an ${addressType} address`)];
   }
   return [...checkIp(address, path), ...validateReachableIp(address, path)];
+}
+
+function isDomainName(name: string): string[] {
+  const complaints = isDns1123Subdomain(name);
+  if (complaints.length > 0) return complaints;
+  return name.includes('.')
+    ? name.split('.').flatMap(isDns1123Label)
+    : ['should be a domain with at least two segments separated by dots'];
 }
 
 function validatePorts(ports: Port[]): FieldError[] {
@@ -125,7 +141,7 @@ function validatePorts(ports: Port[]): FieldError[] {
     const errors = name ? invalidWhen(`${path}.name`, name, isDns1123Label) : [];
     if (names.has(name)) errors.push(duplicate(`${path}.name`, name));
     names.add(name);
-    errors.push(...checkOneOf(`${path}.protocol`, port.protocol, ['SCTP', 'TCP', 'UDP']));
+    errors.push(...checkOptional(`${path}.protocol`, port.protocol, ['SCTP', 'TCP', 'UDP']));
     if (port.appProtocol !== undefined) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
     return errors;
   });

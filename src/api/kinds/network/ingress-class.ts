@@ -1,12 +1,22 @@
 /** IngressClass: the controller for the Ingresses that name it. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { IngressClass } from '../../../machinery/kind-types.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { isDefaultIngressClass } from '../../../routing/ingress/classes.ts';
 import { ageColumn, classNameColumn, column } from '../../objects/columns.ts';
-import { checkImmutable, checkName, checkOneOf, invalidValue, notPermitted, required } from '../../objects/field-errors.ts';
+import {
+  checkDomainPath,
+  checkImmutable,
+  checkName,
+  checkOptional,
+  notPermitted,
+  required,
+  tooLong,
+} from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
+import { validateTypedReference } from './ingress.ts';
 
 type Parameters = NonNullable<NonNullable<IngressClass['spec']>['parameters']>;
 
@@ -23,19 +33,13 @@ export const ingressClassKind: KindDefinition<IngressClass> = {
   ],
 
   setDefaults({ spec }) {
-    if (spec?.parameters) spec.parameters.scope ||= 'Cluster';
+    if (spec?.parameters) spec.parameters.scope ??= 'Cluster';
   },
 
   validate({ spec }) {
-    const errors: FieldError[] = [];
     const controller = spec?.controller ?? '';
-    if (controller === '') errors.push(required('spec.controller'));
-    else if (controller.length > controllerLengthMax) {
-      const detail = `may not be more than ${controllerLengthMax} bytes`;
-      errors.push({ type: 'TooLong', field: 'spec.controller', detail });
-    } else if (!/^[^/]+\/.+$/.test(controller)) {
-      errors.push(invalidValue('spec.controller', controller, 'must be a domain-prefixed path (such as "acme.io/foo")'));
-    }
+    const errors = checkDomainPath('spec.controller', controller);
+    if (controller.length > controllerLengthMax) errors.unshift(tooLong('spec.controller', controllerLengthMax));
     return spec?.parameters ? [...errors, ...validateParameters(spec.parameters)] : errors;
   },
 
@@ -55,11 +59,13 @@ function parametersCell({ spec }: IngressClass): string {
   return `${kind}${apiGroup ? `.${apiGroup}` : ''}/${name}`;
 }
 
-function validateParameters({ kind, name, scope, namespace }: Parameters): FieldError[] {
+function validateParameters(parameters: Parameters): FieldError[] {
+  const { scope, namespace } = parameters;
   const path = 'spec.parameters';
-  const errors = kind ? [] : [required(`${path}.kind`, 'kind is required')];
-  if (!name) errors.push(required(`${path}.name`, 'name is required'));
-  errors.push(...checkOneOf(`${path}.scope`, scope, ['Cluster', 'Namespace']));
+  const errors = [
+    ...validateTypedReference(parameters, path),
+    ...checkOptional(`${path}.scope`, scope, ['Cluster', 'Namespace']),
+  ];
   if (scope === 'Namespace') {
     if (!namespace) errors.push(required(`${path}.namespace`, "`parameters.scope` is set to 'Namespace'"));
     else errors.push(...checkName(`${path}.namespace`, namespace, isDns1123Label));

@@ -2,14 +2,23 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { Ingress } from '../../../machinery/kind-types.ts';
-import { isDns1123Label, isDns1123Subdomain, isPortName } from '../../../machinery/names.ts';
+import { isDns1123Label, isDns1123Subdomain, isPathSegment, isPortName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { classAnnotation } from '../../../routing/class-name.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkName, checkOneOf, checkPortNumber, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
+import {
+  checkName,
+  checkOneOf,
+  checkPortNumber,
+  externalOnly,
+  invalidValue,
+  invalidWhen,
+  required,
+} from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 import { currentIngress, oldIngress } from './ingress-versions.ts';
 import { formatAddresses } from './service.ts';
+import { validateBalancerAddress } from './service-validation.ts';
 
 type Spec = NonNullable<Ingress['spec']>;
 type Backend = NonNullable<Spec['defaultBackend']>;
@@ -46,6 +55,18 @@ export const ingressKind: KindDefinition<Ingress> = {
   },
 
   validate: ({ spec }) => validateSpec(spec ?? {}),
+  validateCreate({ metadata, spec }) {
+    const annotated = metadata.annotations?.[classAnnotation];
+    if (annotated === undefined || annotated === (spec?.ingressClassName ?? annotated)) return [];
+    const detail = 'must match `ingressClassName` when both are specified';
+    return externalOnly([invalidValue(`annotations.${classAnnotation}`, annotated, detail)]);
+  },
+  validateStatusUpdate: ({ status }) =>
+    externalOnly(
+      (status?.loadBalancer?.ingress ?? []).flatMap((each, index) =>
+        validateBalancerAddress(each, `status.loadBalancer.ingress[${index}]`),
+      ),
+    ),
 
   warnings({ metadata, spec }, previous) {
     if (previous || !(classAnnotation in (metadata.annotations ?? {})) || spec?.ingressClassName != null) return [];
@@ -77,7 +98,9 @@ function validateSpec({ ingressClassName, defaultBackend, rules = [], tls = [] }
   if (defaultBackend) errors.push(...validateBackend(defaultBackend, 'spec.defaultBackend'));
   for (const [index, { host, http }] of rules.entries()) {
     const path = `spec.rules[${index}]`;
-    if (host) errors.push(...validateHost(host, `${path}.host`));
+    if (host && /^\d+(\.\d+){3}$/.test(host))
+      errors.push(invalidValue(`${path}.host`, host, 'must be a DNS name, not an IP address'));
+    else if (host) errors.push(...validateHost(host, `${path}.host`));
     if (!http) continue;
     if (!http.paths?.length) errors.push(required(`${path}.http.paths`));
     for (const [place, one] of (http.paths ?? []).entries()) errors.push(...validatePath(one, `${path}.http.paths[${place}]`));
@@ -91,7 +114,6 @@ function validateSpec({ ingressClassName, defaultBackend, rules = [], tls = [] }
 }
 
 function validateHost(host: string, path: string): FieldError[] {
-  if (/^\d+(\.\d+){3}$/.test(host)) return [invalidValue(path, host, 'must be a DNS name, not an IP address')];
   if (!host.includes('*')) return invalidWhen(path, host, isDns1123Subdomain);
   if (host.startsWith('*.') && isDns1123Subdomain(host.slice(2)).length === 0) return [];
   const detail =
@@ -117,12 +139,19 @@ function validatePath({ path = '', pathType, backend }: Path, at: string): Field
   return [...errors, ...validateBackend(backend ?? {}, `${at}.backend`)];
 }
 
+export function validateTypedReference({ apiGroup, kind, name }: NonNullable<Backend['resource']>, path: string): FieldError[] {
+  return [
+    ...(apiGroup == null ? [] : invalidWhen(`${path}.apiGroup`, apiGroup, isDns1123Subdomain)),
+    ...checkName(`${path}.kind`, kind, isPathSegment),
+    ...checkName(`${path}.name`, name, isPathSegment),
+  ];
+}
+
 function validateBackend({ service, resource }: Backend, path: string): FieldError[] {
   if (service && resource) return [invalidValue(path, '', 'cannot set both resource and service backends')];
   if (!service) {
     if (!resource) return [invalidValue(path, '', 'resource or service backend is required')];
-    const errors = resource.kind ? [] : [required(`${path}.resource.kind`)];
-    return resource.name ? errors : [...errors, required(`${path}.resource.name`)];
+    return validateTypedReference(resource, `${path}.resource`);
   }
   const errors = checkName(`${path}.service.name`, service.name, isDns1123Label);
   const { name, number } = service.port ?? {};

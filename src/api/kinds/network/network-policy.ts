@@ -1,4 +1,5 @@
 /** NetworkPolicy: which connections pods allow. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type {
   NetworkPolicy,
@@ -13,7 +14,15 @@ import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
 import { checkCidr, cidrWarnings, isWithin, notWithin } from '../../objects/addresses.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkOneOf, checkPortNumber, invalidValue, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
+import {
+  checkOneOf,
+  checkOptional,
+  checkPortNumber,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  required,
+} from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 
 type Spec = NonNullable<NetworkPolicy['spec']>;
@@ -39,7 +48,7 @@ export const networkPolicyKind: KindDefinition<NetworkPolicy> = {
     spec.podSelector ??= {};
     if (!spec.policyTypes?.length) spec.policyTypes = spec.egress?.length ? ['Ingress', 'Egress'] : ['Ingress'];
     for (const { ports = [] } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
-      for (const port of ports) port.protocol ||= 'TCP';
+      for (const port of ports) port.protocol ??= 'TCP';
     }
   },
 
@@ -76,7 +85,7 @@ function validateSpec(spec: Spec): FieldError[] {
 function validatePorts(ports: NetworkPolicyPort[] | undefined, path: string): FieldError[] {
   return (ports ?? []).flatMap(({ protocol, port, endPort }, index) => {
     const at = `${path}[${index}]`;
-    const errors = checkOneOf(`${at}.protocol`, protocol, protocols);
+    const errors = checkOptional(`${at}.protocol`, protocol, protocols);
     if (typeof port === 'number') errors.push(...checkPortNumber(`${at}.port`, port));
     else if (port !== undefined) errors.push(...invalidWhen(`${at}.port`, port, isPortName));
     if (endPort === undefined) return errors;

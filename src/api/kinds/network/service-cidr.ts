@@ -1,13 +1,13 @@
 /** ServiceCIDR and IPAddress: the ranges that addresses of services come from, and the addresses that are taken. */
+
 import { isIP } from 'node:net';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { IpAddress, ServiceCidr } from '../../../machinery/kind-types.ts';
-import { isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { checkCidr } from '../../objects/addresses.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
-import { isPathSegment } from '../access/rbac-validation.ts';
 
 const rangesMax = 2;
 

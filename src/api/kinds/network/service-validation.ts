@@ -1,4 +1,6 @@
 /** The rules of a Service's spec. Source: API reference, "ServiceSpec v1 core"; wording as kubectl users know it. */
+
+import { isIP } from 'node:net';
 import { validateLabels } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -6,8 +8,10 @@ import type { Service } from '../../../machinery/types.ts';
 import { checkCidr, checkIp } from '../../objects/addresses.ts';
 import {
   checkOneOf,
+  checkOptional,
   checkPortNumber,
   duplicate,
+  externalOnly,
   invalidValue,
   invalidWhen,
   notPermitted,
@@ -107,7 +111,7 @@ function validatePortFields(port: ServicePort, nameRequired: boolean, names: Set
   errors.push(...checkPortNumber(`${path}.port`, port.port ?? 0));
   errors.push(...checkOneOf(`${path}.protocol`, port.protocol, protocols));
   errors.push(...validatePort(port.targetPort, `${path}.targetPort`));
-  if (port.appProtocol) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
+  if (port.appProtocol != null) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
   return errors;
 }
 
@@ -183,16 +187,16 @@ function validateTrafficPolicies(spec: ServiceSpec): FieldError[] {
     errors.push(invalidValue('spec.healthCheckNodePort', healthPort, detail));
   } else if (healthPort) errors.push(...checkPortNumber('spec.healthCheckNodePort', healthPort));
   if (spec.type !== 'ExternalName') {
-    errors.push(...checkOneOf('spec.internalTrafficPolicy', spec.internalTrafficPolicy, policies));
+    errors.push(...checkOptional('spec.internalTrafficPolicy', spec.internalTrafficPolicy, policies));
   }
   if (spec.trafficDistribution != null) {
     errors.push(
       ...checkOneOf('spec.trafficDistribution', spec.trafficDistribution, ['PreferClose', 'PreferSameZone', 'PreferSameNode']),
     );
   }
-  if (spec.ipFamilyPolicy) {
+  if (spec.ipFamilyPolicy != null) {
     const known = ['PreferDualStack', 'RequireDualStack', 'SingleStack'];
-    errors.push(...checkOneOf('spec.ipFamilyPolicy', spec.ipFamilyPolicy, known));
+    errors.push(...checkOptional('spec.ipFamilyPolicy', spec.ipFamilyPolicy, known));
   }
   return errors;
 }
@@ -244,9 +248,34 @@ export function validateBalancerStatus(ingress: Ingress[], type: string | undefi
   }
   return ingress.flatMap(({ ip, ipMode, hostname }, index) => {
     const at = `${path}[${index}]`;
-    const errors = ip ? checkIp(ip, `${at}.ip`) : [];
+    const errors = validateBalancerAddress({ ip, hostname }, at);
     if (ipMode !== undefined && !ip) errors.push(notPermitted(`${at}.ipMode`, 'may not be specified when `ip` is not set'));
     else if (ipMode !== undefined) errors.push(...checkOneOf(`${at}.ipMode`, ipMode, ['Proxy', 'VIP']));
-    return hostname ? [...errors, ...invalidWhen(`${at}.hostname`, hostname, isDns1123Subdomain)] : errors;
+    return errors;
   });
+}
+
+/** An address in the status of a Service or an Ingress. */
+export function validateBalancerAddress({ ip, hostname }: Pick<Ingress, 'ip' | 'hostname'>, path: string): FieldError[] {
+  const errors = ip ? checkIp(ip, `${path}.ip`) : [];
+  if (!hostname) return errors;
+  const asAddress = isIP(hostname) ? [invalidValue(`${path}.hostname`, hostname, 'must be a DNS name, not an IP address')] : [];
+  return [...errors, ...invalidWhen(`${path}.hostname`, hostname, isDns1123Subdomain), ...externalOnly(asAddress)];
+}
+
+export const hintsAnnotation = 'service.kubernetes.io/topology-aware-hints';
+export const modeAnnotation = 'service.kubernetes.io/topology-mode';
+const rangesAnnotation = 'service.beta.kubernetes.io/load-balancer-source-ranges';
+
+export function validateServiceAnnotations({ metadata: { annotations = {} }, spec }: Service): FieldError[] {
+  const { [hintsAnnotation]: hints, [modeAnnotation]: mode, [rangesAnnotation]: ranges } = annotations;
+  const errors: FieldError[] = [];
+  if (hints !== undefined && mode !== undefined && hints !== mode) {
+    const detail = `must match annotations[${hintsAnnotation}] when both are specified`;
+    errors.push(invalidValue(`metadata.annotations[${modeAnnotation}]`, mode, detail));
+  }
+  if (ranges === undefined || spec?.loadBalancerSourceRanges?.length) return errors;
+  const path = `metadata.annotations[${rangesAnnotation}]`;
+  if (spec?.type !== 'LoadBalancer') errors.push(notPermitted(path, "may only be used when `type` is 'LoadBalancer'"));
+  return ranges.trim() === '' ? errors : [...errors, ...ranges.split(',').flatMap((range) => checkCidr(range.trim(), path))];
 }

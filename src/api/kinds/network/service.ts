@@ -1,21 +1,25 @@
 /** Service: one address for a set of pods. Cluster IPs and node ports are given out by the registry, not here. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import type { Service } from '../../../machinery/types.ts';
 import { cidrWarnings, ipWarnings } from '../../objects/addresses.ts';
 import { ageColumn, column, formatMap, nameColumn, wideColumn } from '../../objects/columns.ts';
+import { externalOnly } from '../../objects/field-errors.ts';
 import { dropUnused } from './service-type-change.ts';
 import {
+  hintsAnnotation,
   isExternal,
   isHeadless,
+  modeAnnotation,
   type ServiceSpec,
   validateBalancerStatus,
+  validateServiceAnnotations,
   validateServiceSpec,
   validateServiceUpdate,
 } from './service-validation.ts';
 
 const affinitySecondsDefault = 10_800;
-const hintsAnnotation = 'service.kubernetes.io/topology-aware-hints';
 
 export const serviceKind: KindDefinition<Service> = {
   group: '',
@@ -44,7 +48,10 @@ export const serviceKind: KindDefinition<Service> = {
     if (previous) dropUnused(next, previous);
   },
 
-  validate: (service) => validateServiceSpec(service.spec as ServiceSpec),
+  validate: (service) => [
+    ...externalOnly(validateServiceAnnotations(service)),
+    ...validateServiceSpec(service.spec as ServiceSpec),
+  ],
 
   validateUpdate: (next, previous) => validateServiceUpdate(next.spec as ServiceSpec, previous.spec as ServiceSpec),
 
@@ -53,8 +60,7 @@ export const serviceKind: KindDefinition<Service> = {
   warnings({ metadata, spec = {} }) {
     const warnings: string[] = [];
     if (hintsAnnotation in (metadata.annotations ?? {})) {
-      const mode = 'service.kubernetes.io/topology-mode';
-      warnings.push(`annotation ${hintsAnnotation} is deprecated, please use ${mode} instead`);
+      warnings.push(`annotation ${hintsAnnotation} is deprecated, please use ${modeAnnotation} instead`);
     }
     const isName = spec.type === 'ExternalName';
     if (!isName && !isHeadless(spec)) {
@@ -112,8 +118,8 @@ function setSpecDefaults(spec: ServiceSpec): void {
     port.targetPort ||= port.port;
   }
   if (isExternal(spec)) spec.externalTrafficPolicy ||= 'Cluster';
-  else if (spec.externalTrafficPolicy === 'Cluster') delete spec.externalTrafficPolicy;
-  if (spec.type !== 'ExternalName') spec.internalTrafficPolicy ||= 'Cluster';
+
+  if (spec.type !== 'ExternalName') spec.internalTrafficPolicy ??= 'Cluster';
   else delete spec.internalTrafficPolicy;
   if (spec.type === 'LoadBalancer') spec.allocateLoadBalancerNodePorts ??= true;
 }

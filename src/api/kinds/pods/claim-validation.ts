@@ -1,8 +1,9 @@
 /** Claims by which a pod gets devices, and the containers that use them. */
+
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import type { Container, Pod, PodSpec } from '../../../machinery/types.ts';
-import { duplicate, invalidValue, invalidWhen, missingReference, required } from '../../objects/field-errors.ts';
+import type { Container, PodSpec } from '../../../machinery/types.ts';
+import { duplicate, externalOnly, invalidValue, invalidWhen, missingReference, required } from '../../objects/field-errors.ts';
 
 type PodClaim = NonNullable<PodSpec['resourceClaims']>[number];
 
@@ -48,21 +49,12 @@ function validateUses({ resources }: Container, known: ReadonlySet<string>, path
     const errors = request ? invalidWhen(`${at}.request`, request, isDns1123Label) : [];
     const key = request ? `${name}/${request}` : name;
     if (used.has(name) || used.has(key)) errors.push(duplicate(at, used.has(name) ? name : key));
+    const isPartlyUsed = !request && [...used].some((other) => other.startsWith(`${name}/`));
+    if (isPartlyUsed) errors.push(...externalOnly([duplicate(at, name)]));
     used.add(key);
     if (known.has(name)) return errors;
     const names = known.size === 0 ? ' which is empty' : `: ${[...known].sort().join(', ')}`;
     const detail = `must be one of the names in pod.spec.resourceClaims${names}`;
     return [...errors, { ...missingReference(at, name), detail }];
-  });
-}
-
-/** The claims that were made for a pod are those of its spec. */
-export function validateClaimStatuses({ spec, status }: Pod): FieldError[] {
-  const known = new Set((spec?.resourceClaims ?? []).map(({ name }) => name));
-  return (status?.resourceClaimStatuses ?? []).flatMap(({ name, resourceClaimName }, index) => {
-    const at = `status.resourceClaimStatuses[${index}]`;
-    const errors = resourceClaimName ? invalidWhen(`${at}.name`, resourceClaimName, isDns1123Subdomain) : [];
-    if (known.has(name)) return errors;
-    return [...errors, invalidValue(`${at}.name`, name, 'must match the name of an entry in `spec.resourceClaims`')];
   });
 }

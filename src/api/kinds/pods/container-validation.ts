@@ -58,7 +58,8 @@ export function validateContainers(spec: PodSpec, volumes: PodVolumes, path: str
     errors.push(...validateContainer(container, context, at), ...validateUniqueName(container, names, at));
     // They run one after another; the path is without its place: so it is in Kubernetes.
     errors.push(...validateHostPorts([container], () => `${path}.initContainers[0]`));
-    errors.push(...validateInitContainer(container, context, at), ...validateRestarts(container, at));
+    errors.push(...validateInitContainer(container, context, at));
+    if (container.restartPolicy != null) errors.push(...validateRestarts(container, at));
   }
   return [...errors, ...validateHostNetwork(spec, path)];
 }
@@ -82,9 +83,7 @@ function validateUniqueName(container: Container, names: Set<string>, path: stri
 export function validateContainer(container: Container, context: PodContext, path: string): FieldError[] {
   const errors = checkName(`${path}.name`, container.name, isDns1123Label);
   if (!container.image) errors.push(required(`${path}.image`));
-  else if (container.image.trim() !== container.image) {
-    errors.push(invalidValue(`${path}.image`, container.image, 'must not have leading or trailing whitespace'));
-  }
+
   errors.push(
     ...checkOneOf(`${path}.terminationMessagePolicy`, container.terminationMessagePolicy, messagePolicies),
     ...validatePorts(container.ports, `${path}.ports`),
@@ -97,6 +96,11 @@ export function validateContainer(container: Container, context: PodContext, pat
     ...validateSecurityContext(container.securityContext, context.hostUsers, `${path}.securityContext`),
   );
   return errors;
+}
+
+/** For pods only: a template may have a blank image that another tool fills in. */
+export function validateImageName({ image = '' }: Container, path: string): FieldError[] {
+  return image.trim() === image ? [] : [invalidValue(`${path}.image`, image, 'must not have leading or trailing whitespace')];
 }
 
 function validatePorts(ports: Port[] | undefined, path: string): FieldError[] {

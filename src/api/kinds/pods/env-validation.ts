@@ -1,9 +1,10 @@
 /** Environment variables of a container and the references their values may come from. */
+
 import { isConfigMapKey, isDns1123Label, isDns1123Subdomain, isEnvVarName, isQualifiedName } from '../../../machinery/names.ts';
-import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
+import { canonicalQuantity, isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodSpec } from '../../../machinery/types.ts';
-import { checkName, invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
+import { checkName, externalOnly, invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
 
 type Variable = NonNullable<Container['env']>[number];
 type Source = NonNullable<Variable['valueFrom']>;
@@ -106,6 +107,11 @@ export function validateFieldReference(reference: FieldReference, use: 'env' | '
   const { apiVersion, fieldPath } = reference;
   if (!apiVersion) return [required(`${path}.apiVersion`)];
   if (!fieldPath) return [required(`${path}.fieldPath`)];
+  if (apiVersion !== 'v1') {
+    const detail = `error converting fieldPath: unsupported pod version: ${apiVersion}`;
+    const errors = validateFieldReference({ apiVersion: 'v1', fieldPath }, use, path);
+    return errors.length > 0 ? errors : externalOnly([invalidValue(`${path}.fieldPath`, fieldPath, detail)]);
+  }
   const match = subscripted.exec(fieldPath);
   if (match) {
     const [, of = '', key = ''] = match;
@@ -124,15 +130,14 @@ export function validateResourceReference(reference: ResourceReference, path: st
   if (!resource) return [required(`${path}.resource`)];
   const plain = resource.replace(/^(\w+)\.hugepages-.+$/, '$1.memory');
   if (!resources.includes(plain)) return [unsupported(`${path}.resource`, resource, resources)];
-  if (divisor == null || (isQuantity(divisor) && divisorFits(resource, quantityMilli(divisor)))) return [];
+  if (divisor == null) return [];
+  const fits = isQuantity(divisor) && divisorFits(resource, quantityMilli(divisor));
+  // Kubernetes compares the text, and so refuses `1024` and `1e3`.
+  if (fits && /^(0|1\D*)$/.test(canonicalQuantity(divisor))) return [];
   const allowed = resource.endsWith('.cpu') ? '1m and 1' : '1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei';
-  return [
-    invalidValue(
-      `${path}.divisor`,
-      resource,
-      `only divisor's values ${allowed} are supported with the ${resource.split('.')[1]} resource`,
-    ),
-  ];
+  const detail = `only divisor's values ${allowed} are supported with the ${resource.split('.')[1]} resource`;
+  const errors = [invalidValue(`${path}.divisor`, resource, detail)];
+  return fits ? externalOnly(errors) : errors;
 }
 
 /** Zero stands for "not given". */

@@ -6,7 +6,7 @@ import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 import { checkName, duplicate, missingReference, notPermitted } from '../../objects/field-errors.ts';
-import { validateContainer } from './container-validation.ts';
+import { validateContainer, validateImageName } from './container-validation.ts';
 
 const forbidden = [
   'ports',
@@ -43,6 +43,7 @@ export function validateEphemeralUpdate(next: Pod, previous: Pod): FieldError[] 
   for (const [index, container] of now.entries()) {
     const at = `spec.ephemeralContainers[${index}]`;
     errors.push(...checkName(`${at}.name`, container.name, isDns1123Label), ...validateContainer(container, context, at));
+    errors.push(...validateImageName(container, at));
     if (container.name && names.has(container.name)) errors.push(duplicate(`${at}.name`, container.name));
     names.add(container.name);
     const { targetContainerName } = container;

@@ -1,8 +1,10 @@
 /** Where the volumes of a pod appear in a container. Source: API reference, "Container v1 core", the rules and words of Kubernetes. */
+
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container } from '../../../machinery/types.ts';
 import { invalidValue, missingReference, notPermitted, required, unsupported } from '../../objects/field-errors.ts';
-import { type PodVolumes, validateDescendingPath } from './volume-validation.ts';
+import { validateDescendingPath } from '../../objects/volume-sources.ts';
+import type { PodVolumes } from './volume-validation.ts';
 
 type Mount = NonNullable<Container['volumeMounts']>[number];
 

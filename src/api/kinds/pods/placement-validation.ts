@@ -1,11 +1,13 @@
 /** Where a pod may run: tolerations, taints, affinity, spread. Source: Kubernetes documentation, "Scheduling and Eviction". */
+
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
-import { isDns1123Label, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
+import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, PodSpec, Taint, Toleration } from '../../../machinery/types.ts';
 import {
   checkOneOf,
   duplicate,
+  externalOnly,
   invalidValue,
   invalidWhen,
   notPermitted,
@@ -136,7 +138,7 @@ function validateNodeTerm(term: NodeTerm, path: string, { values = false } = {})
       return [invalidValue(`${at}.operator`, requirement.operator ?? '', 'not a valid selector operator')];
     }
     return requirement.values?.length === 1
-      ? []
+      ? externalOnly(invalidWhen(`${at}.values[0]`, requirement.values[0] ?? '', isDns1123Subdomain))
       : [required(`${at}.values`, "must be only one value when `operator` is 'In' or 'NotIn' for node field selector")];
   });
   return [...expressions, ...fields];

@@ -1,27 +1,32 @@
 /** Validates a pod's spec, in pods and templates. Source: API reference, "PodSpec v1 core"; paths and messages are Kubernetes'. */
+
 import { validateLabelSelector, validateLabels, validateMetadata } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName, isSearchPath } from '../../../machinery/names.ts';
 import { labelSelectorMatches } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import type { LabelSelector, PodSpec, PodTemplateSpec } from '../../../machinery/types.ts';
+import type { LabelSelector, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/types.ts';
 import { checkIp } from '../../objects/addresses.ts';
 import {
   checkOneOf,
   duplicate,
+  externalOnly,
   invalidValue,
   invalidWhen,
   notPermitted,
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
+import { validatePodAnnotations, validateProfilesMatch } from './annotation-validation.ts';
 import { validatePodClaims } from './claim-validation.ts';
-import { validateContainers } from './container-validation.ts';
+import { validateContainers, validateImageName } from './container-validation.ts';
+import { containersOf } from './containers.ts';
 import { validateEnvFiles } from './env-validation.ts';
+import { validateOs } from './os-validation.ts';
 import { validateAffinity, validateTolerations, validateTopologySpread } from './placement-validation.ts';
 import { validateResizePolicies } from './resize-validation.ts';
 import { validateOverhead, validatePodResources } from './resource-validation.ts';
-import { validatePodSecurity } from './security-validation.ts';
-import { validateVolumes } from './volume-validation.ts';
+import { validateHostSysctls, validatePodSecurity } from './security-validation.ts';
+import { validatePodVolumes, validateVolumes } from './volume-validation.ts';
 
 const dnsPolicies = ['ClusterFirstWithHostNet', 'ClusterFirst', 'Default', 'None'];
 const restartPolicies = ['Always', 'OnFailure', 'Never'];
@@ -30,6 +35,7 @@ const deadlineSecondsMax = 2 ** 31 - 1;
 const hostnameLengthMax = 64;
 const nameserversMax = 3;
 const searchPathsMax = 32;
+const searchListLengthMax = 2048;
 
 /** `path` is that of the spec: `spec`, or `spec.template.spec`. */
 export function validatePodSpec(spec: PodSpec, path: string): FieldError[] {
@@ -53,6 +59,18 @@ export function validatePodSpec(spec: PodSpec, path: string): FieldError[] {
     ...validateHostAliases(spec, path),
     ...validateGates(spec, path),
     ...validateLimits(spec, path),
+    ...externalOnly([...validateHostSysctls(spec, path), ...validateOs(spec, path)]),
+  ];
+}
+
+/** A pod must be complete, where a template may leave things open. */
+export function validatePod({ metadata, spec: given }: Pod): FieldError[] {
+  const spec = given as PodSpec;
+  return [
+    ...externalOnly(validatePodAnnotations(metadata.annotations, spec, 'metadata.annotations')),
+    ...validatePodVolumes(metadata.name, spec.volumes),
+    ...validatePodSpec(spec, 'spec'),
+    ...containersOf(spec, 'spec').flatMap(([container, at]) => validateImageName(container, at)),
   ];
 }
 
@@ -73,6 +91,10 @@ function validateDnsConfig(spec: PodSpec, path: string): FieldError[] {
   const searches = config?.searches ?? [];
   if (searches.length > searchPathsMax) {
     errors.push(invalidValue(`${at}.searches`, searches, `must not have more than ${searchPathsMax} search paths`));
+  }
+  if (searches.join(' ').length > searchListLengthMax) {
+    const detail = `must not have more than ${searchListLengthMax} characters (including spaces) in the search list`;
+    errors.push(...externalOnly([invalidValue(`${at}.searches`, searches, detail)]));
   }
   for (const [index, search] of searches.entries()) {
     if (search === '.') continue;
@@ -99,7 +121,10 @@ function validateSecurity(spec: PodSpec, path: string): FieldError[] {
     // These are Kubernetes' paths.
     const shared = { hostNetwork: spec.hostNetwork, HostPID: spec.hostPID, HostIPC: spec.hostIPC };
     for (const [field, isShared] of Object.entries(shared)) {
-      if (isShared) errors.push(notPermitted(`${path}.${field}`, 'when `pod.Spec.HostUsers` is false'));
+      if (isShared) errors.push(notPermitted(`${path}.${field}`, 'when `hostUsers` is false'));
+    }
+    for (const [{ volumeDevices }, at] of containersOf(spec, path)) {
+      if (volumeDevices?.length) errors.push(...externalOnly([notPermitted(`${at}.volumeDevices`, 'when `hostUsers` is false')]));
     }
   }
   return errors;
@@ -109,7 +134,10 @@ function validateNames(spec: PodSpec, path: string): FieldError[] {
   const errors: FieldError[] = [];
   const check = (field: keyof PodSpec & string, grammar: (value: string) => string[]) => {
     const value = spec[field];
-    if (typeof value === 'string' && value !== '') errors.push(...invalidWhen(`${path}.${field}`, value, grammar));
+    if (typeof value !== 'string') return;
+    const found = invalidWhen(`${path}.${field}`, value, grammar);
+    if (value !== '') errors.push(...found);
+    else if (field === 'hostnameOverride' || field === 'runtimeClassName') errors.push(...externalOnly(found));
   };
   check('serviceAccountName', isDns1123Subdomain);
   check('nodeName', isDns1123Subdomain);
@@ -117,7 +145,8 @@ function validateNames(spec: PodSpec, path: string): FieldError[] {
   check('subdomain', isDns1123Label);
   check('hostnameOverride', isHostname);
   for (const other of ['hostNetwork', 'setHostnameAsFQDN'] as const) {
-    if (spec.hostnameOverride && spec[other]) errors.push(notPermitted(`${path}.hostnameOverride`, `when \`${other}\` is true`));
+    if (spec.hostnameOverride && spec[other])
+      errors.push(notPermitted(`${path}.hostnameOverride`, `may not be specified when ${other} is true`));
   }
   check('priorityClassName', isDns1123Subdomain);
   check('runtimeClassName', isDns1123Subdomain);
@@ -168,6 +197,7 @@ function validateLimits(spec: PodSpec, path: string): FieldError[] {
     const policies = ['PreemptLowerPriority', 'Never'];
     errors.push(...checkOneOf(`${path}.preemptionPolicy`, spec.preemptionPolicy, policies));
   }
+  if (spec.preemptionPolicy === '') errors.push(...externalOnly([required(`${path}.preemptionPolicy`)]));
   if (spec.os) errors.push(...checkOneOf(`${path}.os.name`, spec.os.name, ['linux', 'windows']));
   errors.push(...validateOverhead(spec.overhead, `${path}.overhead`));
   return errors;
@@ -181,6 +211,8 @@ export function validateTemplateParts({ metadata, spec }: PodTemplateSpec, path:
   const errors = validateMetadata(checked, { namespaced: false, nameCheck: () => [], path });
   if (!spec) return [...errors, required(`${path}.spec.containers`)];
   errors.push(...validatePodSpec(spec, `${path}.spec`));
+  errors.push(...externalOnly(validatePodAnnotations(annotations, spec, `${path}.annotations`)));
+  errors.push(...externalOnly(validateProfilesMatch(annotations, spec, `${path}.spec`)));
   if (spec.ephemeralContainers?.length) {
     errors.push(notPermitted(`${path}.spec.ephemeralContainers`, 'ephemeral containers not allowed in pod template'));
   }

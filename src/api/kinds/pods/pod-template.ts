@@ -20,7 +20,8 @@ export const podTemplateKind: KindDefinition<PodTemplate> = {
 
   validate: ({ template }) => validateTemplateParts(template ?? {}, 'template'),
 
-  warnings: ({ template }) => (template ? podWarnings(template, 'template') : []),
+  warnings: ({ metadata, template }, previous) =>
+    template && metadata.generation !== (previous?.metadata.generation ?? 0) ? podWarnings(template, 'template') : [],
 
   columns: [
     nameColumn,

@@ -65,8 +65,7 @@ function validateDeadline(now: PodSpec['activeDeadlineSeconds'], before: PodSpec
 }
 
 function validateAddedTolerations(now: Toleration[], before: Toleration[]): FieldError[] {
-  const identity = ({ key, operator, value, effect }: Toleration) =>
-    JSON.stringify([key, operator ?? 'Equal', value ?? '', effect]);
+  const identity = ({ key, operator, value, effect }: Toleration) => JSON.stringify([key, operator, value ?? '', effect]);
   const kept = new Set(now.map(identity));
   if (before.every((toleration) => kept.has(identity(toleration)))) return [];
   return [notPermitted('spec.tolerations', 'existing toleration can not be modified except its tolerationSeconds')];

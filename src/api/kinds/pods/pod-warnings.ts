@@ -2,11 +2,15 @@
  * Warnings about valid but probably unintended settings in pods and templates, which kubectl shows. Source: the warnings of
  * Kubernetes, with their texts.
  */
-import { isDns1123Label } from '../../../machinery/names.ts';
+import { isDns1123Label, isLabelValue } from '../../../machinery/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
+import { sameJson } from '../../../machinery/same-json.ts';
 import type { Container, KubeObject, ObjectMeta, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/types.ts';
 import { ipWarnings } from '../../objects/addresses.ts';
+import type { ClaimSpec } from '../../objects/claim-spec.ts';
 import { sourceWarnings } from '../../objects/volume-sources.ts';
+import { appArmorPrefix, podSeccompAnnotation, profileOf, seccompPrefix } from './annotation-validation.ts';
+import { containersOf } from './containers.ts';
 import { pathWarnings } from './path-warnings.ts';
 import { portWarnings } from './port-warnings.ts';
 
@@ -20,15 +24,34 @@ const replacedLabels: Record<string, string> = {
   'failure-domain.beta.kubernetes.io/region': 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
   'failure-domain.beta.kubernetes.io/zone': 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
   'beta.kubernetes.io/instance-type': 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
+  'app.kubernetes.io/created-by': 'deprecated since v1.9',
+  'scheduler.alpha.kubernetes.io/preferAvoidPods': 'deprecated since v1.22; use Taints and Tolerations instead',
+  'node-role.kubernetes.io/master': 'use "node-role.kubernetes.io/control-plane" instead',
 };
+
+/** A warning at `path` if the key is that of a deprecated node label. */
+export function labelWarnings(key: string, path: string): string[] {
+  return Object.hasOwn(replacedLabels, key) ? [`${path}: ${replacedLabels[key]}`] : [];
+}
+
+export function termWarnings(term: NodeTerm['preference'] | undefined, path: string): string[] {
+  return (term?.matchExpressions ?? []).flatMap(({ key, values = [] }, index) => {
+    const at = `${path}.matchExpressions[${index}]`;
+    return [
+      ...(Object.hasOwn(replacedLabels, key) ? [`${at}.key: ${key} is ${replacedLabels[key]}`] : []),
+      ...values.flatMap((value, place) =>
+        isLabelValue(value).map((why) => `${at}.values[${place}]: ${value} is invalid, ${why}`),
+      ),
+    ];
+  });
+}
 const idleAnnotations: Record<string, string> = {
   'scheduler.alpha.kubernetes.io/critical-pod': 'non-functional in v1.16+; use the "priorityClassName" field instead',
   'security.alpha.kubernetes.io/sysctls': 'non-functional in v1.11+; use the "sysctls" field instead',
   'security.alpha.kubernetes.io/unsafe-sysctls': 'non-functional in v1.11+; use the "sysctls" field instead',
 };
-const seccompAnnotation = 'seccomp.security.alpha.kubernetes.io/pod';
-const containerSeccompPrefix = 'container.seccomp.security.alpha.kubernetes.io/';
 const useSeccompField = 'non-functional in v1.27+; use the "seccompProfile" field instead';
+const useAppArmorField = 'deprecated since v1.30; use the "appArmorProfile" field instead';
 const byteAmounts = ['memory', 'ephemeral-storage'];
 const nullSelector = 'a null labelSelector results in matching no pod';
 
@@ -58,15 +81,21 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
   const annotations = metadata?.annotations ?? {};
   const annotation = (key: string, why: string) => (key in annotations ? [`${root}metadata.annotations[${key}]: ${why}`] : []);
   const containers = containersOf(spec, at);
+  const isCoveredByField = ({ name, securityContext }: Container) => {
+    const ofPod = spec.securityContext?.appArmorProfile;
+    return securityContext?.appArmorProfile || (ofPod && sameJson(ofPod, profileOf(annotations[appArmorPrefix + name] ?? '')));
+  };
   return [
-    ...Object.keys(spec.nodeSelector ?? {}).flatMap((key) =>
-      Object.hasOwn(replacedLabels, key) ? [`${at}.nodeSelector[${key}]: ${replacedLabels[key]}`] : [],
-    ),
+    ...Object.keys(spec.nodeSelector ?? {}).flatMap((key) => labelWarnings(key, `${at}.nodeSelector[${key}]`)),
     ...nodeAffinityWarnings(spec, at),
     ...spreadWarnings(spec, at),
     ...Object.entries(idleAnnotations).flatMap(([key, why]) => annotation(key, why)),
     ...(spec.volumes ?? []).flatMap((volume, index) => [
       ...sourceWarnings(volume, `${at}.volumes[${index}]`),
+      ...storageWarnings(
+        volume.ephemeral?.volumeClaimTemplate?.spec,
+        `${at}.volumes[${index}].ephemeral.volumeClaimTemplate.spec`,
+      ),
       ...pathWarnings(volume),
     ]),
     ...repeated(
@@ -78,9 +107,10 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
     ...(spec.dnsConfig?.nameservers ?? []).flatMap((ip, index) => ipWarnings(ip, `${at}.dnsConfig.nameservers[${index}]`)),
     ...secretWarnings(spec, at),
     ...fractions(spec.overhead, `${at}.overhead`),
-    ...(spec.securityContext?.seccompProfile ? [] : annotation(seccompAnnotation, useSeccompField)),
+    ...(spec.securityContext?.seccompProfile ? [] : annotation(podSeccompAnnotation, useSeccompField)),
     ...containers.flatMap(([container, place]) => [
-      ...(container.securityContext?.seccompProfile ? [] : annotation(containerSeccompPrefix + container.name, useSeccompField)),
+      ...(container.securityContext?.seccompProfile ? [] : annotation(seccompPrefix + container.name, useSeccompField)),
+      ...(isCoveredByField(container) ? [] : annotation(appArmorPrefix + container.name, useAppArmorField)),
       ...fractions(container.resources?.limits, `${place}.resources.limits`),
       ...fractions(container.resources?.requests, `${place}.resources.requests`),
       ...variableWarnings(container, place),
@@ -91,14 +121,6 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
       : []),
     ...podAffinityWarnings(spec, at),
   ];
-}
-
-/** The containers with their paths, in the order in which Kubernetes checks them. */
-function containersOf(spec: PodSpec, path: string): [Container, string][] {
-  const lists = ['initContainers', 'containers', 'ephemeralContainers'] as const;
-  return lists.flatMap((list) =>
-    ((spec[list] ?? []) as Container[]).map((container, index): [Container, string] => [container, `${path}.${list}[${index}]`]),
-  );
 }
 
 function repeated<T>(items: T[] | undefined, identity: (item: T) => string, text: (index: number, identity: string) => string) {
@@ -123,8 +145,15 @@ function secretWarnings({ imagePullSecrets = [] }: PodSpec, path: string): strin
   ];
 }
 
-/** Fractions of a byte, usually written by mistake: `100m` instead of `100M`. Also used for the storage in claims. */
-export function fractions(amounts: Record<string, string> | undefined, path: string, names = byteAmounts): string[] {
+/** `path` is that of the claim's spec. */
+export function storageWarnings(spec: Pick<ClaimSpec, 'resources'> | undefined, path: string): string[] {
+  return (['requests', 'limits'] as const).flatMap((name) =>
+    fractions(spec?.resources?.[name], `${path}.resources.${name}`, ['storage']),
+  );
+}
+
+/** Fractions of a byte, usually written by mistake: `100m` instead of `100M`. */
+function fractions(amounts: Record<string, string> | undefined, path: string, names = byteAmounts): string[] {
   return names.flatMap((name) => {
     const amount = amounts?.[name];
     if (amount === undefined || !isQuantity(amount) || quantityMilli(amount) % 1000 === 0) return [];
@@ -149,16 +178,13 @@ function nodeAffinityWarnings({ affinity }: PodSpec, path: string): string[] {
   const at = `${path}.affinity.nodeAffinity`;
   const { requiredDuringSchedulingIgnoredDuringExecution: needed, preferredDuringSchedulingIgnoredDuringExecution: wished } =
     affinity?.nodeAffinity ?? {};
-  const ofTerm = (term: NodeTerm['preference'] | undefined, place: string) =>
-    (term?.matchExpressions ?? []).flatMap(({ key }, index) =>
-      Object.hasOwn(replacedLabels, key) ? [`${place}.matchExpressions[${index}].key: ${key} is ${replacedLabels[key]}`] : [],
-    );
+
   return [
     ...(needed?.nodeSelectorTerms ?? []).flatMap((term, index) =>
-      ofTerm(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${index}]`),
+      termWarnings(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${index}]`),
     ),
     ...(wished ?? []).flatMap(({ preference }, index) =>
-      ofTerm(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}].preference`),
+      termWarnings(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}].preference`),
     ),
   ];
 }

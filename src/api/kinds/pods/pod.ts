@@ -8,14 +8,14 @@ import { setPodOnlyDefaults, setPodSpecDefaults } from '../../../machinery/pods/
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import type { Pod, PodCondition, PodSpec } from '../../../machinery/types.ts';
-import { checkIp } from '../../objects/addresses.ts';
-import { checkImmutable } from '../../objects/field-errors.ts';
-import { validateClaimStatuses } from './claim-validation.ts';
+import { externalOnly } from '../../objects/field-errors.ts';
+import { validateAnnotationChanges, validateProfilesMatch } from './annotation-validation.ts';
 import { forbidEphemeralAtCreation } from './ephemeral-validation.ts';
 import { podColumns } from './pod-columns.ts';
-import { validatePodSpec } from './pod-spec-validation.ts';
+import { validatePod } from './pod-spec-validation.ts';
 import { validatePodUpdate } from './pod-update-validation.ts';
 import { nameWarnings, podWarnings } from './pod-warnings.ts';
+import { keepUnknownStatus, validatePodStatus } from './status-validation.ts';
 
 const graceSecondsDefault = 30;
 
@@ -53,34 +53,18 @@ export const podKind: KindDefinition<Pod> = {
     if (spec.schedulingGates?.length) next.status.conditions = [gatedCondition(nowMs)];
   },
 
-  validate(pod) {
-    const spec = pod.spec as PodSpec;
-    return validatePodSpec(spec, 'spec');
-  },
+  validate: validatePod,
+  validateCreate: (pod) => [
+    ...forbidEphemeralAtCreation(pod),
+    ...externalOnly(validateProfilesMatch(pod.metadata.annotations, pod.spec as PodSpec, 'spec')),
+  ],
+  validateUpdate: (next, previous) => [
+    ...externalOnly(validateAnnotationChanges(next.metadata.annotations, previous.metadata.annotations)),
+    ...validatePodUpdate(next, previous),
+  ],
 
-  validateCreate: forbidEphemeralAtCreation,
-
-  validateUpdate: (next, previous) => validatePodUpdate(next, previous),
-
-  // A client that does not know the pod's devices leaves them out. Without them nobody would give them back.
-  prepareStatus(next, { status }) {
-    const { resourceClaimStatuses, extendedResourceClaimStatus } = status ?? {};
-    const kept = {
-      ...(resourceClaimStatuses && { resourceClaimStatuses }),
-      ...(extendedResourceClaimStatus && { extendedResourceClaimStatus }),
-    };
-    // Many controllers build a status without the QoS class.
-    next.status = { ...kept, ...(status?.qosClass && { qosClass: status.qosClass }), ...next.status };
-  },
-
-  validateStatusUpdate(next, previous) {
-    const errors = [
-      ...validateClaimStatuses(next),
-      ...(next.status?.podIPs ?? []).flatMap(({ ip = '' }, index) => checkIp(ip, `status.podIPs[${index}]`)),
-    ];
-    if (!previous.status?.qosClass) return errors;
-    return [...errors, ...checkImmutable('status.qosClass', next.status?.qosClass, previous.status.qosClass)];
-  },
+  prepareStatus: keepUnknownStatus,
+  validateStatusUpdate: validatePodStatus,
 
   gracePeriodSeconds(pod, requested) {
     const { nodeName, terminationGracePeriodSeconds } = pod.spec ?? {};
@@ -119,7 +103,6 @@ function setStatusDefaults(pod: Pod): void {
   status.qosClass ||= qosClassOf(pod.spec as PodSpec);
   if (status.podIP && status.podIPs?.[0]?.ip !== status.podIP) status.podIPs = [{ ip: status.podIP }];
   else if (!status.podIP && status.podIPs?.[0]?.ip) status.podIP = status.podIPs[0].ip;
-  if (status.hostIP && !status.hostIPs?.length) status.hostIPs = [{ ip: status.hostIP }];
 }
 
 function gatedCondition(nowMs: number): PodCondition {

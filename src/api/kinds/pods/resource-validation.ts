@@ -102,8 +102,8 @@ export function validatePodResources(spec: PodSpec, path: string): FieldError[] 
 
 const hasCpuOrMemory = (amounts: Record<string, string>) => 'cpu' in amounts || 'memory' in amounts;
 
-export function validateOverhead(overhead: Record<string, string> = {}, path: string): FieldError[] {
-  return Object.entries(overhead).flatMap(([name, quantity]) => validateAmount(name, quantity, `${path}[${name}]`));
+export function validateOverhead(overhead: Record<string, string> | undefined, path: string): FieldError[] {
+  return validateResources(overhead && { limits: overhead }, path);
 }
 
 function validateAmount(name: string, quantity: string, path: string): FieldError[] {

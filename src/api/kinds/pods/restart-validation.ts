@@ -1,7 +1,8 @@
 /** Restart policies and rules of single containers. Source: API reference, "Container v1 core". */
+
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container } from '../../../machinery/types.ts';
-import { checkCount, required, unsupported } from '../../objects/field-errors.ts';
+import { checkCount, checkOptional, required, unsupported } from '../../objects/field-errors.ts';
 
 const policies = ['Always', 'Never', 'OnFailure'];
 const actions = ['Restart', 'RestartAllContainers'];
@@ -10,10 +11,8 @@ const rulesMax = 20;
 const codesMax = 255;
 
 export function validateRestarts({ restartPolicy, restartPolicyRules = [] }: Container, path: string): FieldError[] {
-  const errors: FieldError[] = [];
-  if (restartPolicy && !policies.includes(restartPolicy)) {
-    errors.push(unsupported(`${path}.restartPolicy`, restartPolicy, policies));
-  } else if (!restartPolicy && restartPolicyRules.length > 0) {
+  const errors = checkOptional(`${path}.restartPolicy`, restartPolicy, policies);
+  if (restartPolicy == null && restartPolicyRules.length > 0) {
     errors.push(required(`${path}.restartPolicy`, 'must specify restartPolicy when restart rules are used'));
   }
   errors.push(...checkCount(`${path}.restartPolicyRules`, restartPolicyRules.length, rulesMax));

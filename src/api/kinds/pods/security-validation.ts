@@ -1,8 +1,9 @@
 /** Validates security contexts of pods and containers. Source: API reference; rules and messages are Kubernetes'. */
+
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodSpec } from '../../../machinery/types.ts';
 import { checkOneOf, duplicate, invalidValue, required, tooLong, unsupported } from '../../objects/field-errors.ts';
-import { validateDescendingPath } from './volume-validation.ts';
+import { validateDescendingPath } from '../../objects/volume-sources.ts';
 
 type PodContext = NonNullable<PodSpec['securityContext']>;
 
@@ -35,6 +36,21 @@ export function validatePodSecurity(context: PodContext | undefined, path: strin
       ? []
       : checkOneOf(`${path}.supplementalGroupsPolicy`, supplementalGroupsPolicy, ['Merge', 'Strict'])),
   ];
+}
+
+const ipcSysctl = /^(kernel\.(sem$|shm(all|max|mni|_rmid_forced)?$|msg(max|mnb|mni)?$)|fs\.mqueue\.)/;
+
+/** A pod must not set the sysctls of a namespace that it shares with the host. `path` is that of the spec. */
+export function validateHostSysctls({ hostNetwork, hostIPC, securityContext }: PodSpec, path: string): FieldError[] {
+  return (securityContext?.sysctls ?? []).flatMap(({ name = '' }, index) => {
+    const dotted = name.replaceAll('/', '.');
+    const shared =
+      (hostNetwork && dotted.startsWith('net.') && 'hostNetwork') || (hostIPC && ipcSysctl.test(dotted) && 'hostIPC');
+    if (!shared) return [];
+    return [
+      invalidValue(`${path}.securityContext.sysctls[${index}].name`, name, `may not be specified when '${shared}' is true`),
+    ];
+  });
 }
 
 function validateSysctls(settings: PodContext['sysctls'], path: string): FieldError[] {

@@ -1,20 +1,23 @@
 /** Validates a pod's volumes: names, exactly one source for each, and the sources' fields. Source: API reference, "Volume v1 core". */
-import { validateLabels } from '../../../machinery/metadata.ts';
+
+import { validateLabelSelector, validateTemplateMetadata } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import type { Volume } from '../../../machinery/types.ts';
+import type { ObjectMeta, Volume } from '../../../machinery/types.ts';
 import { type ClaimSpec, validateClaimSpec } from '../../objects/claim-spec.ts';
 import {
   checkName,
   checkOneOf,
   duplicate,
+  externalOnly,
   invalidValue,
+  invalidWhen,
   notPermitted,
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
-import { validateNoBacksteps, validateSharedSource } from '../../objects/volume-sources.ts';
+import { validateDescendingPath, validateSharedSource } from '../../objects/volume-sources.ts';
 import { validateSignerName } from '../access/signer-name.ts';
 import { validateFieldReference, validateResourceReference } from './env-validation.ts';
 
@@ -50,6 +53,21 @@ export function validateVolumes(volumes: Volume[] | undefined, path: string): { 
     if (ofSource.length + ofName.length === 0) names.set(volume.name, volume);
   }
   return { errors, known: names };
+}
+
+/** Rules for the volumes of pods, but not of templates. An ephemeral volume gets a PVC that is named after the pod. */
+export function validatePodVolumes(pod: string, volumes: Volume[] = []): FieldError[] {
+  const created = new Set(volumes.flatMap(({ name, ephemeral }) => (ephemeral ? [`${pod}-${name}`] : [])));
+  return volumes.flatMap(({ name, ephemeral, persistentVolumeClaim: claim, image }, index) => {
+    const at = `spec.volumes[${index}]`;
+    if (image && !image.reference) return [required(`${at}.image.reference`)];
+    if (claim && created.has(claim.claimName)) {
+      const detail = 'must not reference a PVC that gets created for an ephemeral volume';
+      return externalOnly([invalidValue(`${at}.persistentVolumeClaim.claimName`, claim.claimName, detail)]);
+    }
+    const complaints = ephemeral && name ? isDns1123Subdomain(`${pod}-${name}`) : [];
+    return externalOnly(complaints.map((detail) => invalidValue(`${at}.name`, name, `PVC name "${pod}-${name}": ${detail}`)));
+  });
 }
 
 function validateSource(volume: Volume, path: string): FieldError[] {
@@ -91,11 +109,12 @@ function validateOne(volume: Volume, type: string, path: string): FieldError[] {
       return volume.persistentVolumeClaim?.claimName ? [] : [required(`${path}.claimName`)];
     case 'csi': {
       const secret = volume.csi?.nodePublishSecretRef;
-      const ofSecret = secret && !secret.name ? [required(`${path}.nodePublishSecretRef.name`)] : [];
+      const ofName = secret?.name ? externalOnly(invalidWhen(`${path}.name`, secret.name, isDns1123Subdomain)) : [];
+      const ofSecret = secret && !secret.name ? [required(`${path}.nodePublishSecretRef.name`)] : ofName;
       return [...validateSharedSource(type, volume.csi ?? {}, path), ...ofSecret];
     }
     case 'image':
-      return validateImage(volume.image, path);
+      return checkOneOf(`${path}.pullPolicy`, volume.image?.pullPolicy, pullPolicies);
     case 'ephemeral':
       return validateEphemeral(volume.ephemeral?.volumeClaimTemplate, `${path}.volumeClaimTemplate`);
     default:
@@ -106,7 +125,7 @@ function validateOne(volume: Volume, type: string, path: string): FieldError[] {
 function validateEphemeral(template: ClaimTemplate | undefined, path: string): FieldError[] {
   if (!template) return [required(path)];
   return [
-    ...validateLabels(template.metadata?.labels, `${path}.metadata.labels`),
+    ...validateTemplateMetadata(template.metadata as Partial<ObjectMeta>, `${path}.metadata`),
     ...validateClaimSpec((template.spec ?? {}) as ClaimSpec, `${path}.spec`),
   ];
 }
@@ -114,13 +133,6 @@ function validateEphemeral(template: ClaimTemplate | undefined, path: string): F
 function validateEmptyDir(sizeLimit: string | undefined, path: string): FieldError[] {
   if (sizeLimit == null || (isQuantity(sizeLimit) && quantityMilli(sizeLimit) >= 0)) return [];
   return [notPermitted(`${path}.sizeLimit`, 'SizeLimit field must be a valid resource quantity')];
-}
-
-function validateImage(source: Volume['image'], path: string): FieldError[] {
-  return [
-    ...(source?.reference ? [] : [required(`${path}.reference`)]),
-    ...checkOneOf(`${path}.pullPolicy`, source?.pullPolicy, pullPolicies),
-  ];
 }
 
 function validateProjected(projected: Projected | undefined, path: string): FieldError[] {
@@ -168,9 +180,9 @@ function validateProjectedSource(source: ProjectedSource, path: string, volumePa
     if (!token.path) errors.push(required(`${volumePath}.path`));
     else errors.push(...validateLocalPath(token.path, `${volumePath}.path`));
   }
-  // Kubernetes uses this path in messages although the field has another name.
+
   if (source.clusterTrustBundle) {
-    errors.push(...validateTrustBundle(source.clusterTrustBundle, `${path}.clusterTrustBundlePEM`));
+    errors.push(...validateTrustBundle(source.clusterTrustBundle, `${path}.clusterTrustBundle`));
   }
   if (source.podCertificate) errors.push(...validateCertificate(source.podCertificate, `${path}.podCertificate`));
   return errors;
@@ -215,6 +227,8 @@ function validateTrustBundle(bundle: NonNullable<ProjectedSource['clusterTrustBu
     }
   } else if (signerName != null) {
     if (signerName === '') errors.push(required(`${path}.signerName`, 'must be a valid signer name'));
+    else errors.push(...externalOnly(validateSignerName(signerName, `${path}.signerName`)));
+    errors.push(...externalOnly(validateLabelSelector(labelSelector, `${path}.labelSelector`)));
   } else errors.push(required(path, 'either name or signerName must be specified'));
   return [...errors, ...(file ? validateLocalPath(file, `${path}.path`) : [required(`${path}.path`)])];
 }
@@ -254,9 +268,4 @@ function validateLocalPath(target: string, path: string): FieldError[] {
   const errors = validateDescendingPath(target, path);
   if (target.startsWith('..') && !target.startsWith('../')) errors.push(invalidValue(path, target, "must not start with '..'"));
   return errors;
-}
-
-export function validateDescendingPath(target: string, path: string): FieldError[] {
-  const errors = target.startsWith('/') ? [invalidValue(path, target, 'must be a relative path')] : [];
-  return [...errors, ...validateNoBacksteps(target, path)];
 }

@@ -1,4 +1,5 @@
 /** Objects by which storage drivers describe themselves: CSIDriver, CSINode, CSIStorageCapacity. Drivers write them, not people. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { CsiDriver, CsiNode, CsiStorageCapacity } from '../../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
@@ -12,6 +13,7 @@ import {
   checkImmutable,
   checkNotNegative,
   checkOneOf,
+  checkOptional,
   checkQuantity,
   duplicate,
   invalidValue,
@@ -40,7 +42,7 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
     spec.attachRequired ??= true;
     spec.podInfoOnMount ??= false;
     spec.storageCapacity ??= false;
-    spec.fsGroupPolicy ||= 'ReadWriteOnceWithFSType';
+    spec.fsGroupPolicy ??= 'ReadWriteOnceWithFSType';
     spec.requiresRepublish ??= false;
     spec.seLinuxMount ??= false;
     if (!spec.volumeLifecycleModes?.length) spec.volumeLifecycleModes = ['Persistent'];
@@ -49,7 +51,7 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
   validate({ metadata, spec }) {
     const errors = [
       ...validateDriverName(metadata.name, 'metadata.name'),
-      ...checkOneOf('spec.fsGroupPolicy', spec.fsGroupPolicy, groupPolicies),
+      ...checkOptional('spec.fsGroupPolicy', spec.fsGroupPolicy, groupPolicies),
     ];
     const { nodeAllocatableUpdatePeriodSeconds: period = 10 } = spec;
     if (period < 10) {
@@ -57,8 +59,8 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
     }
     const audiences = new Set<string>();
     for (const [index, { audience, expirationSeconds = 600 }] of (spec.tokenRequests ?? []).entries()) {
-      if (expirationSeconds < 600) {
-        const detail = 'may not specify a duration less than 10 minutes';
+      if (expirationSeconds < 600 || expirationSeconds > 2 ** 32) {
+        const detail = `may not specify a duration ${expirationSeconds < 600 ? 'less than 10 minutes' : 'larger than 2^32 seconds'}`;
         errors.push(invalidValue(`spec.tokenRequests[${index}].expirationSeconds`, expirationSeconds, detail));
       }
       if (audiences.has(audience)) errors.push(duplicate(`spec.tokenRequests[${index}].audience`, audience));
@@ -168,10 +170,10 @@ export const csiStorageCapacityKind: KindDefinition<CsiStorageCapacity> = {
     }
   },
 
-  validate({ storageClassName, capacity, maximumVolumeSize, nodeTopology }) {
+  validate({ storageClassName, capacity, nodeTopology }) {
     const errors = invalidWhen('storageClassName', storageClassName ?? '', isDns1123Subdomain);
     if (capacity != null) errors.push(...checkQuantity('capacity', capacity));
-    if (maximumVolumeSize != null) errors.push(...checkQuantity('maximumVolumeSize', maximumVolumeSize));
+
     return [...errors, ...validateLabelSelector(nodeTopology as LabelSelector | undefined, 'nodeTopology')];
   },
 

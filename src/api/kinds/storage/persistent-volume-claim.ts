@@ -2,22 +2,24 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
+import { isQualifiedName } from '../../../machinery/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { classAnnotation, storageClassOf } from '../../../machinery/storage-classes.ts';
 import { usedSize } from '../../../machinery/volumes/local.ts';
-import {
-  type ClaimSpec,
-  checkAttributesKept,
-  formatAccessModes,
-  setClaimSpecDefaults,
-  validateAttributesClass,
-  validateClaimSpec,
-} from '../../objects/claim-spec.ts';
+import { type ClaimSpec, formatAccessModes, setClaimSpecDefaults, validateClaimSpec } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
-import { checkImmutable, notPermitted } from '../../objects/field-errors.ts';
-import { fractions } from '../pods/pod-warnings.ts';
+import {
+  checkImmutable,
+  checkOptional,
+  checkQuantity,
+  externalOnly,
+  invalidWhen,
+  notPermitted,
+  unsupported,
+} from '../../objects/field-errors.ts';
+import { storageWarnings } from '../pods/pod-warnings.ts';
 
 export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = {
   group: '',
@@ -36,19 +38,13 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
     claim.status.phase ||= 'Pending';
   },
 
-  prepare(next, _previous, { creating }) {
+  prepare(next, previous, { creating }) {
     if (creating) next.status = { phase: 'Pending' };
-    const { spec } = next;
-    // The two fields must have the same value.
-    if (spec?.dataSource && !spec.dataSourceRef) spec.dataSourceRef = { ...spec.dataSource };
-    else if (spec?.dataSourceRef && !spec.dataSource && !spec.dataSourceRef.namespace)
-      spec.dataSource = { ...spec.dataSourceRef };
+    alignDataSources(next.spec as ClaimSpec, previous?.spec);
   },
 
-  validate: ({ spec }, previous) => [
-    ...validateClaimSpec(spec as ClaimSpec, 'spec'),
-    ...validateAttributesClass(spec?.volumeAttributesClassName, previous?.spec?.volumeAttributesClassName),
-  ],
+  validate: ({ spec }) => validateClaimSpec(spec as ClaimSpec, 'spec'),
+  validateStatusUpdate: (claim) => externalOnly(validateStatus(claim)),
 
   validateUpdate(next, previous) {
     const [spec, before] = [next.spec as ClaimSpec, previous.spec as ClaimSpec];
@@ -56,7 +52,7 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
     if (!before.volumeName) kept.volumeName = spec.volumeName;
     if (before.storageClassName == null) kept.storageClassName = spec.storageClassName;
     const isBound = previous.status?.phase === 'Bound';
-    if (isBound && spec.volumeAttributesClassName != null) kept.volumeAttributesClassName = spec.volumeAttributesClassName;
+    if (isBound) kept.volumeAttributesClassName = spec.volumeAttributesClassName;
     if (isBound && before.resources) {
       const { storage } = spec.resources?.requests ?? {};
       kept.resources = { ...before.resources, requests: { ...before.resources.requests, ...(storage ? { storage } : {}) } };
@@ -69,20 +65,18 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
     errors.push(
       ...validateResize(spec, previous),
       ...checkImmutable('spec.volumeMode', spec.volumeMode, before.volumeMode),
-      ...checkAttributesKept(spec.volumeAttributesClassName, before.volumeAttributesClassName),
+      ...externalOnly(validateClassAnnotation(next, previous)),
     );
-    if (spec.volumeAttributesClassName === '' && before.volumeAttributesClassName) {
-      const detail = 'update from non-nil value to an empty string is forbidden';
+    const name = spec.volumeAttributesClassName;
+    // A change that the driver has not applied yet can be taken back.
+    if (!name && name !== before.volumeAttributesClassName && previous.status?.currentVolumeAttributesClassName != null) {
+      const detail = `update to ${name == null ? 'nil' : 'empty string'} is forbidden when status.currentVolumeAttributesClassName is not nil`;
       errors.push(notPermitted('spec.volumeAttributesClassName', detail));
     }
     return errors;
   },
 
-  warnings: ({ metadata, spec }) => [
-    ...classWarnings(metadata),
-    ...fractions(spec?.resources?.requests, 'spec.resources.requests', ['storage']),
-    ...fractions(spec?.resources?.limits, 'spec.resources.limits', ['storage']),
-  ],
+  warnings: ({ metadata, spec }) => [...classWarnings(metadata), ...storageWarnings(spec, 'spec')],
 
   columns: [
     nameColumn,
@@ -128,4 +122,53 @@ function validateResize(spec: ClaimSpec, previous: PersistentVolumeClaim): Field
   if (wanted >= size(previous.spec?.resources?.requests?.storage)) return [];
   if (wanted > size(previous.status?.capacity?.storage)) return [];
   return [notPermitted('spec.resources.requests.storage', 'field can not be less than status.capacity')];
+}
+
+/** Both fields get the same value. The older one is only for copies of claims and snapshots, and is otherwise ignored. */
+function alignDataSources(spec: ClaimSpec, previous: ClaimSpec | undefined): void {
+  const { dataSource, dataSourceRef } = spec;
+  if (dataSource && !dataSourceRef) {
+    const isCopy = dataSource.kind === 'PersistentVolumeClaim' || dataSource.kind === 'VolumeSnapshot';
+    if (isCopy || previous?.dataSource) spec.dataSourceRef = { ...dataSource };
+    else delete spec.dataSource;
+  } else if (dataSourceRef && !dataSource) {
+    const { namespace, ...local } = dataSourceRef;
+    if (!namespace) spec.dataSource = local;
+  }
+}
+
+/** The old annotation for the class can only give way to the field, with the same value. */
+function validateClassAnnotation(next: PersistentVolumeClaim, previous: PersistentVolumeClaim): FieldError[] {
+  const [now, before] = [next, previous].map(({ metadata }) => metadata.annotations?.[classAnnotation]);
+  const isMoved = now === undefined && previous.spec?.storageClassName == null && next.spec?.storageClassName === before;
+  return isMoved ? [] : checkImmutable(`metadata.annotations.${classAnnotation}`, now ?? '', before ?? '');
+}
+
+const resizeStatuses = [
+  'ControllerResizeInProgress',
+  'ControllerResizeInfeasible',
+  'NodeResizeInProgress',
+  'NodeResizeInfeasible',
+  'NodeResizePending',
+];
+
+function validateStatus({ status = {} }: PersistentVolumeClaim): FieldError[] {
+  const { capacity = {}, allocatedResources = {}, allocatedResourceStatuses = {} } = status;
+  const checkKey = (path: string, name: string) => {
+    const errors = invalidWhen(path, name, isQualifiedName);
+    const isForeign = name.includes('/') && !name.includes('kubernetes.io/');
+    return errors.length > 0 || isForeign ? errors : checkOptional(path, name, ['storage']);
+  };
+  const [amounts, states] = ['status.allocatedResources', 'status.allocatedResourceStatuses'];
+  return [
+    ...Object.entries(capacity).flatMap(([name, amount]) => checkQuantity(`status.capacity[${name}]`, amount)),
+    ...Object.entries(allocatedResourceStatuses).flatMap(([name, state]) => [
+      ...checkKey(states, name),
+      ...(resizeStatuses.includes(state) ? [] : [unsupported(states, name, resizeStatuses)]),
+    ]),
+    ...Object.entries(allocatedResources).flatMap(([name, amount]) => [
+      ...checkKey(amounts, name),
+      ...checkQuantity(`${amounts}[${name}]`, amount),
+    ]),
+  ];
 }

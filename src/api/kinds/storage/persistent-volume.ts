@@ -10,19 +10,13 @@ import { storageClassOf } from '../../../machinery/storage-classes.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import { unreadableCopies } from '../../../machinery/volumes/copies-form.ts';
 import { usedSize } from '../../../machinery/volumes/local.ts';
-import {
-  checkAttributesKept,
-  checkPositive,
-  formatAccessModes,
-  validateAccessModes,
-  validateAttributesClass,
-  volumeModes,
-} from '../../objects/claim-spec.ts';
+import { checkPositive, formatAccessModes, validateAccessModes, volumeModes } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import {
   checkImmutable,
   checkName,
   checkOneOf,
+  checkOptional,
   invalidValue,
   invalidWhen,
   notPermitted,
@@ -31,6 +25,7 @@ import {
 } from '../../objects/field-errors.ts';
 import { sourceWarnings, validateNoBacksteps, validateSharedSource } from '../../objects/volume-sources.ts';
 import { validateNodeSelector } from '../pods/placement-validation.ts';
+import { termWarnings } from '../pods/pod-warnings.ts';
 import { classWarnings } from './persistent-volume-claim.ts';
 
 type Spec = NonNullable<PersistentVolume['spec']>;
@@ -69,7 +64,7 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
     const { spec } = volume;
     if (spec) {
       spec.persistentVolumeReclaimPolicy ||= 'Retain';
-      spec.volumeMode ||= 'Filesystem';
+      spec.volumeMode ??= 'Filesystem';
       canonicalizeQuantities(spec.capacity);
       setSourceDefaults(spec);
     }
@@ -90,7 +85,7 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
     status.lastPhaseTransitionTime = status.phase === previous.status?.phase ? before : timestamp(nowMs);
   },
 
-  validate(volume, previous) {
+  validate(volume) {
     const { metadata, spec = {} } = volume;
     const errors: FieldError[] = [];
     const unreadable = unreadableCopies(volume);
@@ -98,20 +93,30 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
       const { name, why } = unreadable;
       errors.push(invalidValue(`metadata.annotations[${name}]`, metadata.annotations?.[name], why));
     }
-    return [...errors, ...validateSpec(spec), ...validateAttributes(spec, previous?.spec?.volumeAttributesClassName)];
+    return [...errors, ...validateSpec(spec), ...validateAttributes(spec)];
   },
 
   validateUpdate(next, previous) {
     const [spec, before] = [next.spec ?? {}, previous.spec ?? {}];
-    const errors = checkAttributesKept(spec.volumeAttributesClassName, before.volumeAttributesClassName);
-    errors.push(...checkImmutable('volumeMode', spec.volumeMode, before.volumeMode));
-    if (sameJson(sourceOf(spec), sourceOf(before))) return errors;
+    const errors = checkImmutable('volumeMode', spec.volumeMode, before.volumeMode);
+    if (spec.volumeAttributesClassName == null && before.volumeAttributesClassName != null) {
+      errors.push(notPermitted('spec.volumeAttributesClassName', 'update from non-nil value to nil is forbidden'));
+    }
+    // The Secret for expansion can be added later.
+    const csi = before.csi && { controllerExpandSecretRef: spec.csi?.controllerExpandSecretRef, ...before.csi };
+    if (sameJson(sourceOf(spec), { ...sourceOf(before), csi })) return errors;
     const detail = 'spec.persistentvolumesource is immutable after creation';
     return [notPermitted('spec.persistentvolumesource', detail), ...errors];
   },
 
   warnings({ metadata, spec }) {
-    const warnings = [...classWarnings(metadata), ...sourceWarnings(spec ?? {}, 'spec')];
+    const { flocker: _flocker, quobyte: _quobyte, ...warned } = spec ?? {};
+    const terms = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? [];
+    const warnings = [
+      ...classWarnings(metadata),
+      ...terms.flatMap((term, index) => termWarnings(term, `spec.nodeAffinity.required.nodeSelectorTerms[${index}]`)),
+      ...sourceWarnings(warned, 'spec'),
+    ];
     if (spec?.persistentVolumeReclaimPolicy === 'Recycle') {
       const why = 'The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning.';
       warnings.push(`spec.persistentVolumeReclaimPolicy: ${why}`);
@@ -163,9 +168,7 @@ function validateSpec(spec: Spec): FieldError[] {
   else errors.push(...checkPositive('spec.capacity[storage]', String(spec.capacity?.storage)));
   errors.push(...checkOneOf('spec.persistentVolumeReclaimPolicy', spec.persistentVolumeReclaimPolicy, reclaimPolicies));
   errors.push(...validateAffinity(spec.nodeAffinity), ...validateSource(spec));
-  if (spec.volumeMode && !volumeModes.includes(spec.volumeMode)) {
-    errors.push(unsupported('spec.volumeMode', spec.volumeMode, volumeModes));
-  }
+  errors.push(...checkOptional('spec.volumeMode', spec.volumeMode, volumeModes));
   if (spec.storageClassName) errors.push(...invalidWhen('spec.storageClassName', spec.storageClassName, isDns1123Subdomain));
   return errors;
 }
@@ -178,28 +181,46 @@ function validateAffinity(affinity: Spec['nodeAffinity']): FieldError[] {
     : [required(path, 'must specify required node constraints')];
 }
 
-function validateAttributes({ volumeAttributesClassName: name, csi }: Spec, previous: string | undefined): FieldError[] {
-  const errors = validateAttributesClass(name, previous);
-  if (name == null || name === previous) return errors;
-  if (name === '') errors.push(required('spec.volumeAttributesClassName', 'an empty string is disallowed'));
+function validateAttributes({ volumeAttributesClassName: name, csi }: Spec): FieldError[] {
+  if (name == null) return [];
+  const path = 'spec.volumeAttributesClassName';
+  const errors = name === '' ? [required(path, 'an empty string is disallowed')] : invalidWhen(path, name, isDns1123Subdomain);
   if (!csi) errors.push(required('spec.csi', 'has to be specified when using volumeAttributesClassName'));
   return errors;
 }
 
-function validateSource(spec: Spec): FieldError[] {
-  const [first, ...others] = Object.keys(sourceOf(spec));
-  if (first === undefined) return [required('spec', 'must specify a volume type')];
-  const errors = others.map((type) => notPermitted(`spec.${type}`, 'may not specify more than 1 volume type'));
-  const { hostPath, csi, local } = spec;
-  errors.unshift(...validateSharedSource(first, spec[first as 'nfs'] ?? {}, `spec.${first}`));
-  if (hostPath?.path === '/' && spec.persistentVolumeReclaimPolicy === 'Recycle') {
-    const detail = "may not be 'recycle' for a hostPath mount of '/'";
-    errors.push(notPermitted('spec.persistentVolumeReclaimPolicy', detail));
+/** The volume of a VolumeAttachment without a PersistentVolume: a CSI source, and no field that binding would need. */
+export function validateInlineSpec(spec: Spec, path: string): FieldError[] {
+  const inline = 'in the context of inline volumes';
+  const errors = (['claimRef', 'capacity', 'nodeAffinity', 'storageClassName'] as const)
+    .filter((name) => spec[name])
+    .map((name) => notPermitted(`${path}.${name}`, `may not be specified ${inline}`));
+  if (!spec.csi) errors.push(required(`${path}.csi`, `has to be specified ${inline}`));
+  if ((spec.persistentVolumeReclaimPolicy ?? 'Retain') !== 'Retain') {
+    errors.push(notPermitted(`${path}.persistentVolumeReclaimPolicy`, `may only be Retain ${inline}`));
   }
-  if (csi && !csi.volumeHandle) errors.push(required('spec.csi.volumeHandle'));
-  for (const name of secretReferences) if (csi?.[name]) errors.push(...validateReference(csi[name], `spec.csi.${name}`));
-  if (local) errors.push(...(local.path ? validateNoBacksteps(local.path, 'spec.local.path') : [required('spec.local.path')]));
-  if (local && !spec.nodeAffinity) errors.push(required('spec.nodeAffinity', 'Local volume requires node affinity'));
+  if ((spec.volumeMode ?? 'Filesystem') !== 'Filesystem') {
+    errors.push(notPermitted(`${path}.volumeMode`, `may not specify volumeMode other than Filesystem ${inline}`));
+  }
+  return [...errors, ...validateAccessModes(spec.accessModes, `${path}.accessModes`), ...validateSource(spec, path)];
+}
+
+function validateSource(spec: Spec, path = 'spec'): FieldError[] {
+  const [first, ...others] = Object.keys(sourceOf(spec));
+  if (first === undefined) return [required(path, 'must specify a volume type')];
+  const errors = others.map((type) => notPermitted(`${path}.${type}`, 'may not specify more than 1 volume type'));
+  const { hostPath, csi, local, iscsi } = spec;
+  errors.unshift(...validateSharedSource(first, spec[first as 'nfs'] ?? {}, `${path}.${first}`));
+  if (/^\/+$/.test(hostPath?.path ?? '') && spec.persistentVolumeReclaimPolicy === 'Recycle') {
+    const detail = "may not be 'recycle' for a hostPath mount of '/'";
+    errors.push(notPermitted(`${path}.persistentVolumeReclaimPolicy`, detail));
+  }
+  if (iscsi?.secretRef && !iscsi.secretRef.name) errors.push(required(`${path}.iscsi.secretRef.name`));
+  if (csi && !csi.volumeHandle) errors.push(required(`${path}.csi.volumeHandle`));
+  for (const name of secretReferences) if (csi?.[name]) errors.push(...validateReference(csi[name], `${path}.csi.${name}`));
+  if (local)
+    errors.push(...(local.path ? validateNoBacksteps(local.path, `${path}.local.path`) : [required(`${path}.local.path`)]));
+  if (local && !spec.nodeAffinity) errors.push(required(`${path}.nodeAffinity`, 'Local volume requires node affinity'));
   return errors;
 }
 

@@ -12,7 +12,7 @@ import { trashRetentionParameter } from '../../../machinery/volumes/trash.ts';
 import { ageColumn, classNameColumn, column, wideColumn } from '../../objects/columns.ts';
 import {
   checkImmutable,
-  checkOneOf,
+  checkOptional,
   duplicate,
   invalidValue,
   invalidWhen,
@@ -21,6 +21,7 @@ import {
   required,
 } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
+import { labelWarnings } from '../pods/pod-warnings.ts';
 import { validateDriver, validateParameters } from './class-parameters.ts';
 
 type Topology = NonNullable<StorageClass['allowedTopologies']>[number];
@@ -38,16 +39,16 @@ export const storageClassKind: KindDefinition<StorageClass> = {
   generationFields: [],
 
   setDefaults(storageClass) {
-    storageClass.reclaimPolicy ||= 'Delete';
-    storageClass.volumeBindingMode ||= 'Immediate';
+    storageClass.reclaimPolicy ??= 'Delete';
+    storageClass.volumeBindingMode ??= 'Immediate';
   },
 
   validate: (storageClass) => [
     ...validateDriver('provisioner', storageClass.provisioner),
     ...validateParameters(storageClass.parameters),
     ...(storageClass.provisioner === localProvisioner ? validateOwnParameters(storageClass.parameters) : []),
-    ...checkOneOf('reclaimPolicy', storageClass.reclaimPolicy, ['Delete', 'Retain']),
-    ...checkOneOf('volumeBindingMode', storageClass.volumeBindingMode, ['Immediate', 'WaitForFirstConsumer']),
+    ...checkOptional('reclaimPolicy', storageClass.reclaimPolicy || undefined, ['Delete', 'Retain']),
+    ...checkOptional('volumeBindingMode', storageClass.volumeBindingMode, ['Immediate', 'WaitForFirstConsumer']),
     ...validateTopologies(storageClass.allowedTopologies ?? []),
   ],
 
@@ -65,10 +66,14 @@ export const storageClassKind: KindDefinition<StorageClass> = {
     return [...errors, ...checkImmutable('volumeBindingMode', next.volumeBindingMode, previous.volumeBindingMode)];
   },
 
-  warnings: ({ provisioner, parameters }) =>
-    wrongParameters(provisioner === localProvisioner ? parameters : {}).flatMap(({ name, problem }) =>
+  warnings: ({ provisioner, parameters, allowedTopologies = [] }) => [
+    ...wrongParameters(provisioner === localProvisioner ? parameters : {}).flatMap(({ name, problem }) =>
       problem === 'unknown' ? [`parameters.${name}: ignored by ${localProvisioner}; supported parameters: ${known}`] : [],
     ),
+    ...allowedTopologies.flatMap(({ matchLabelExpressions: all = [] }, index) =>
+      all.flatMap(({ key }, place) => labelWarnings(key, `allowedTopologies[${index}].matchLabelExpressions[${place}].key`)),
+    ),
+  ],
 
   columns: [
     classNameColumn(isDefaultClass),
@@ -123,6 +128,7 @@ function validateTopologies(terms: Topology[]): FieldError[] {
       ];
     });
     const sorted = all.map(({ key, values = [] }) => JSON.stringify([key, values.toSorted()])).sort();
-    return isRepeated(sorted.join()) ? [...errors, duplicate(path, '')] : errors;
+    // Kubernetes reports an empty term in the same way.
+    return isRepeated(sorted.join()) || all.length === 0 ? [...errors, duplicate(path, '')] : errors;
   });
 }

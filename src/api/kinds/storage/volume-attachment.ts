@@ -1,11 +1,24 @@
 /** VolumeAttachment: asks a storage driver to attach a volume to a node. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { VolumeAttachment } from '../../../machinery/kind-types.ts';
 import { isDns1123Subdomain } from '../../../machinery/names.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
-import { checkImmutable, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
+import {
+  bytesOf,
+  checkImmutable,
+  checkNotNegative,
+  externalOnly,
+  invalidWhen,
+  notPermitted,
+  required,
+  tooLong,
+} from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
+import { validateInlineSpec } from './persistent-volume.ts';
+
+const messageBytesMax = 1024;
 
 export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
   group: 'storage.k8s.io',
@@ -38,12 +51,20 @@ export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
     if (volume != null && inlineVolumeSpec) {
       errors.push(notPermitted('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'));
     }
+    if (inlineVolumeSpec && volume == null) errors.push(...validateInlineSpec(inlineVolumeSpec, 'spec.source.inlineVolumeSpec'));
     if (volume === '') errors.push(required('spec.source.persistentVolumeName', 'must specify non empty persistentVolumeName'));
     if (volume != null) errors.push(...invalidWhen('spec.source.persistentVolumeName', volume, isDns1123Subdomain));
     return [...errors, ...invalidWhen('spec.nodeName', spec?.nodeName ?? '', isDns1123Subdomain)];
   },
 
   validateUpdate: (next, previous) => checkImmutable('spec', next.spec, previous.spec),
+  validateStatusUpdate: ({ status }) =>
+    externalOnly(
+      (['attachError', 'detachError'] as const).flatMap((name) => [
+        ...(bytesOf(status?.[name]?.message ?? '') > messageBytesMax ? [tooLong(`status.${name}.message`, messageBytesMax)] : []),
+        ...checkNotNegative(`status.${name}.errorCode`, status?.[name]?.errorCode),
+      ]),
+    ),
 
   columns: [
     nameColumn,

@@ -1,8 +1,8 @@
 /** CronJob: creates Jobs on a schedule. */
+
 import { ageOf } from '../../../machinery/duration.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { CronJob } from '../../../machinery/kind-types.ts';
-import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import {
@@ -16,9 +16,8 @@ import {
 } from '../../objects/columns.ts';
 import { checkNotNegative, checkOneOf, invalidValue, required, unsupported } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
-import { workloadWarnings } from '../pods/pod-warnings.ts';
 import { scheduleComplaint } from './cron-schedule.ts';
-import { validateJobSpec } from './job-template.ts';
+import { jobWarnings, setJobSpecDefaults, validateJobSpec } from './job-template.ts';
 
 type Spec = NonNullable<CronJob['spec']>;
 
@@ -42,7 +41,7 @@ export const cronJobKind: KindDefinition<CronJob> = {
     spec.suspend ??= false;
     spec.successfulJobsHistoryLimit ??= 3;
     spec.failedJobsHistoryLimit ??= 1;
-    if (spec.jobTemplate?.spec?.template?.spec) setPodSpecDefaults(spec.jobTemplate.spec.template.spec);
+    if (spec.jobTemplate?.spec) setJobSpecDefaults(spec.jobTemplate.spec);
   },
 
   prepare(next, _previous, { creating }) {
@@ -56,8 +55,7 @@ export const cronJobKind: KindDefinition<CronJob> = {
     return [invalidValue('metadata.name', name, `must be no more than ${nameLengthMax} characters`)];
   },
 
-  warnings: (next, previous) =>
-    workloadWarnings(next, previous, next.spec?.jobTemplate?.spec?.template, 'spec.jobTemplate.spec.template'),
+  warnings: (next, previous) => jobWarnings(next, previous, next.spec?.jobTemplate?.spec, 'spec.jobTemplate.spec'),
 
   columns: [
     nameColumn,

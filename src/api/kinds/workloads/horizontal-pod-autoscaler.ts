@@ -86,8 +86,8 @@ function setBehaviorDefaults({ behavior }: HpaSpec): void {
   behavior.scaleUp ??= {};
   behavior.scaleDown ??= {};
   behavior.scaleUp.stabilizationWindowSeconds ??= 0;
-  behavior.scaleUp.selectPolicy ||= 'Max';
-  behavior.scaleDown.selectPolicy ||= 'Max';
+  behavior.scaleUp.selectPolicy ??= 'Max';
+  behavior.scaleDown.selectPolicy ??= 'Max';
   behavior.scaleUp.policies ??= [
     { type: 'Pods', value: 4, periodSeconds: 15 },
     { type: 'Percent', value: 100, periodSeconds: 15 },

@@ -1,11 +1,21 @@
 /** Validates an autoscaler's metrics, and formats them for `kubectl get`. Source: API reference, "MetricSpec v2 autoscaling". */
+
 import { ownOf } from '../../../lib/own.ts';
 import type { HorizontalPodAutoscaler } from '../../../machinery/kind-types.ts';
-import { isDns1123Label } from '../../../machinery/names.ts';
+import { isDns1123Label, isPathSegment, isQualifiedName } from '../../../machinery/names.ts';
 import { quantityComplaint, quantityMilli, quantityNano } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { checkOneOf, invalidValue, invalidWhen, notPermitted, required, unsupported } from '../../objects/field-errors.ts';
-import { isPathSegment } from '../access/rbac-validation.ts';
+import {
+  checkName,
+  checkOneOf,
+  checkOptional,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  required,
+  unsupported,
+} from '../../objects/field-errors.ts';
+import { validateContainerResourceName } from '../pods/resource-validation.ts';
 
 export type HpaSpec = NonNullable<HorizontalPodAutoscaler['spec']>;
 export type HpaMetric = NonNullable<HpaSpec['metrics']>[number];
@@ -57,11 +67,7 @@ export function validateHpaSpec(spec: HpaSpec | undefined): FieldError[] {
 }
 
 function validateReference(of: { kind?: string; name?: string } | undefined, path: string): FieldError[] {
-  const noSlash = (value: string) => (value.includes('/') ? ["may not contain '/'"] : []);
-  return (['kind', 'name'] as const).flatMap((field) => {
-    const value = of?.[field];
-    return value ? invalidWhen(`${path}.${field}`, value, noSlash) : [required(`${path}.${field}`)];
-  });
+  return (['kind', 'name'] as const).flatMap((field) => checkName(`${path}.${field}`, of?.[field], isPathSegment));
 }
 
 /** Only ReplicationControllers are in the group without a name. Old manifests leave the version out. */
@@ -70,7 +76,7 @@ function validateGroup(of: { kind?: string; apiVersion?: string } | undefined): 
   const { apiVersion = '', kind } = of ?? {};
   const slashes = apiVersion.split('/').length - 1;
   if (slashes > 1) return [invalidValue(path, apiVersion, `unexpected GroupVersion string: ${apiVersion}`)];
-  return slashes === 1 || apiVersion === '' || kind === 'ReplicationController'
+  return apiVersion.indexOf('/') > 0 || apiVersion === '' || kind === 'ReplicationController'
     ? []
     : [invalidValue(path, apiVersion, 'apiVersion must specify API group')];
 }
@@ -95,6 +101,7 @@ function validateSource({ resource, containerResource, pods, object, external }:
   const named = resource ?? containerResource;
   if (named) {
     const errors = named.name ? [] : [required(`${path}.name`, 'must specify a resource name')];
+    if (containerResource?.name) errors.push(...validateMeasured(containerResource.name, `${path}.name`));
     if (containerResource?.container)
       errors.push(...invalidWhen(`${path}.container`, containerResource.container, isDns1123Label));
     else if (containerResource) errors.push(required(`${path}.container`, 'must specify a container'));
@@ -125,6 +132,10 @@ function validateSource({ resource, containerResource, pods, object, external }:
     errors.push(notPermitted(`${path}.target.value`, detail));
   }
   return errors;
+}
+
+function validateMeasured(name: string, path: string): FieldError[] {
+  return name.includes('/') ? invalidWhen(path, name, isQualifiedName) : validateContainerResourceName(name, path);
 }
 
 function validateTarget(target: MetricTarget | undefined, path: string): FieldError[] {
@@ -161,7 +172,7 @@ function validateRules(rules: Rules, path: string): FieldError[] {
   if (seconds != null && seconds > windowSecondsMax) {
     errors.push(invalidValue(field, seconds, `must be less than or equal to ${windowSecondsMax}`));
   }
-  if (selectPolicy) errors.push(...checkOneOf(`${path}.selectPolicy`, selectPolicy, ['Disabled', 'Max', 'Min']));
+  errors.push(...checkOptional(`${path}.selectPolicy`, selectPolicy, ['Disabled', 'Max', 'Min']));
   if (policies.length === 0) errors.push(required(`${path}.policies`, 'must specify at least one Policy'));
   for (const [index, { type, value, periodSeconds }] of policies.entries()) {
     const at = `${path}.policies[${index}]`;

@@ -68,7 +68,8 @@ function toFlat(metric: JsonObject, current: boolean): JsonObject {
       name: source.name,
       container: source.container,
       [`${word}AverageUtilization`]: averageUtilization,
-      [`${word}AverageValue`]: averageValue,
+      // Go always writes the present value.
+      [`${word}AverageValue`]: averageValue ?? (current ? '0' : undefined),
     });
   }
   const { pods, object, external } = metric;
@@ -148,7 +149,8 @@ export function fromV1(object: KubeObject): KubeObject {
     const { currentCPUUtilizationPercentage: averageUtilization, ...rest } = status;
     const current = { averageUtilization };
     const cpu = averageUtilization === undefined ? [] : [{ type: 'Resource', resource: { name: 'cpu', current } }];
-    const currentMetrics = [...cpu, ...measured];
+    // The annotation has all metrics, also that of the field.
+    const currentMetrics = measured.some(isCpu) ? measured : [...cpu, ...measured];
     autoscaler.status = defined({ ...rest, currentMetrics: currentMetrics.length ? currentMetrics : undefined, conditions });
   }
   return object;
@@ -177,7 +179,7 @@ export function toV1(object: KubeObject): KubeObject {
     put(
       autoscaler,
       annotations.currentMetrics,
-      all.filter((metric) => metric !== cpu).map((metric) => toFlat(metric, true)),
+      all.map((metric) => toFlat(metric, true)),
     );
     put(autoscaler, annotations.conditions, conditions);
     autoscaler.status = cpu ? { ...rest, currentCPUUtilizationPercentage: utilizationOf(cpu, 'current') } : rest;

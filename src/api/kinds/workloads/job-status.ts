@@ -148,7 +148,7 @@ function validateProgress({ spec, status }: Job, { status: before }: Job, now: F
     if (count < (before?.[name] ?? 0)) errors.push(invalidValue(`status.${name}`, count, `cannot decrease the ${name} counter`));
   }
   if (now.completionTime && old.completionTime && now.completionTime !== old.completionTime) {
-    errors.push(invalidValue('status.completionTime', now.completionTime, 'completionTime cannot be mutated'));
+    errors.push(invalidValue('status.completionTime', now.completionTime, 'field is immutable'));
   }
   const resumes = old.suspended && !now.suspended;
   // Our controller sets it back when a wrong clock has dated it in the future.

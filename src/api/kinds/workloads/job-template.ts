@@ -1,9 +1,20 @@
-/** Validates the spec of Jobs, also in CronJobs. Source: API reference, "JobSpec v1 batch". */
+/** Defaults, validation and warnings for the spec of Jobs, also in CronJobs. Source: API reference, "JobSpec v1 batch". */
+
 import type { JobSpec } from '../../../machinery/kind-types.ts';
-import { isDns1123Subdomain } from '../../../machinery/names.ts';
+import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { checkNotNegative, invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
+import type { KubeObject } from '../../../machinery/types.ts';
+import {
+  checkDomainPath,
+  checkNotNegative,
+  checkOptional,
+  invalidValue,
+  required,
+  tooLong,
+  unsupported,
+} from '../../objects/field-errors.ts';
 import { validateTemplateParts } from '../pods/pod-spec-validation.ts';
+import { workloadWarnings } from '../pods/pod-warnings.ts';
 import { validateFailurePolicy, validateSuccessPolicy } from './job-policies.ts';
 
 const completionModes = ['NonIndexed', 'Indexed'];
@@ -12,6 +23,31 @@ const indexesMax = 100_000;
 /** The highest parallelism for a Job with more completions than this. */
 const atOnceMax = 10_000;
 const managerLengthMax = 63;
+
+/** The defaults that a template gets, too. */
+export function setJobSpecDefaults({ podFailurePolicy, template }: JobSpec): void {
+  for (const { onPodConditions = [] } of podFailurePolicy?.rules ?? []) {
+    for (const condition of onPodConditions) condition.status ||= 'True';
+  }
+  if (template?.spec) setPodSpecDefaults(template.spec);
+}
+
+export function jobWarnings(
+  next: KubeObject,
+  previous: KubeObject | undefined,
+  spec: JobSpec | undefined,
+  path: string,
+): string[] {
+  const warnings = workloadWarnings(next, previous, spec?.template, `${path}.template`);
+  const { completionMode, completions = 0, parallelism = 0 } = spec ?? {};
+  const isHuge = completionMode === 'Indexed' && completions > indexesMax && parallelism > atOnceMax;
+  if (!isHuge || next.metadata.generation === previous?.metadata.generation) return warnings;
+  const sizes = 'a number of completions higher than 10^5 and a parallelism higher than 10^4';
+  return [
+    ...warnings,
+    `${path}: In Indexed Jobs with ${sizes}, Kubernetes might not be able to track completedIndexes when a big number of indexes fail`,
+  ];
+}
 
 /** `path` is that of the spec: `spec`, or `spec.jobTemplate.spec`. */
 export function validateJobSpec(spec: JobSpec, path: string): FieldError[] {
@@ -30,31 +66,20 @@ export function validateJobSpec(spec: JobSpec, path: string): FieldError[] {
   }
   if (spec.managedBy != null) errors.push(...validateManager(spec.managedBy, `${path}.managedBy`));
   const { completionMode: mode } = spec;
-  if (mode && !completionModes.includes(mode)) errors.push(unsupported(`${path}.completionMode`, mode, completionModes));
+  errors.push(...checkOptional(`${path}.completionMode`, mode, completionModes));
   const indexed = mode === 'Indexed';
   errors.push(...(indexed ? validateIndexed(spec, path) : validateUnindexed(spec, path)));
   if (spec.podFailurePolicy) errors.push(...validateFailurePolicy(spec, `${path}.podFailurePolicy`));
   if (spec.successPolicy && indexed) errors.push(...validateSuccessPolicy(spec, `${path}.successPolicy`));
   const { podReplacementPolicy: replacement } = spec;
   const known = spec.podFailurePolicy ? ['Failed'] : replacementPolicies;
-  if (replacement && !known.includes(replacement)) {
-    errors.push(unsupported(`${path}.podReplacementPolicy`, replacement, known));
-  }
+  errors.push(...checkOptional(`${path}.podReplacementPolicy`, replacement, known));
   errors.push(...validateTemplateParts(spec.template ?? {}, `${path}.template`));
   return [...errors, ...validateRestart(spec, `${path}.template.spec.restartPolicy`)];
 }
 
 function validateManager(name: string, path: string): FieldError[] {
-  const [domain = '', ...rest] = name.split('/');
-  const errors: FieldError[] = [];
-  if (name === '') errors.push(required(path));
-  else if (domain === '' || rest.join('/') === '') {
-    errors.push(invalidValue(path, name, 'must be a domain-prefixed path (such as "acme.io/foo")'));
-  } else errors.push(...invalidWhen(path, domain, isDns1123Subdomain));
-  if (name.length > managerLengthMax) {
-    errors.push({ type: 'TooLong', field: path, detail: `may not be more than ${managerLengthMax} bytes` });
-  }
-  return errors;
+  return [...checkDomainPath(path, name), ...(name.length > managerLengthMax ? [tooLong(path, managerLengthMax)] : [])];
 }
 
 function validateIndexed(spec: JobSpec, path: string): FieldError[] {

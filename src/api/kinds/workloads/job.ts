@@ -1,19 +1,18 @@
 /** Job: runs pods until enough of them have succeeded. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { humanDuration } from '../../../machinery/duration.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { Job, JobSpec } from '../../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
-import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { formatLabelSelector, labelSelectorMatches } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodTemplateSpec } from '../../../machinery/types.ts';
 import { ageColumn, column, containerImages, containerNames, nameColumn, wideColumn } from '../../objects/columns.ts';
-import { checkImmutable, invalidValue, required } from '../../objects/field-errors.ts';
-import { workloadWarnings } from '../pods/pod-warnings.ts';
+import { checkImmutable, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
 import { validateJobStatus } from './job-status.ts';
-import { validateJobSpec } from './job-template.ts';
+import { jobWarnings, setJobSpecDefaults, validateJobSpec } from './job-template.ts';
 
 const uidLabel = 'batch.kubernetes.io/controller-uid';
 const nameLabel = 'batch.kubernetes.io/job-name';
@@ -41,16 +40,14 @@ export const jobKind: KindDefinition<Job> = {
     if (spec.completions == null && spec.parallelism == null) spec.completions = 1;
     spec.parallelism ??= 1;
     spec.backoffLimit ??= spec.backoffLimitPerIndex == null ? backoffLimitDefault : unlimited;
-    spec.completionMode ||= 'NonIndexed';
+    spec.completionMode ??= 'NonIndexed';
     spec.suspend ??= false;
     spec.manualSelector ??= false;
-    spec.podReplacementPolicy ||= spec.podFailurePolicy ? 'Failed' : 'TerminatingOrFailed';
-    for (const { onPodConditions = [] } of spec.podFailurePolicy?.rules ?? []) {
-      for (const condition of onPodConditions) condition.status ||= 'True';
-    }
+    spec.podReplacementPolicy ??= spec.podFailurePolicy ? 'Failed' : 'TerminatingOrFailed';
+
     const labels = spec.template?.metadata?.labels;
     if (labels && Object.keys(metadata.labels ?? {}).length === 0) metadata.labels = { ...labels };
-    if (spec.template?.spec) setPodSpecDefaults(spec.template.spec);
+    setJobSpecDefaults(spec);
   },
 
   prepare(next, _previous, { creating }) {
@@ -68,7 +65,11 @@ export const jobKind: KindDefinition<Job> = {
       names.flatMap((name) => checkImmutable(`spec.${name}`, next.spec?.[name], previous.spec?.[name]));
     const [template, before] = [next.spec?.template, previous.spec?.template];
     const startable = previous.spec?.suspend === true && !previous.status?.startTime;
+    // A Job from a cluster before 1.27 has only the short labels.
+    const generated =
+      before?.metadata?.labels?.[uidLabel] && validateGenerated(previous).length === 0 ? validateGenerated(next) : [];
     return [
+      ...externalOnly(generated),
       ...validateCompletions(next.spec, previous.spec),
       ...fixed('selector'),
       ...checkImmutable('spec.template', template, startable ? withStartOf(before, template) : before),
@@ -78,7 +79,7 @@ export const jobKind: KindDefinition<Job> = {
 
   validateStatusUpdate: validateJobStatus,
 
-  warnings: (next, previous) => workloadWarnings(next, previous, next.spec?.template),
+  warnings: (next, previous) => jobWarnings(next, previous, next.spec, 'spec'),
 
   columns: [
     nameColumn,

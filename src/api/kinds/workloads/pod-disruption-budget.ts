@@ -4,12 +4,13 @@ import { copyJson } from '../../../machinery/copy.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PodDisruptionBudget } from '../../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
+import { isPathSegment } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/types.ts';
 import { ageColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
-import { checkNotNegative, checkOneOf, invalidValue } from '../../objects/field-errors.ts';
-import { isPathSegment } from '../access/rbac-validation.ts';
+import { validateConditions } from '../../objects/conditions.ts';
+import { checkNotNegative, checkOptional, invalidValue } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
 
@@ -27,6 +28,7 @@ export const podDisruptionBudgetKind: KindDefinition<PodDisruptionBudget> = {
   plural: 'poddisruptionbudgets',
   shortNames: ['pdb'],
   namespaced: true,
+  anyFinalizers: true,
   nameCheck: isPathSegment,
   versions: [
     { name: 'v1', schema: 'policy.v1.PodDisruptionBudget' },
@@ -48,10 +50,12 @@ export const podDisruptionBudgetKind: KindDefinition<PodDisruptionBudget> = {
 
   validate: ({ spec }) => validateSpec(spec ?? {}),
 
-  validateStatusUpdate: ({ status }) =>
-    (['disruptionsAllowed', 'currentHealthy', 'desiredHealthy', 'expectedPods'] as const).flatMap((name) =>
+  validateStatusUpdate: ({ status }) => [
+    ...validateConditions(status?.conditions, 'status.conditions'),
+    ...(['disruptionsAllowed', 'currentHealthy', 'desiredHealthy', 'expectedPods'] as const).flatMap((name) =>
       checkNotNegative(`status.${name}`, status?.[name]),
     ),
+  ],
 
   columns: [
     nameColumn,
@@ -83,7 +87,7 @@ function validateSpec(spec: Spec): FieldError[] {
   if (minAvailable != null) errors.push(...validateShare(minAvailable, 'spec.minAvailable'));
   if (maxUnavailable != null) errors.push(...validateShare(maxUnavailable, 'spec.maxUnavailable'));
   errors.push(...validateLabelSelector(spec.selector as LabelSelector | undefined, 'spec.selector'));
-  if (policy) errors.push(...checkOneOf('spec.unhealthyPodEvictionPolicy', policy, ['AlwaysAllow', 'IfHealthyBudget']));
+  errors.push(...checkOptional('spec.unhealthyPodEvictionPolicy', policy, ['AlwaysAllow', 'IfHealthyBudget']));
   return errors;
 }
 

@@ -1,4 +1,5 @@
 /** ReplicaSet: keeps a number of identical pods running. */
+
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
@@ -6,13 +7,20 @@ import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, ReplicaSet } from '../../../machinery/types.ts';
 import { ageColumn, containerImages, containerNames, integerColumn, nameColumn, wideColumn } from '../../objects/columns.ts';
-import { checkImmutable, checkNotNegative, invalidValue, required } from '../../objects/field-errors.ts';
+import { checkImmutable, checkNotNegative, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { workloadWarnings } from '../pods/pod-warnings.ts';
 import { replicasScale } from './scale.ts';
 
-const counts = ['replicas', 'fullyLabeledReplicas', 'readyReplicas', 'availableReplicas', 'observedGeneration'] as const;
+const counts = [
+  'replicas',
+  'fullyLabeledReplicas',
+  'readyReplicas',
+  'availableReplicas',
+  'terminatingReplicas',
+  'observedGeneration',
+] as const;
 
 export const replicaSetKind: KindDefinition<ReplicaSet> = {
   group: 'apps',
@@ -110,6 +118,8 @@ export function validateCollisions(
   previous: { collisionCount?: number } | undefined,
 ): FieldError[] {
   const count = next?.collisionCount ?? 0;
-  if (previous?.collisionCount == null || count >= previous.collisionCount) return [];
-  return [invalidValue('status.collisionCount', count, 'cannot be decremented')];
+  const before = previous?.collisionCount;
+  if (before == null || (next?.collisionCount ?? -1) >= before) return [];
+  const errors = [invalidValue('status.collisionCount', count, 'cannot be decremented')];
+  return count < before ? errors : externalOnly(errors);
 }

@@ -12,7 +12,7 @@ import { ageColumn, column, containerImages, containerNames, nameColumn, wideCol
 import { checkNotNegative, checkOneOf, invalidValue, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
-import { workloadWarnings } from '../pods/pod-warnings.ts';
+import { storageWarnings, workloadWarnings } from '../pods/pod-warnings.ts';
 import { amountOf, validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
 import { notMoreThan, validateCollisions, validateWorkloadSelector } from './replica-set.ts';
 import { replicasScale } from './scale.ts';
@@ -56,18 +56,19 @@ export const statefulSetKind: KindDefinition<StatefulSet> = {
     spec.revisionHistoryLimit ??= 10;
     spec.podManagementPolicy ||= 'OrderedReady';
     spec.updateStrategy ??= {};
-    spec.updateStrategy.type ||= 'RollingUpdate';
-    if (spec.updateStrategy.type === 'RollingUpdate') {
-      spec.updateStrategy.rollingUpdate ??= {};
-      spec.updateStrategy.rollingUpdate.partition ??= 0;
+    if (!spec.updateStrategy.type) spec.updateStrategy = { rollingUpdate: {}, ...spec.updateStrategy, type: 'RollingUpdate' };
+    const { type, rollingUpdate } = spec.updateStrategy;
+    if (type === 'RollingUpdate' && rollingUpdate) {
+      rollingUpdate.partition ??= 0;
+      rollingUpdate.maxUnavailable ??= 1;
     }
     spec.persistentVolumeClaimRetentionPolicy ??= {};
     spec.persistentVolumeClaimRetentionPolicy.whenDeleted ||= 'Retain';
     spec.persistentVolumeClaimRetentionPolicy.whenScaled ||= 'Retain';
     if (spec.template?.spec) setPodSpecDefaults(spec.template.spec);
     for (const claim of spec.volumeClaimTemplates ?? []) {
-      claim.apiVersion ||= 'v1';
-      claim.kind ||= 'PersistentVolumeClaim';
+      claim.apiVersion = 'v1';
+      claim.kind = 'PersistentVolumeClaim';
       if (claim.spec) setClaimSpecDefaults(claim.spec as ClaimSpec);
       claim.status ??= {};
       claim.status.phase ||= 'Pending';
@@ -104,7 +105,16 @@ export const statefulSetKind: KindDefinition<StatefulSet> = {
     ];
   },
 
-  warnings: (next, previous) => workloadWarnings(next, previous, next.spec?.template),
+  warnings: (next, previous) => [
+    ...workloadWarnings(next, previous, next.spec?.template),
+    // The two paths are Kubernetes'.
+    ...(next.spec?.volumeClaimTemplates ?? []).flatMap(({ spec }, index) =>
+      storageWarnings(spec, `spec.volumeClaimTemplates[${index}]${previous ? '.Spec' : ''}`),
+    ),
+    ...((next.spec?.revisionHistoryLimit ?? 0) < 0
+      ? ['spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended']
+      : []),
+  ],
 
   columns: [
     nameColumn,
@@ -163,11 +173,11 @@ function validateUnavailable(amount: string | number | undefined, path: string):
   return [...errors, ...validateNotMoreThanAll(amount, path)];
 }
 
-/** The template as its pods will have it: with a volume for each claim, which containers can mount. */
+/** The template as its pods will have it: with a volume for each claim, which containers can mount, and with a host name of their own. */
 function withClaims({ template, volumeClaimTemplates = [] }: Spec): Spec['template'] {
-  if (!template?.spec || volumeClaimTemplates.length === 0) return template;
+  if (!template?.spec) return template;
   const names = volumeClaimTemplates.map(({ metadata }) => metadata?.name ?? '');
   const given = (template.spec.volumes ?? []).filter(({ name }) => !names.includes(name));
   const claimed = [...new Set(names)].map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
-  return { ...template, spec: { ...template.spec, volumes: [...given, ...claimed] } };
+  return { ...template, spec: { ...template.spec, hostname: undefined, subdomain: undefined, volumes: [...given, ...claimed] } };
 }

@@ -63,8 +63,8 @@ class Comparison {
 
   #member(name: string, before: Members | undefined, after: Members | undefined, shape: Shape): void {
     const standIn = shape.form === 'struct' ? shape.field(name)?.standIn : undefined;
-    const was = before ? (before[name] ?? standIn) : undefined;
-    const is = after ? (standIn === undefined ? after[name] : (after[name] ?? standIn)) : undefined;
+    const was = before ? (withStandIn(before[name], standIn) ?? standIn) : undefined;
+    const is = after ? withStandIn(after[name], standIn) : undefined;
     this.#path.push(`f:${name}`);
     // Go's null comes and goes with its struct.
     if (standIn === null && isAbsent(was) && isAbsent(is) && !(before && after)) this.#add(after ? this.added : this.removed);
@@ -80,11 +80,20 @@ class Comparison {
 
   #item(step: string, before: unknown[] | undefined, after: unknown[] | undefined, shape: ListShape): void {
     this.#path.push(step);
-    const repeated = Math.max(before?.length ?? 0, after?.length ?? 0) > 1;
-    if (repeated) this.walk(before, after, leaf);
-    else this.walk(before?.[0], after?.[0], shape.form === 'keyed' ? shape.item : leaf);
+    const item = shape.form === 'keyed' ? shape.item : leaf;
+    const [was, is] = [before?.length ?? 0, after?.length ?? 0];
+    // Items with one key are owned as a whole. They replace a single item with all its members, or give way to one.
+    if (was > 1 && is > 1) this.walk(before, after, leaf);
+    else this.walk(was > 1 ? undefined : before?.[0], is > 1 ? undefined : after?.[0], item);
+    if (was > 1 !== is > 1) this.#add(is > 1 ? this.added : this.removed);
     this.#path.pop();
   }
+}
+
+/** An empty list is stored where Go has null, and must not count as a value that somebody has set. */
+function withStandIn(value: unknown, standIn: unknown): unknown {
+  if (standIn === null && Array.isArray(value) && value.length === 0) return null;
+  return standIn === undefined ? value : (value ?? standIn);
 }
 
 const hasMembersAnyway = (shape: Shape) => shape.form === 'struct' && Boolean(shape.alwaysPresent?.length);

@@ -26,6 +26,7 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
   const steps = stepsOf(config, shape)!;
   const wanted = new Set(steps);
   const places = new Map(liveSteps.map((step, index) => [step, index]));
+  const repeated = new Set(liveSteps.filter((step, index) => places.get(step) !== index));
   const result: unknown[] = [];
   let at = 0;
   const takeLiveUntil = (end: number) => {
@@ -34,7 +35,9 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
   const ends = nextShared(steps, places, live.length);
   for (const [index, step] of steps.entries()) {
     takeLiveUntil(ends[index]! < at ? live.length : ends[index]!);
-    result.push(merge(live[places.get(step) ?? -1], config[index], item));
+    // Several live items with one key are all replaced.
+    const place = places.get(step) ?? -1;
+    result.push(merge(repeated.has(step) ? undefined : live[place], config[index], item));
   }
   takeLiveUntil(live.length);
   return result;

@@ -41,6 +41,8 @@ export interface WriteFacts {
   now: string;
   /** Whether this endpoint can write a top-level field; others are not owned through it. */
   inScope(field: string): boolean;
+  /** A field of the status that is written, but not owned. */
+  unownedStatus?: string | undefined;
 }
 
 export interface Conflict {
@@ -89,6 +91,12 @@ export function ownable(object: object, inScope: WriteFacts['inScope']): Members
   return result;
 }
 
+function withoutUnowned(part: Members, { unownedStatus }: WriteFacts): Members {
+  if (!unownedStatus || !isObject(part.status) || !(unownedStatus in part.status)) return part;
+  const { [unownedStatus]: _, ...status } = part.status;
+  return { ...part, status: Object.keys(status).length > 0 ? status : undefined };
+}
+
 function ownMetadata(metadata: Members): Members | undefined {
   const kept = Object.keys(metadata).filter((name) => !serverMetadata.has(name));
   return kept.length > 0 ? Object.fromEntries(kept.map((name) => [name, metadata[name]])) : undefined;
@@ -111,7 +119,8 @@ class Differences {
     const known = this.#known.get(form);
     if (known) return known;
     const { forms, form: own, inScope } = this.#facts;
-    const part = (object: object) => ownable(form === own ? object : forms.convert(object, own, form), inScope);
+    const part = (object: object) =>
+      withoutUnowned(ownable(form === own ? object : forms.convert(object, own, form), inScope), this.#facts);
     // For a new object the comparison starts with an empty object, not with none.
     const found = compare(this.#before ? part(this.#before) : {}, part(this.#after), form.shape);
     this.#known.set(form, found);
@@ -206,7 +215,7 @@ export function applyConfiguration(
   const { forms, form, owner, now } = facts;
   const entries = recorded.length > 0 ? recorded : firstEntries(live, facts);
   const said = ownable(config, facts.inScope);
-  const fields = fieldsOf(said, form.shape);
+  const fields = fieldsOf(withoutUnowned(said, facts), form.shape);
   const former = entries.find((entry) => sameOwner(entry, owner));
   const others = entries.filter((entry) => entry !== former);
   const merged = merge(live, said, form.shape) as object;

@@ -59,6 +59,8 @@ export function shapeOf(schemaName: string): StructShape {
 }
 
 function structOf(of: Schema): StructShape {
+  // Kubernetes takes a type without fields for a map of anything.
+  if (Object.keys(of.fields).length === 0) return { form: 'struct', field: () => ({ shape: deduced }) };
   const fields = new Map<string, FieldShape | undefined>();
   return {
     form: 'struct',

@@ -319,7 +319,7 @@ test('what is no expression of a policy is checked as well', async () => {
   assert.equal(
     (details?.causes ?? []).map(({ field, message }) => `${field}: ${message}`),
     [
-      'spec.variables[0].name: Invalid value: "a-b": name is not a valid CEL identifier',
+      'spec.variables[0].name: Invalid value: "a-b": must be a valid CEL identifier',
       'spec.auditAnnotations[1].key: Duplicate value: "k"',
       'spec.auditAnnotations[1].valueExpression: Required value: valueExpression is not specified',
       'spec.validations[2].message: Invalid value: "two\\nlines": message must not contain line breaks',

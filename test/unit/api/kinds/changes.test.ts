@@ -23,6 +23,10 @@ const claim = (storage: string, capacity: string, more: object = {}) => ({
   status: { phase: 'Bound', capacity: { storage: capacity } },
 });
 const withAttributes = (volumeAttributesClassName: string) => claim('1Gi', '1Gi', { volumeAttributesClassName });
+const withAppliedAttributes = (name: string) => {
+  const { spec, status } = withAttributes(name);
+  return { spec, status: { ...status, currentVolumeAttributesClassName: name } };
+};
 const fixedClaim =
   'spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims';
 const job = (completions: number, parallelism: number) => ({
@@ -99,20 +103,20 @@ const changes: Change[] = [
   ],
   ['a claim gets another class of attributes', 'PersistentVolumeClaim', withAttributes('gold'), withAttributes('silver')],
   ['a claim gets its first class of attributes', 'PersistentVolumeClaim', claim('1Gi', '1Gi'), withAttributes('silver')],
+  ['a claim takes back a class that is not applied yet', 'PersistentVolumeClaim', withAttributes('gold'), claim('1Gi', '1Gi')],
   [
     'a claim loses its class of attributes',
     'PersistentVolumeClaim',
-    withAttributes('gold'),
+    withAppliedAttributes('gold'),
     claim('1Gi', '1Gi'),
-    fixedClaim,
-    'spec.volumeAttributesClassName: Forbidden: update from non-nil value to nil is forbidden',
+    'spec.volumeAttributesClassName: Forbidden: update to nil is forbidden when status.currentVolumeAttributesClassName is not nil',
   ],
   [
     'a claim empties its class of attributes',
     'PersistentVolumeClaim',
-    withAttributes('gold'),
+    withAppliedAttributes('gold'),
     withAttributes(''),
-    'spec.volumeAttributesClassName: Forbidden: update from non-nil value to an empty string is forbidden',
+    'spec.volumeAttributesClassName: Forbidden: update to empty string is forbidden when status.currentVolumeAttributesClassName is not nil',
   ],
   [
     'a claim without a volume changes its class of attributes',

@@ -122,7 +122,10 @@ test('a request is approved through its subresource alone', async () => {
   const request = await client.create(resourceOf(kind), exampleOf(kind));
   const approved = { type: 'Approved', status: 'True', reason: 'Known' };
   const status = { conditions: [approved], certificate: issuedCertificate };
-  const viaStatus = await client.update(resourceOf(kind), { ...plain(request), status }, { subresource: 'status' });
+  const toStatus = (given: object) =>
+    client.update(resourceOf(kind), { ...plain(request), status: given }, { subresource: 'status' });
+  assert.match((await failureOf(toStatus(status))).message, 'updates may not add a condition of type "Approved"');
+  const viaStatus = await toStatus({ certificate: issuedCertificate });
   assert.equal(viaStatus.status, { certificate: issuedCertificate });
   const viaApproval = await client.update(
     resourceOf(kind),

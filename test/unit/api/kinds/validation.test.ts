@@ -61,9 +61,9 @@ const cases: Case[] = [
     'Pod',
     { spec: podSpec({ hostUsers: false, hostNetwork: true, hostPID: true, hostIPC: true }) },
     [
-      'spec.hostNetwork: Forbidden: when `pod.Spec.HostUsers` is false',
-      'spec.HostPID: Forbidden: when `pod.Spec.HostUsers` is false',
-      'spec.HostIPC: Forbidden: when `pod.Spec.HostUsers` is false',
+      'spec.hostNetwork: Forbidden: when `hostUsers` is false',
+      'spec.HostPID: Forbidden: when `hostUsers` is false',
+      'spec.HostIPC: Forbidden: when `hostUsers` is false',
     ],
   ],
   ['a pod with user ids of its own', 'Pod', { spec: podSpec({ hostUsers: false }) }, []],
@@ -129,15 +129,13 @@ const cases: Case[] = [
     'Pod',
     {
       spec: podSpec({
-        initContainers: [
-          { name: 'a', image: 'x', restartPolicyRules: [{ action: 'Restart', exitCodes: { operator: 'In' } }] },
-          { name: 'b', image: 'x', restartPolicy: 'OnFailure', lifecycle: {} },
-        ],
+        containers: [{ name: 'a', image: 'x', restartPolicyRules: [{ action: 'Restart', exitCodes: { operator: 'In' } }] }],
+        initContainers: [{ name: 'b', image: 'x', restartPolicy: 'OnFailure', lifecycle: {} }],
       }),
     },
     [
-      'spec.initContainers[0].restartPolicy: Required value: must specify restartPolicy when restart rules are used',
-      'spec.initContainers[1].lifecycle: Forbidden: may not be set for init containers without restartPolicy=Always',
+      'spec.containers[0].restartPolicy: Required value: must specify restartPolicy when restart rules are used',
+      'spec.initContainers[0].lifecycle: Forbidden: may not be set for init containers without restartPolicy=Always',
     ],
   ],
   [
@@ -160,10 +158,10 @@ const cases: Case[] = [
     ],
   ],
   [
-    'an image volume of a template without a reference',
+    'a template may leave the reference of an image volume to its pods',
     'Deployment',
     inTemplate({ ...podSpec(), volumes: [{ name: 'a', image: {} }] }),
-    ['spec.template.spec.volumes[0].image.reference: Required value'],
+    [],
   ],
   [
     'recursively read-only mounts',
@@ -217,14 +215,14 @@ const cases: Case[] = [
       }),
     },
     [
-      'spec.volumes[0].projected.sources[0].clusterTrustBundlePEM: Invalid value: {"name":"x","signerName":"a/b","path":"one"}: only one of name and signerName may be used',
-      'spec.volumes[0].projected.sources[1].clusterTrustBundlePEM: Required value: either name or signerName must be specified',
+      'spec.volumes[0].projected.sources[0].clusterTrustBundle: Invalid value: {"name":"x","signerName":"a/b","path":"one"}: only one of name and signerName may be used',
+      'spec.volumes[0].projected.sources[1].clusterTrustBundle: Required value: either name or signerName must be specified',
       'spec.volumes[0].projected: Invalid value: "one": conflicting duplicate paths',
-      `spec.volumes[0].projected.sources[2].clusterTrustBundlePEM.name: Invalid value: "X": not a valid clustertrustbundlename: a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')`,
-      'spec.volumes[0].projected.sources[2].clusterTrustBundlePEM.labelSelector: Invalid value: {}: labelSelector must be unset if name is specified',
-      `spec.volumes[0].projected.sources[2].clusterTrustBundlePEM.path: Invalid value: "../two": must not contain '..'`,
-      'spec.volumes[0].projected.sources[3].clusterTrustBundlePEM.signerName: Required value: must be a valid signer name',
-      'spec.volumes[0].projected.sources[3].clusterTrustBundlePEM.path: Required value',
+      `spec.volumes[0].projected.sources[2].clusterTrustBundle.name: Invalid value: "X": not a valid clustertrustbundlename: a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')`,
+      'spec.volumes[0].projected.sources[2].clusterTrustBundle.labelSelector: Invalid value: {}: labelSelector must be unset if name is specified',
+      `spec.volumes[0].projected.sources[2].clusterTrustBundle.path: Invalid value: "../two": must not contain '..'`,
+      'spec.volumes[0].projected.sources[3].clusterTrustBundle.signerName: Required value: must be a valid signer name',
+      'spec.volumes[0].projected.sources[3].clusterTrustBundle.path: Required value',
     ],
   ],
   [
@@ -585,7 +583,7 @@ test('an overridden host name is one that the kernel takes, and the only one', (
     `spec.hostnameOverride: Invalid value: "${long}": must be no more than 64 characters`,
   ]);
   assert.equal(told({ hostnameOverride: 'db', setHostnameAsFQDN: true }), [
-    'spec.hostnameOverride: Forbidden: when `setHostnameAsFQDN` is true',
+    'spec.hostnameOverride: Forbidden: may not be specified when setHostnameAsFQDN is true',
   ]);
 });
 

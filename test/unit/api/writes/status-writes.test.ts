@@ -88,7 +88,7 @@ const turns: [what: string, before: object, after: object, error: RegExp][] = [
     'ends once more',
     done,
     { completionTime: later },
-    /completionTime: Invalid value: "2026-01-01T00:02:00Z": completionTime cannot be/,
+    /completionTime: Invalid value: "2026-01-01T00:02:00Z": field is immutable/,
   ],
   ['loses a success', done, { succeeded: 0 }, /status\.succeeded: Invalid value: 0: cannot decrease the succeeded counter/],
   ['loses a failure', { failed: 2 }, { failed: 1 }, /status\.failed: Invalid value: 1: cannot decrease the failed counter/],
