@@ -1,5 +1,6 @@
 /** Compares two answers to the same request. Pure. */
 import { isObject } from '../../../src/lib/json.ts';
+import { pathsOf } from '../../../src/machinery/patches/apply/field-set.ts';
 import type { Answer, Json } from './servers.ts';
 
 /** Replaces what two clusters never share: uids, the present time, generated names and allocated addresses. */
@@ -17,11 +18,7 @@ function neutral(value: Json, key = ''): Json {
   if (key === 'resourceVersion' && /^\d+$/.test(value)) return '<revision>';
   if (/nodePort$/i.test(key) && value >= 30_000 && value <= 32_767) return '<node port>';
   if (typeof value === 'string') return neutralText(value);
-  if (key === 'managedFields' && Array.isArray(value)) {
-    const owner = ({ manager, operation, subresource = '', apiVersion }: Json) =>
-      `(${manager} ${operation} ${subresource} ${apiVersion})`;
-    return Object.fromEntries(value.map((entry) => [owner(entry), neutral(entry.fieldsV1)]));
-  }
+
   if (Array.isArray(value)) return value.map((item) => neutral(item));
   if (!isObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, member]) => [neutralText(name), neutral(member, name)]));
@@ -42,11 +39,28 @@ function* setDifferences(what: string, ours: string[], theirs: string[]): Iterab
   for (const one of new Set(theirs)) if (!ours.includes(one)) yield `missing ${what} ${one}`;
 }
 
+/** Each owned field, with its manager. */
+function ownership({ metadata }: Json): string[] {
+  return (metadata?.managedFields ?? []).flatMap(({ manager, operation, subresource = '', apiVersion, fieldsV1 }: Json) =>
+    pathsOf(fieldsV1).map((path) => `(${manager} ${operation} ${subresource} ${apiVersion}) ${path}`),
+  );
+}
+
+function objectDifferences(ours: Json, theirs: Json): string[] {
+  const bare = (object: Json) => ({ ...object, metadata: { ...object.metadata, managedFields: undefined } });
+  const [owned, ownedThere] = [ownership(ours), ownership(theirs)];
+  const owners =
+    ownedThere.length === 0 && owned.length > 1 ? ['extra managedFields'] : setDifferences('owner', owned, ownedThere);
+  return [...valueDifferences(bare(ours), bare(theirs), ''), ...owners];
+}
+
 const withoutIndexes = (text: string) => neutralText(text).replace(/\[\d+\]/g, '[]');
 
 function reasonsOf({ body }: Answer): string[] {
   const causes: Json[] = body.details?.causes ?? [{ message: body.message }];
-  return causes.map(({ field, message }) => withoutIndexes(field ? `${field}: ${message}` : String(message)).slice(0, 400));
+  // This one only follows from the others.
+  const own = causes.filter(({ message }) => !String(message).includes('some validation rules were not checked'));
+  return own.map(({ field, message }) => withoutIndexes(field ? `${field}: ${message}` : String(message)).slice(0, 400));
 }
 
 /**
@@ -61,7 +75,7 @@ export function differences(ours: Answer, theirs: Answer): string[] {
     return (reasons.length > 0 ? reasons : ['']).map((reason) => `status ${ours.code} instead of ${theirs.code} ${reason}`);
   }
   const warnings = [...setDifferences('warning', ours.warnings.map(withoutIndexes), theirs.warnings.map(withoutIndexes))];
-  if (ours.code < 300) return [...warnings, ...valueDifferences(neutral(ours.body), neutral(theirs.body), '')];
+  if (ours.code < 300) return [...warnings, ...objectDifferences(neutral(ours.body), neutral(theirs.body))];
   const conflicts = (answer: Answer) => (answer.code === 409 && answer.body.details?.causes ? reasonsOf(answer) : []);
   return [...warnings, ...setDifferences('conflict', conflicts(ours), conflicts(theirs))];
 }

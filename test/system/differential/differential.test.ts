@@ -1,7 +1,7 @@
 /** Kontiki and kube-apiserver answer generated writes alike. main.ts runs the same with other seeds and sizes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { classify } from './exceptions.ts';
+import { isExplained } from './exceptions.ts';
 import { compareServers, type Pair } from './run.ts';
 import { type Server, startKontiki, startKubernetes } from './servers.ts';
 
@@ -18,8 +18,8 @@ test.after(async () => {
 
 test('status, warnings, objects and managedFields agree for every kind, but for the listed exceptions', async () => {
   const { codes, findings, skipped } = await compareServers(servers!, { seed: 1, stories: 15 });
-  const { explained, known, unexpected } = classify(findings);
-  console.log(`requests by status: ${JSON.stringify(codes)}; differences: ${explained.length} explained, ${known.length} known`);
+  const unexpected = findings.filter((each) => !isExplained(each));
+  console.log(`requests by status: ${JSON.stringify(codes)}; explained differences: ${findings.length - unexpected.length}`);
   assert.equal([...new Set(unexpected.map(({ line }) => line))], []);
   for (const code of [200, 201, 400, 409, 422]) assert.ok(codes[code]! >= 50, `too few answers with status ${code}`);
   // Version 1.34 does not have these as v1, and only Kontiki has ClusterSettings.

@@ -1,150 +1,216 @@
-/** The differences from kube-apiserver 1.34 that the test accepts. Each pattern is matched against the line of a finding. */
-import type { Json, Request } from './servers.ts';
+/**
+ * The differences from kube-apiserver 1.34 that the test accepts. Each has a pattern for the line of a finding, and most also a condition on
+ * the requests that led to it. docs/reference/kubernetes.md gives the reasons for those that are not version skew.
+ */
+import { isObject } from '../../../src/lib/json.ts';
+import { messageName } from '../../../src/machinery/bodies/protobuf.ts';
+import { goForm } from '../../../src/machinery/go-form/go-json.ts';
+import { sameJson } from '../../../src/machinery/same-json.ts';
+import type { Answer, Json, Request } from './servers.ts';
 
 export interface Finding {
   /** The kind, the verb and the difference. */
   line: string;
   /** The requests of the story to Kubernetes. */
   story: Request[];
+  /** The answers of Kontiki and of Kubernetes to the last request. */
+  answers: [Answer, Answer];
 }
 
-type Entry = [pattern: RegExp, why: string, onlyIf?: (finding: Finding) => boolean];
+type Condition = (finding: Finding) => boolean;
+type Entry = [why: string, pattern: RegExp, onlyIf?: Condition];
 
-/** Whether the story has named one finalizer, owner or condition twice in a list, or has added one to a list by its index. */
-function repeatsKeys({ story }: Finding): boolean {
-  const repeats = (value: Json): boolean => {
-    if (typeof value !== 'object' || value === null) return false;
-    if (/\/(finalizers|ownerReferences|conditions)\/\d+$/.test(value.path)) return true;
-    const keys = (name: string): unknown[] =>
-      Array.isArray(value[name]) ? value[name].map((item) => item?.uid ?? item?.type ?? item) : [];
-    const isRepeated = ['finalizers', 'ownerReferences', 'conditions'].some(
-      (name) => new Set(keys(name)).size < keys(name).length,
+/** Every value that a request sends, with the names of the fields that lead to it. */
+function* valuesOf({ body, type }: Request): Iterable<[names: string[], value: Json]> {
+  function* walk(value: Json, names: string[]): Iterable<[string[], Json]> {
+    if (names.at(-1) === 'managedFields') return;
+    yield [names, value];
+    if (Array.isArray(value)) for (const item of value) yield* walk(item, names);
+    else if (isObject(value)) for (const [name, member] of Object.entries(value)) yield* walk(member, [...names, name]);
+  }
+  if (type !== 'application/json-patch+json') yield* walk(body, []);
+  else
+    yield* walk(
+      body[0].value,
+      body[0].path.split('/').filter((step: string) => !/^\d*$/.test(step)),
     );
-    return isRepeated || Object.values(value).some(repeats);
-  };
-  return story.some(({ body }) => repeats(body));
 }
 
-const accepts = (rest: string) => new RegExp(`status 20[01] instead of 422 .*(${rest})`);
+const some = (requests: Request[], test: (names: string[], value: Json) => boolean) =>
+  requests.some((request) => [...valuesOf(request)].some(([names, value]) => test(names, value)));
 
-/** Intended: later releases of Kubernetes behave like Kontiki, or docs/reference/kubernetes.md gives the reason. */
-export const explained: Entry[] = [
-  [/^Service .*extra warning .*spec.externalIPs is deprecated/, 'version skew: externalIPs are deprecated'],
-  [/^CSIDriver .*object .metadata.generation/, 'version skew: CSIDrivers have a generation'],
-  [/^ResourceSlice .*(devices: missing instead of null|f:devices: missing)/, 'version skew: devices has omitempty'],
+/** Whether the story has sent a field of this name with such a value. */
+const sent =
+  (name: RegExp, test: (value: Json) => boolean = () => true): Condition =>
+  ({ story }) =>
+    some(story, (names, value) => name.test(names.at(-1) ?? '') && value !== undefined && test(value));
+
+const isEmpty = (value: Json) => value === null || (typeof value === 'object' && Object.keys(value).length === 0);
+const isApply = ({ type }: Request) => type === 'application/apply-patch+yaml';
+
+/** Whether the field whose owner or conflict differs was sent empty, or with an empty part. Go's own nulls in an update do not count. */
+function isAboutEmptyField({ line, story }: Finding): boolean {
+  const field = /\.([\w/-]+)(: conflict with|$)/.exec(line)?.[1] ?? '';
+  const hasEmpty = (request: Request) =>
+    some([request], (names, value) => names.includes(field) && isEmpty(value) && (isApply(request) || Array.isArray(value)));
+  // Kubernetes compares an applied value with the nulls that Go writes into the stored one.
+  const hasNullInGo = ({ body, ...request }: Request) =>
+    some(
+      [{ ...request, body: goForm(body, messageName(body.apiVersion, body.kind)) }],
+      (names, value) => names.slice(0, -1).includes(field) && value === null,
+    );
+  return story.some((request) => hasEmpty(request) || (isApply(request) && hasNullInGo(request)));
+}
+
+/** Whether a manager that has applied before now applies the field in question as `{}` or `[]`. */
+function emptiesOwnField({ line, story }: Finding): boolean {
+  const managerOf = ({ path }: Request) => /fieldManager=(\w+)/.exec(path)?.[1];
+  const last = story.at(-1)!;
+  const isAgain = story.slice(0, -1).some((earlier) => isApply(earlier) && managerOf(earlier) === managerOf(last));
+  return isAgain && some([last], (names, value) => value !== null && isEmpty(value) && line.includes(names.at(-1) ?? '?'));
+}
+
+const listKeys: Record<string, string> = { conditions: 'type', secrets: 'name' };
+/** In a patch, the key may also be what is removed. */
+const hasItemWithoutKey: Condition = ({ story }) =>
+  some(story, (names, value) => {
+    const [last = '', list = ''] = names.toReversed();
+    if (last in listKeys) return value === null || (isObject(value) && !value[listKeys[last]!]);
+    return listKeys[list] === last && !value;
+  });
+
+/** The objects stay comparable after these, so the story goes on. */
+const harmless: Entry[] = [
+  ['version skew: externalIPs are deprecated', /^Service .*extra warning .*spec.externalIPs is deprecated/],
+  ['version skew: CSIDrivers have a generation', /^CSIDriver .*object .metadata.generation/],
+  ['version skew: devices has omitempty', /^ResourceSlice .*object .spec.devices: missing instead of null$/],
+  ['an empty list stays a list', /: object \S+: \[\] instead of null$/],
+  ['Kontiki warns about what it ignores', /^CSIDriver .*extra warning .*seLinuxMount: has no effect/],
   [
-    /^ResourceSlice .*(only one of `sharedCounters` or `devices`|must reference a counterSet)/,
-    'version skew: counters are in slices of their own',
+    'a remnant of extensions/v1beta1',
+    /^DaemonSet \S+ (object|missing owner) .*(deprecated\.daemonset\.template\.generation|\) \.metadata\.annotations$)/,
   ],
-  [/f:lifecycle.*f:stopSignal.*(: missing instead|\{\}\}$)/, 'the alpha field stopSignal is dropped before anybody owns it'],
-  [/^Lease .*(strategy|preferredHolder)/, 'fields of a feature that is off by default are stored'],
-  [/: object \S+: \[\] instead of null$/, 'an empty list stays a list'],
-  [/^DaemonSet .*(deprecated\.daemonset\.template\.generation|f:annotations(\.\.: |":\{\}))/, 'a remnant of extensions/v1beta1'],
-  [/^HorizontalPodAutoscaler .*apiVersion must specify API group/, 'scaleTargetRef works without an API group'],
-  [/^CSIDriver .*extra warning .*seLinuxMount: has no effect/, 'Kontiki warns about what it ignores'],
-  [/^CSINode .*instead of 422 spec.drivers: .*field is immutable/, 'agents update the entry of a driver in place'],
   [
-    /apply\S*: status 500 instead of (409|422) .* BUT failed to create typed patch.*: (json:|quantities|illegal base64|parsing time)/,
-    'both refuse; of two faults, a bad value comes first',
-  ],
-  [
-    /^(ControllerRevision .*422 data: .*immutable|(DeviceClass|Resource\w+) .*metadata.generation)/,
-    'Kubernetes compares embedded JSON by its bytes, so that any patch can change it',
-  ],
-  [
-    /^PersistentVolume .*422 instead of 20. spec.flexVolume: Forbidden: may not specify more/,
-    'Kubernetes overlooks a second source if it is a flexVolume',
+    'Kubernetes warns about the old template of a ReplicationController, Kontiki about the new one',
+    /^ReplicationController (?!create).*: (extra|missing) warning .*"(spec\.template\.|volume )/,
+    ({ story }) => story.length > 1,
   ],
 ];
 
-/** Faults of Kontiki that are not fixed yet. */
-export const known: Entry[] = [
+/** These end a story, since all later differences could follow from them. */
+const diverging: Entry[] = [
   [
-    accepts(
-      'openAPIV3Schema.default.(apiVersion|kind): Required|status.extendedResourceClaimStatus|status.conditions..\\.type: Duplicate',
-    ),
-    'rules for defaults and statuses that are missing',
-  ],
-  [/^Job update: status 200 instead of 422 spec.template: /, 'some changes of a template are accepted; the cause is not known'],
-  [/^EndpointSlice .*missing warning .*FQDN endpoints are deprecated/, 'a warning that is missing'],
-  [
-    /^(EndpointSlice|Role) create: .*f:(endpoints|rules): \{\} instead of missing/,
-    'the creator owns a list that is empty by default',
+    'version skew: devices has omitempty',
+    /^ResourceSlice .*missing owner .* \.spec\.devices$/,
+    ({ answers }) => !answers[1].body.spec.devices,
   ],
   [
-    /^Role (merge|strategic): object .metadata.managedFields: .* instead of missing/,
-    'managedFields are kept where Kubernetes has none',
+    'version skew: counters are in slices of their own',
+    /^ResourceSlice .*status .*(only one of `sharedCounters` or `devices`|must reference a counter(Set)? defined)/,
   ],
-  [/^CertificateSigningRequest update\/status: .*"f:conditions"/, 'an update of the status owns conditions'],
+  ['version skew: a sidecar may have restart rules', /status 20. instead of 422 .*restartPolicyRules are not allowed for init/],
   [
-    /^ServiceAccount strategic: status 200 instead of 500 .*declared merge key/,
-    'a stored secret without a name does not fail a patch',
-  ],
-  [
-    accepts('Unsupported value: "":|Invalid value: "": (a lowercase|field is immutable)|updates to reclaimPolicy'),
-    'some optional fields take "" as unset',
+    'version skew: the resources of a suspended Job can change',
+    /^Job .*status 200 instead of 422 spec.template: /,
+    (finding) => sent(/^suspend$/, Boolean)(finding) && sent(/^(limits|requests|resources)$/)(finding),
   ],
   [
-    /^(EndpointSlice .*(conflict \.ports|f:ports: )|ResourceClaim .*\.spec\.devices\.requests: conflict|NetworkPolicy apply: object .metadata.generation|Secret apply: .*data: Forbidden: field is immutable|CSIStorageCapacity apply: .*f:nodeTopology: |(Role|ClusterRole|CSINode) \w+: object .metadata.managedFields.*"f:(rules|drivers)":\{\}|LimitRange .*"f:limits":\{\})/,
-    'an empty list or map does not count as a change, or the reverse',
+    'the alpha field stopSignal is dropped before anybody owns it',
+    /missing owner .*\.lifecycle(\.stopSignal)?$/,
+    sent(/^stopSignal$/),
+  ],
+  ['the file of a variable needs a relative path', /422 instead of 20. \S*fileKeyRef.path: .* must be a relative path/],
+  [
+    'a fraction of a second is dropped before it counts as a change',
+    /: object .metadata.generation/,
+    sent(/Timestamp$|Time$/, (time) => /\.\d+Z$/.test(time)),
   ],
   [
+    'scaleTargetRef works without an API group',
+    /^HorizontalPodAutoscaler .*Invalid value: "": apiVersion must specify API group/,
+  ],
+  ['agents update the entry of a driver in place', /^CSINode .*status 200 instead of 422 spec.drivers: .*field is immutable/],
+  ['volumes can move', /^PersistentVolume .*status 200 instead of 422 nodeAffinity: Invalid value/],
+  [
+    'a pod always has a phase',
+    /^Pod \S+\/status: (object .status.phase: "Pending" instead of missing|.* owner .* \.status\.phase$)/,
+  ],
+  [
+    'a source that Kubernetes would drop is kept, so that the volume is not silently empty',
+    /^PersistentVolumeClaim .*(object .spec.dataSource(Ref)?: .* instead of missing|status 422 instead of 20. spec(\.dataSource|: ))/,
+    (finding) =>
+      sent(/^dataSourceRef$/, (source) => source?.namespace)(finding) ||
+      sent(/^dataSource$/, (source) => source?.kind === 'PersistentVolumeClaim' && source.apiGroup)(finding),
+  ],
+  [
+    'only the status subresource changes the status of a ServiceCIDR',
+    /^ServiceCIDR .*(object .status.conditions: missing|missing owner .* \.status)/,
+    sent(/^conditions$/),
+  ],
+  [
+    'Kubernetes overlooks a second source if it is a flexVolume',
+    /^PersistentVolume .*422 instead of 20. spec.\w+: Forbidden: may not specify more/,
+    sent(/^flexVolume$/),
+  ],
+  [
+    'apply refuses a value that does not fit its field: Kubernetes first checks other things, or lets an integer overflow',
+    /apply\S*: status 500 instead of ((409|422) .* BUT failed to create typed patch.*: (json:|quantities|illegal base64|parsing time)|20. .*number 2147483648 into)/,
+  ],
+  [
+    'both refuse a wrong type in an apply of a custom resource, Kubernetes as an internal error',
     /^(Shape|Limit) apply\S*: status (409|422) instead of 500 .*expected (map|list|string|numeric|boolean)/,
-    'both refuse a wrong type in an apply of a custom resource, with other codes',
   ],
   [
-    /object .*(\.finalizers|ownerReferences|conditions)\b/,
-    'lists with repeated keys are merged and owned differently',
-    repeatsKeys,
-  ],
-  [/\.(f:)?rbd\.(f:)?(keyring|pool|user): missing/, 'volumes of removed drivers have no defaults in pods'],
-  [/^CertificateSigningRequest apply\/status: object .metadata.managedFields/, 'an apply to the status owns conditions'],
-  [/^Pod \w+\/status: object \S*hostIPs: /, 'hostIPs follows from hostIP'],
-  [
-    /^StatefulSet .*422 instead of 200 spec: Forbidden: updates to statefulset spec/,
-    'the kind and apiVersion of a claim template count as a change',
-  ],
-  [accepts("OpenAPIV3Schema 'schema' is not supported"), 'a CRD may have $schema'],
-  [
-    accepts(
-      'status.allocatedResource|status.hostIPs|inlineVolumeSpec|spec.metadata.\\w+: Forbidden: cannot be set|"Cluster": may only be set for externally|allowedTopologies.*Duplicate',
-    ),
-    'rules that are missing',
+    'both refuse a plain value in a merged list of objects, Kubernetes as an internal error',
+    /strategic\S*: status 422 instead of 500 list element types are not identical/,
   ],
   [
-    /spec\.dataSource|^PersistentVolumeClaim .*422 instead of 200 spec: Forbidden: spec is immutable/,
-    'a dataSource of an unknown kind is kept',
+    'an applied null removes a field of a custom resource',
+    /^(Shape|Limit) apply\S*: status 20. instead of 422 \S+ Invalid value: "null": .* must be of type/,
+    ({ story }) => some(story.slice(-1), (names, value) => names.length > 0 && value === null),
   ],
-  [/^StatefulSet .*(maxUnavailable|f:rollingUpdate\.\.): missing instead/, 'maxUnavailable has no default'],
+  ['Kontiki refuses what makes Kubernetes panic', /: status (422|500) instead of 599 /],
   [
-    /^HorizontalPodAutoscaler .*autoscaling\.alpha\.kubernetes\.io\//,
-    'autoscaling/v1 lacks the annotations for the status of v2',
-  ],
-  [/^Pod \S+: object .status.phase: "Pending" instead of missing/, 'a pod always has a phase'],
-  [/imagePullPolicy: "Always" instead of "IfNotPresent"/, 'the default for an image name that does not parse'],
-  [/^EndpointSlice .*metadata.generation/, 'a dropped deprecatedTopology does not count as a change'],
-  [/^ServiceCIDR .*(status.conditions|f:status): missing/, 'a write to a ServiceCIDR cannot change its status'],
-  [
-    /strategic\S*: status (500 instead of 422 .*does not contain declared merge key|422 instead of 500 list element types)/,
-    'both refuse a null in a merged list, with other codes',
+    'Kubernetes compares embedded JSON by its bytes, so that any patch can change it',
+    /^(DeviceClass|Resource\w+) .*(object .metadata.generation|(owner|conflict) .*\.config\b|200 instead of 422 (spec|status.allocation): Invalid)/,
+    sent(/^b$/, (value) => value === '<c>'),
   ],
   [
-    /^(Event|NetworkPolicy) apply: .* \.(regarding|involvedObject|spec.podSelector): conflict/,
-    'a null inside an atomic struct causes no conflict',
+    'Kubernetes compares the data of revisions by its bytes, so that a patch of another field can change it',
+    /^ControllerRevision .*status 200 instead of 422 data: .*immutable/,
+    ({ story, answers }) =>
+      some(story.slice(0, 1), (names, value) => names.join() === 'data' && sameJson(value, answers[0].body.data)),
   ],
   [
-    /^ServiceAccount .*object .metadata.managedFields: .* instead of missing/,
-    'Kubernetes drops all managedFields when a secret has no name',
+    'an empty list or map is the same as none; Kubernetes sometimes counts it as a change',
+    /^(NetworkPolicy .*object .metadata.generation|(Secret|ConfigMap|StorageClass) .*200 instead of 422 (data|binaryData|parameters): Forbidden)/,
+    sent(/^(?!metadata|status)/, (value) => value !== null && isEmpty(value)),
+  ],
+  ['a dropped field is no change', /^EndpointSlice .*object .metadata.generation/, sent(/^deprecatedTopology$/)],
+  [
+    'null, an empty list or map, and no value are the same for ownership and conflicts',
+    /(extra|missing) owner |: conflict with /,
+    isAboutEmptyField,
+  ],
+  [
+    'an applied `{}` or `[]` stays; Kubernetes turns it into null if its manager had set members before',
+    / apply\S*: (object|status)/,
+    emptiesOwnField,
+  ],
+  [
+    'a repeated owner reference is dropped before anybody owns it',
+    /(json|merge|strategic)\S*: \w+ owner .* \.metadata\.ownerReferences/,
+    ({ answers }) => answers[1].warnings.some((text) => text.includes('ownerReferences contains duplicate entries')),
+  ],
+  [
+    'a list item without its key makes Kubernetes forget all owners, and fail later patches of the list',
+    /: (extra managedFields$|status \d+ instead of 500 .*(does not contain declared merge key|omits all key fields))/,
+    hasItemWithoutKey,
   ],
 ];
 
 const matches = (entries: Entry[], finding: Finding) =>
-  entries.some(([pattern, , onlyIf]) => pattern.test(finding.line) && (onlyIf?.(finding) ?? true));
+  entries.some(([, pattern, onlyIf]) => pattern.test(finding.line) && (onlyIf?.(finding) ?? true));
 
-export const isAccepted = (finding: Finding): boolean => matches(explained, finding) || matches(known, finding);
-
-export function classify(findings: Finding[]): Record<'explained' | 'known' | 'unexpected', Finding[]> {
-  const classOf = (finding: Finding) =>
-    matches(explained, finding) ? 'explained' : matches(known, finding) ? 'known' : 'unexpected';
-  return { explained: [], known: [], unexpected: [], ...Object.groupBy(findings, classOf) };
-}
+export const isHarmless = (finding: Finding): boolean => matches(harmless, finding);
+export const isExplained = (finding: Finding): boolean => isHarmless(finding) || matches(diverging, finding);

@@ -1,7 +1,7 @@
 /** The long differential test: `npm run test:long -- differential --seed S --stories N [--kinds PATTERN] [--findings FILE]`. */
-import { writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { classify } from './exceptions.ts';
+import { type Finding, isExplained } from './exceptions.ts';
 import { compareServers } from './run.ts';
 import { startKontiki, startKubernetes } from './servers.ts';
 
@@ -15,16 +15,18 @@ const { values } = parseArgs({
 });
 const servers = await Promise.all([startKontiki(), startKubernetes()]);
 try {
-  const options = { seed: Number(values.seed), stories: Number(values.stories), only: new RegExp(values.kinds) };
+  const onKind = (findings: Finding[]) => {
+    for (const line of new Set(findings.filter((each) => !isExplained(each)).map(({ line }) => line))) console.log(line);
+    // One line of JSON for each, with the requests that led to it and both answers.
+    if (values.findings) appendFileSync(values.findings, findings.map((each) => `${JSON.stringify(each)}\n`).join(''));
+  };
+  const options = { onKind, seed: Number(values.seed), stories: Number(values.stories), only: new RegExp(values.kinds) };
   const { codes, findings, skipped } = await compareServers(servers, options);
-  const { explained, known, unexpected } = classify(findings);
-  // With the requests that led to each.
-  if (values.findings) writeFileSync(values.findings, JSON.stringify({ unexpected, known }));
-  for (const line of new Set(unexpected.map(({ line }) => line))) console.log(line);
+  const unexpected = findings.filter((each) => !isExplained(each));
   const requests = Object.values(codes).reduce((sum, count) => sum + count, 0);
   console.log(`seed ${values.seed}: ${requests} requests, by status ${JSON.stringify(codes)}`);
   console.log(`not served by kube-apiserver: ${skipped.join(', ')}`);
-  console.log(`differences: ${explained.length} explained, ${known.length} known, ${unexpected.length} unexpected`);
+  console.log(`differences: ${findings.length - unexpected.length} explained, ${unexpected.length} unexpected`);
   process.exitCode = unexpected.length > 0 ? 1 : 0;
 } finally {
   await Promise.all(servers.map((server) => server.close()));

@@ -9,7 +9,7 @@ import { encodeProtobuf } from '../../../src/machinery/bodies/protobuf-encoding.
 import { planStatus } from '../../../src/machinery/custom/definition-status.ts';
 import { checkObject } from '../../../src/machinery/schemas.ts';
 import { differences } from './compare.ts';
-import { type Finding, isAccepted } from './exceptions.ts';
+import { type Finding, isHarmless } from './exceptions.ts';
 import { type Change, ChangeGenerator, changed, jsonPatchOf, mergePatchOf, valueAt } from './generator.ts';
 import type { Answer, Json, Request, Server } from './servers.ts';
 import { builtInSubjects, customSubjects, definitions, type Subject } from './subjects.ts';
@@ -23,6 +23,14 @@ export interface Result {
   findings: Finding[];
   /** Kinds that this release of Kubernetes does not serve in the same version. */
   skipped: string[];
+}
+
+interface Options {
+  seed: number;
+  stories: number;
+  only?: RegExp;
+  /** Gets the findings of each kind as soon as it is done. */
+  onKind?(findings: Finding[]): void;
 }
 
 const changesPerStory = 4;
@@ -190,10 +198,9 @@ class Stories {
       const path = `${collectionOf(this.#subject)}/${answers[1].body.metadata.name}`;
       lines = differences(...(await this.#both(() => ({ method: 'GET', path, accept: protobufType }))));
     }
-    const found = lines.map((line) => ({ line: `${kind} ${verb}: ${line}`, story: [...this.#story] }));
+    const found = lines.map((line) => ({ line: `${kind} ${verb}: ${line}`, story: [...this.#story], answers }));
     findings.push(...found);
-    const goesOn = found.every(isAccepted) && answers[0].code === answers[1].code;
-    return goesOn ? answers : undefined;
+    return found.every(isHarmless) ? answers : undefined;
   }
 }
 
@@ -224,10 +231,7 @@ function withoutControllers(answer: Answer): Answer {
 }
 
 /** Tells `stories` stories for each kind whose name matches `only`. Each has up to five requests. */
-export async function compareServers(
-  servers: Pair<Server>,
-  { seed, stories, only = /./ }: { seed: number; stories: number; only?: RegExp },
-): Promise<Result> {
+export async function compareServers(servers: Pair<Server>, { seed, stories, only = /./, onKind }: Options): Promise<Result> {
   const result: Result = { codes: {}, findings: [], skipped: [] };
   const subjects = [...customSubjects];
   for (const subject of builtInSubjects) {
@@ -246,7 +250,9 @@ export async function compareServers(
     if (!subject.isCustom) documents.set(path, document);
     const generator = new ChangeGenerator(document.components.schemas, seededRandom(seed * 1_000 + index));
     const teller = new Stories(servers, subject, { schema: schemaIn(document), generator, result });
+    const before = result.findings.length;
     for (let number = 0; number < stories; number++) await teller.tell(number);
+    onKind?.(result.findings.slice(before));
   }
   return result;
 }

@@ -39,6 +39,8 @@ export interface Server {
   close(): Promise<void>;
 }
 
+/** The code of an Answer when the connection failed. */
+const noAnswer = 599;
 const serviceCidr = '10.43.0.0/16';
 const startTimeoutMs = 5 * 60_000;
 
@@ -54,7 +56,12 @@ function asker(port: number, agent: https.Agent, credentials: object): Server['a
     const headers = { ...credentials, accept, 'content-type': type, 'user-agent': 'differential/1' };
     const request = https.request({ host: '127.0.0.1', port, agent, method, path, headers });
     request.end(body === undefined || Buffer.isBuffer(body) ? body : JSON.stringify(body));
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    const response = await once(request, 'response').then(
+      ([first]) => first as IncomingMessage,
+      (error: Error) => error,
+    );
+    // kube-apiserver closes the connection when a handler panics.
+    if (response instanceof Error) return { code: noAnswer, body: { message: response.message }, warnings: [] };
     const bytes = await buffer(response);
     const answered = response.headers['content-type'] ?? '';
     const text = bytes.toString('utf8');
@@ -118,12 +125,12 @@ export async function startKubernetes(): Promise<Server> {
   };
   const untilMs = Date.now() + startTimeoutMs;
   for (;;) {
-    const last = await ask({ method: 'GET', path: '/readyz' }).catch((error: Error) => ({ code: 0, body: error.message }));
+    const last = await ask({ method: 'GET', path: '/readyz' });
     if (last.code === 200) return { ask, close };
     if (Date.now() > untilMs || processes.some(({ exitCode }) => exitCode !== null)) {
       const output = readFileSync(join(cwd, 'log'), 'utf8').slice(-3_000);
       await close();
-      throw new Error(`kube-apiserver did not get ready: ${last.body}\n${output}`);
+      throw new Error(`kube-apiserver did not get ready: ${JSON.stringify(last.body)}\n${output}`);
     }
     await sleep(250);
   }
