@@ -53,6 +53,17 @@ test('the definitions that this program brings along are valid', () => {
   }
 });
 
+test('restrictions and rules name only fields that the schema declares', () => {
+  const errors = (more: JsonSchema) =>
+    lines(schemaErrors({ ...of({ type: 'object', additionalProperties: text }), ...more }, 's'));
+  assert.equal(errors({ oneOf: [{ properties: { spec: {}, b: {} } }] }), [
+    's.properties[b]: Required value: because it is defined in s.oneOf[0].properties[b]',
+  ]);
+  const ruleAt = (fieldPath: string) => errors({ 'x-kubernetes-validations': [{ rule: 'true', fieldPath }] });
+  for (const path of ['.spec', '.spec.a', ".spec['a.b']"]) assert.equal(ruleAt(path), [], path);
+  for (const path of ['spec', '.status', '.spec.a.b', '.spec[0]']) assert.match(ruleAt(path).join(), 'must be a valid path');
+});
+
 test('a schema that somebody vouches for is not checked again', () => {
   const wrong = { type: 'object', properties: { spec: { type: 'nonsense' } } } as JsonSchema;
   const version = { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: wrong } };
