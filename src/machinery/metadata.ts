@@ -94,12 +94,12 @@ function validateFinalizers(finalizers: string[], any: boolean, path: string): F
   if (finalizers.includes('orphan') && finalizers.includes('foregroundDeletion')) {
     errors.push(invalidValue(path, finalizers, 'finalizer orphan and foregroundDeletion cannot be both set'));
   }
-  for (const [index, finalizer] of finalizers.entries()) {
-    if (any || !isShortFinalizer(finalizer)) continue;
-    const detail = 'name is neither a standard finalizer name nor is it fully qualified';
-    errors.push(invalidValue(`${path}[${index}]`, finalizer, detail));
-  }
-  return errors;
+  return any ? errors : [...errors, ...shortFinalizerErrors(finalizers, path)];
+}
+
+export function shortFinalizerErrors(finalizers: string[], path: string): FieldError[] {
+  const detail = 'name is neither a standard finalizer name nor is it fully qualified';
+  return finalizers.flatMap((name, index) => (isShortFinalizer(name) ? [invalidValue(`${path}[${index}]`, name, detail)] : []));
 }
 
 /** A prefix may end with a hyphen, since more is appended to it. */

@@ -64,7 +64,7 @@ function validateBothSources({ dataSource, dataSourceRef }: ClaimSpec, path: str
 export function validateAccessModes(modes: string[] | undefined, path: string): FieldError[] {
   if (!modes?.length) return [required(path, 'at least 1 access mode is required')];
   const errors = modes.filter((mode) => !accessModes.includes(mode)).map((mode) => unsupported(path, mode, accessModes));
-  if (modes.includes('ReadWriteOncePod') && modes.length > 1) {
+  if (modes.includes('ReadWriteOncePod') && modes.some((mode) => mode !== 'ReadWriteOncePod' && accessModes.includes(mode))) {
     errors.push(notPermitted(path, 'may not use ReadWriteOncePod with other access modes'));
   }
   return errors;

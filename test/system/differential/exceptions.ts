@@ -79,16 +79,24 @@ const hasItemWithoutKey: Condition = ({ story }) =>
     return listKeys[list] === last && !value;
   });
 
+function reordersRepeatedFinalizers(finding: Finding): boolean {
+  const [ours, theirs] = finding.answers.map(({ body }) => body.metadata.finalizers?.toSorted());
+  return (
+    sameJson(ours, theirs) && sent(/^finalizers$/, (names) => Array.isArray(names) && new Set(names).size < names.length)(finding)
+  );
+}
+
 /** The objects stay comparable after these, so the story goes on. */
 const harmless: Entry[] = [
   ['version skew: externalIPs are deprecated', /^Service .*extra warning .*spec.externalIPs is deprecated/],
   ['version skew: CSIDrivers have a generation', /^CSIDriver .*object .metadata.generation/],
   ['version skew: devices has omitempty', /^ResourceSlice .*object .spec.devices: missing instead of null$/],
+  ['version skew: names of drivers should be lowercase', /^ResourceSlice .*extra warning .*driver names should be lowercase/],
   ['an empty list stays a list', /: object \S+: \[\] instead of null$/],
   ['Kontiki warns about what it ignores', /^CSIDriver .*extra warning .*seLinuxMount: has no effect/],
   [
     'a remnant of extensions/v1beta1',
-    /^DaemonSet \S+ (object|missing owner) .*(deprecated\.daemonset\.template\.generation|\) \.metadata\.annotations$)/,
+    /^DaemonSet \S+ ((object|missing owner) .*deprecated\.daemonset\.template\.generation|\w+ owner .*\) \.metadata\.annotations$)/,
   ],
   [
     'Kubernetes warns about the old template of a ReplicationController, Kontiki about the new one',
@@ -168,6 +176,15 @@ const diverging: Entry[] = [
     'an applied null removes a field of a custom resource',
     /^(Shape|Limit) apply\S*: status 20. instead of 422 \S+ Invalid value: "null": .* must be of type/,
     ({ story }) => some(story.slice(-1), (names, value) => names.length > 0 && value === null),
+  ],
+  [
+    'Kubernetes lets an integer overflow',
+    /strategic\S*: status 422 instead of 200 .*:2147483648\b.*cannot convert int64 to int32/,
+  ],
+  [
+    'a merge into a list that repeats a finalizer gives another order',
+    /(apply|strategic)\S*: object .metadata.finalizers\[\]: "/,
+    reordersRepeatedFinalizers,
   ],
   ['Kontiki refuses what makes Kubernetes panic', /: status (422|500) instead of 599 /],
   [

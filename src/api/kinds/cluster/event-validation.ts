@@ -1,4 +1,5 @@
 /** The rules for Events that have an `eventTime`, and the stricter ones of events.k8s.io/v1. Field names are those of Kubernetes' messages. */
+import { shortFinalizerErrors } from '../../../machinery/metadata.ts';
 import { isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Event } from '../../../machinery/types.ts';
@@ -29,7 +30,9 @@ const immutable = [
 
 export function validateEventsV1(event: Event, previous: Event | undefined): FieldError[] {
   const { series, source } = event;
-  const errors: FieldError[] = [];
+  const errors = shortFinalizerErrors(event.metadata.finalizers ?? [], 'metadata.finalizers').filter(
+    ({ value }) => !previous?.metadata.finalizers?.includes(value as string),
+  );
   if (series && (!previous || checkImmutable('series', series, previous.series).length > 0)) {
     if ((series.count ?? 0) < 2) errors.push(invalidValue('series.count', '', 'should be at least 2'));
     if (!series.lastObservedTime) errors.push(required('series.lastObservedTime'));

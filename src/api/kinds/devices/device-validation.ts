@@ -82,7 +82,7 @@ export function validateTaint({ key, value, effect }: DeviceTaint, path: string,
   return [
     ...invalidWhen(`${path}.key`, key ?? '', isQualifiedName),
     ...invalidWhen(`${path}.value`, value ?? '', isLabelValue),
-    ...(previous?.effect === effect ? [] : checkOneOf(`${path}.effect`, effect, taintEffects)),
+    ...(effect && previous?.effect === effect ? [] : checkOneOf(`${path}.effect`, effect, taintEffects)),
   ];
 }
 

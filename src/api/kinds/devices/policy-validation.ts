@@ -47,7 +47,8 @@ function validateValues(capacity: string, values: string[], byDefault: string, p
       amountsMax,
       path,
       (value, at) => (compareQuantities(value, capacity) > 0 ? [invalidValue(at, value, tooLarge)] : []),
-      (value) => String(quantityNano(value)),
+      // Kubernetes rounds up to whole numbers here.
+      (value) => String((quantityNano(value) + 999_999_999n) / 1_000_000_000n),
     ),
   );
   if (values.some((value) => compareQuantities(value, byDefault) === 0)) return errors;

@@ -6,7 +6,7 @@
 import type { Job } from '../../../machinery/kind-types.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import { type FieldError, omitted } from '../../../machinery/status.ts';
-import { checkNotNegative, duplicate, invalidValue, required } from '../../objects/field-errors.ts';
+import { checkNotNegative, duplicate, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
 import { countIndexes, firstShared } from './job-indexes.ts';
 
 type Status = NonNullable<Job['status']>;
@@ -153,8 +153,9 @@ function validateProgress({ spec, status }: Job, { status: before }: Job, now: F
   const resumes = old.suspended && !now.suspended;
   // Our controller sets it back when a wrong clock has dated it in the future.
   const isEarlier = !!now.startTime && Date.parse(now.startTime) < Date.parse(old.startTime ?? '');
-  if (old.startTime && now.startTime !== old.startTime && !isEarlier && !spec?.suspend && !resumes) {
-    errors.push(required('status.startTime', 'startTime cannot be removed for unsuspended job'));
+  if (old.startTime && now.startTime !== old.startTime && !spec?.suspend && !resumes) {
+    const changed = [required('status.startTime', 'startTime cannot be removed for unsuspended job')];
+    errors.push(...(isEarlier ? externalOnly(changed) : changed));
   }
   if (old.criteriaMet && !now.criteriaMet) errors.push(ofConditions('cannot disable the SuccessCriteriaMet=True condition'));
   if (old.complete && !old.criteriaMet && now.criteriaMet) {

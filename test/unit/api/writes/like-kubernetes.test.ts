@@ -88,6 +88,7 @@ const refused: [kind: string, changes: Json, field: string][] = [
   ],
   ['Pod', annotated(appArmor, 'strict'), `metadata.annotations[${appArmor}]`],
   ['Job', { spec: { completionMode: '' } }, 'spec.completionMode'],
+  ['ResourceSlice', { spec: { devices: [{ name: 'a', taints: [{ key: 'a' }] }] } }, 'spec.devices[0].taints[0].effect'],
   ['PersistentVolumeClaim', { spec: { dataSourceRef: { kind: 'Pod', name: 'a' } } }, 'spec.dataSourceRef'],
   ['PersistentVolumeClaim', { spec: { volumeMode: '' } }, 'spec.volumeMode'],
   ['StorageClass', { allowedTopologies: [{}] }, 'allowedTopologies[0].matchLabelExpressions'],
@@ -228,6 +229,20 @@ test('an applied item replaces all items with its key', async () => {
   const config = { ...object, template: container({ env: [{ name: 'A' }] }) };
   const { body } = await ask('PATCH', `${path}?fieldManager=other&force=true`, config, apply);
   assert.equal(body.template.spec.containers[0].env, [{ name: 'A' }]);
+});
+
+test('ReadWriteOncePod may be repeated', async () => {
+  assert.is(
+    (await create('PersistentVolumeClaim', { spec: { accessModes: ['ReadWriteOncePod', 'ReadWriteOncePod'] } })).code,
+    201,
+  );
+});
+
+test('only our own controller moves the start of a Job back', async () => {
+  const { path } = await create('Job');
+  const start = (year: number) => ask('PATCH', `${path}/status`, { status: { startTime: `${year}-01-01T00:00:00Z` } }, merge);
+  assert.is((await start(2026)).code, 200);
+  assert.equal((await start(2025)).fields, ['status.startTime']);
 });
 
 test.run();
