@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ProbeResult } from '../../../src/agent/pod-facts/probe-counts.ts';
 import { type HookParts, runPostStart } from '../../../src/agent/pods/probes/hooks.ts';
-import { httpProbe, tcpProbe } from '../../../src/agent/pods/probes/linux/probe-checks.ts';
+import { httpHook, httpProbe, tcpProbe } from '../../../src/agent/pods/probes/linux/probe-checks.ts';
 import { portComplaint, portNumber } from '../../../src/agent/pods/probes/network-checks.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import type { Container } from '../../../src/machinery/types.ts';
@@ -187,7 +187,7 @@ test('a hook reaches a server, whatever it answers, and without TLS where it has
   const run = (scheme: string) => {
     const hooked = { ...container(), lifecycle: { postStart: { httpGet: { ...httpGet, scheme } } } };
     const context = { target: { id: '', bundle: '' }, address: '127.0.0.1', signal: new AbortController().signal };
-    return runPostStart({} as HookParts, hooked, context);
+    return runPostStart({ httpHook } as HookParts, hooked, context);
   };
   try {
     assert.equal([await run('HTTP'), await run('HTTPS')], [undefined, undefined]);
