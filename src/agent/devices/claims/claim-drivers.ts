@@ -73,10 +73,7 @@ export class ClaimDrivers {
 
   /** An earlier agent may have known drivers that do not come back. */
   start(): void {
-    this.#removals.set(
-      '',
-      this.#options.clock.setTimer(goneMs, () => void this.#removeSlices()),
-    );
+    this.#removeLater('');
   }
 
   stop(): void {
@@ -186,14 +183,19 @@ export class ClaimDrivers {
     const left = this.#plugins.get(driver)?.filter((each) => each !== plugin) ?? [];
     if (left.length > 0) return void this.#plugins.set(driver, left);
     this.#plugins.delete(driver);
-    this.#removals.get(driver)?.cancel();
-    this.#removals.set(
-      driver,
-      this.#options.clock.setTimer(goneMs, () => void this.#removeSlices()),
-    );
+    this.#removeLater(driver);
   }
 
-  /** Removes the ResourceSlices of this machine whose drivers are not there. Tried again until it is done; never rejects. */
+  #removeLater(driver: string): void {
+    this.#removals.get(driver)?.cancel();
+    const timer = this.#options.clock.setTimer(goneMs, () => {
+      this.#removals.delete(driver);
+      void this.#removeSlices();
+    });
+    this.#removals.set(driver, timer);
+  }
+
+  /** Removes the ResourceSlices of this machine whose drivers are gone for too long. Tried again until it is done; never rejects. */
   async #removeSlices(): Promise<void> {
     const { client, clock, logger, nodeName } = this.#options;
     const { signal } = this.#stop;
@@ -201,7 +203,7 @@ export class ClaimDrivers {
       try {
         const { items } = await client.list(resourceSlices, { fieldSelector: `spec.nodeName=${nodeName}`, signal });
         for (const { metadata, spec } of items) {
-          if (this.#plugins.has(spec.driver)) continue;
+          if (this.#plugins.has(spec.driver) || this.#removals.has(spec.driver)) continue;
           logger.info({ driver: spec.driver, slice: metadata.name }, 'removed the ResourceSlice of an unregistered DRA driver');
           await client.delete(resourceSlices, metadata.name, { signal }).catch((error: unknown) => {
             if (!isReason(error, 'NotFound')) throw error;

@@ -54,6 +54,19 @@ test('the devices of drivers that do not come back within half a minute are no l
   drivers.stop();
 });
 
+test('a driver that restarts keeps its ResourceSlices when those of another are removed', async () => {
+  const { clock, state, drivers } = setUp('gone', 'restarts');
+  const forget = drivers.register('restarts', '/restarts', services);
+  drivers.register('gone', '/gone', services)();
+  await clock.advance(25_000);
+  forget();
+  await clock.advance(10_000);
+  assert.equal(state.slices, ['restarts']);
+  await clock.advance(20_000);
+  assert.equal(state.slices, []);
+  drivers.stop();
+});
+
 test('of two versions of a driver the later one is asked, and the other when that is gone', () => {
   const { drivers } = setUp();
   const [, forget] = ['/old', '/new'].map((socket) => drivers.register('d', socket, ['v1beta1.DRAPlugin']));
