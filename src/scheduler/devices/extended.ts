@@ -3,7 +3,6 @@
  * them. Pure. Source: Kubernetes documentation, "Extended resources by dynamic resource allocation".
  */
 import type { DeviceRequest, ResourceClaim } from '../../machinery/device-types.ts';
-import { isExtendedResource } from '../../machinery/pods/pod-resources.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import type { Container, Node, Pod } from '../../machinery/types.ts';
 import type { Devices } from './offers.ts';
@@ -41,7 +40,7 @@ export function servedByClasses(
     const wanted = Object.entries(resources?.requests ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
     for (const [place, [resourceName, amount]] of wanted.entries()) {
       const count = quantityValue(amount);
-      const deviceClass = count > 0 && isExtendedResource(resourceName) ? devices.classFor(resourceName) : undefined;
+      const deviceClass = count > 0 && resourceName.includes('/') ? devices.classFor(resourceName) : undefined;
       if (!deviceClass || plugged(resourceName)) continue;
       // One that ends before the others begin can use their devices.
       const shared =

@@ -130,6 +130,19 @@ test('a resource of containers is served by the class that has its name', () =>
     assert.equal((await client.list(r.resourceClaims, within)).items, []);
   }));
 
+test('every class serves the resource that is named after it', () =>
+  withWholeCluster(async (world) => {
+    const { client, clock, pods } = world;
+    await offer(world, 1);
+    await client.create(r.deviceClasses, classOf('plain', 'true'));
+    const containers = [
+      { name: 'c', image: 'web:1', resources: { limits: { 'deviceclass.resource.kubernetes.io/plain': '1' } } },
+    ];
+    await client.create(r.pods, { metadata: { name: 'a' }, spec: { containers } } as never, within);
+    await clock.until(() => pods.list('default').some(isReady), 'it runs');
+    assert.is((await held(world)).length, 1);
+  }));
+
 test('pods leave a device that gets a taint, and the rule tells it', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
